@@ -214,6 +214,42 @@ func TestRetentionOfCleanedSegments(t *testing.T) {
 	}
 }
 
+// A segment that is as large as an index allows must not grow: its tombstones get their horizon in a pass that has room for it.
+func TestAFullSegmentIsCleaned(t *testing.T) {
+	l := newCleanable(t, LogOptions{SegmentBytes: math.MaxInt32}, CleanerOptions{})
+	builder := record.NewBuilder()
+	for key := range 100 {
+		builder.Add(l.clock.NowMillis(), fmt.Append(nil, key), nil)
+	}
+	b, err := builder.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	size := int64(len(b))
+	for _, tt := range []struct {
+		name         string
+		room, unread int64
+		horizon      bool
+	}{
+		{"room to grow", 2 * size, 0, true},
+		{"room for the batch as it is", size, 0, false},
+		{"room that later batches need", 2 * size, size, false},
+	} {
+		r := &cleaning{cleaner: &l.dir.cleaner, log: l.Log, plan: &cleaningPlan{options: l.Options()}, source: batchReader{size: tt.unread}}
+		r.pass = compaction.New(compaction.Options{
+			To: 100, Now: l.clock.NowMillis(), DeleteRetention: 24 * time.Hour.Milliseconds(), MapBytes: 1 << 20, LoadFactor: 0.9,
+			Needed: func(record.Batch) bool { return false },
+		})
+		s := newSegment(l.Log, 0)
+		s.size = math.MaxInt32 - tt.room
+		if err := r.take(s, b, false); err != nil {
+			t.Errorf("%s: %v", tt.name, err)
+		} else if left := record.Batch(r.out); left.Count() != 100 || left.HasDeleteHorizon() != tt.horizon {
+			t.Errorf("%s: %d records are left, with a horizon: %v", tt.name, left.Count(), left.HasDeleteHorizon())
+		}
+	}
+}
+
 // Records without a time are as old as the last write of their segment. The cleaner does not make them young again.
 func TestCleaningKeepsTheTimeOfTheLastWrite(t *testing.T) {
 	l := newCleanable(t, LogOptions{}, CleanerOptions{})

@@ -192,8 +192,7 @@ func (r *cleaning) rewrite() error {
 }
 
 // fits reports whether the i-th segment may join those from the first on, of which s holds what is left: the limits of a
-// segment and of its indexes must hold for both together. Their last batch, of so many bytes, is not in s yet. It and the next segment may grow by half, because
-// a delete horizon lengthens the times of all records in its batch; the positions must fit the index nevertheless.
+// segment and of its indexes must hold for both together. Their last batch, of so many bytes, is not in s yet.
 func (r *cleaning) fits(s *segment, last int64, first, i int) bool {
 	p := r.plan
 	if i == len(p.segments) || p.bases[i] >= r.pass.End() || p.bases[i+1]-p.bases[first] > math.MaxInt32 || r.outlives(first, i) {
@@ -205,8 +204,12 @@ func (r *cleaning) fits(s *segment, last int64, first, i int) bool {
 	offsets := len(s.index.offsets) + next.index.nOffset + len(next.index.offsets)
 	times := len(s.index.times) + next.index.nTime + len(next.index.times)
 	limit := int(p.options.SegmentIndexBytes)
-	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+(last+next.size)/2*3 <= math.MaxInt32 && offsets*offsetEntrySize <= limit && times*timeEntrySize <= limit
+	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+grown(last+next.size) <= math.MaxInt32 && offsets*offsetEntrySize <= limit && times*timeEntrySize <= limit
 }
+
+// grown is how long batches of so many bytes may become, because a delete horizon lengthens the times of all records in its batch. The positions
+// in a segment must fit its index nevertheless.
+func grown(size int64) int64 { return size / 2 * 3 }
 
 // outlives reports whether the i-th segment is so much younger than the first that the two must stay apart. Retention deletes a segment when its newest
 // record is old. If it always became one with newer ones, its records would never go.
@@ -288,6 +291,8 @@ func (r *cleaning) take(s *segment, b record.Batch, last bool) error {
 	before := len(r.out)
 	var left record.Left
 	var err error
+	unread := r.source.size - r.source.pos
+	r.pass.PostponeHorizons(s.size+grown(int64(len(b)))+unread > math.MaxInt32)
 	if r.out, left, err = r.pass.Append(r.out, b, last); err != nil {
 		return err
 	}

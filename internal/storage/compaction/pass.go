@@ -44,6 +44,7 @@ type Pass struct {
 	batch     record.Batch // the one that keep decides about
 	gone      bool         // its records go, whatever their keys
 	skipped   bool         // a batch before it was too large to be opened
+	postpone  bool         // it gets no delete horizon
 }
 
 // offsetRange is a range of offsets, both ends in it.
@@ -138,6 +139,9 @@ func (p *Pass) isAborted(b record.Batch) bool {
 	return false
 }
 
+// PostponeHorizons says whether the next batches wait for a later pass to get their delete horizons. A horizon makes a batch longer.
+func (p *Pass) PostponeHorizons(postpone bool) { p.postpone = postpone }
+
 // Append appends to dst what is left of a batch. With whole the batch itself stays, if need be without records.
 func (p *Pass) Append(dst []byte, b record.Batch, whole bool) ([]byte, record.Left, error) {
 	fate := p.fate(b)
@@ -160,7 +164,9 @@ func (p *Pass) fate(b record.Batch) record.Fate {
 	if b.LastOffset() >= p.end {
 		return f // the pass does not know all that is in it: it gets its horizon in the next one
 	}
-	f.Horizon = p.o.Now + min(p.o.DeleteRetention, math.MaxInt64-p.o.Now)
+	if !p.postpone {
+		f.Horizon = p.o.Now + min(p.o.DeleteRetention, math.MaxInt64-p.o.Now)
+	}
 	if b.IsControl() {
 		id := b.ProducerID()
 		f.Marker = !p.transacted[id]
