@@ -227,6 +227,15 @@ func (s *Settings) versions() (low, high uint16, err error) {
 	return low, high, nil
 }
 
+// Check finds the mistakes that show without reading a file. They are of type *Error.
+func (s *Settings) Check() error {
+	low, high, err := s.versions()
+	if err == nil {
+		_, err = s.suites(&low, &high)
+	}
+	return err
+}
+
 // suites returns the cipher suites for TLS 1.2 that the settings name, and narrows the versions to those that have a suite. Those of TLS 1.3
 // cannot be chosen singly.
 func (s *Settings) suites(low, high *uint16) ([]uint16, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/admin"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/node"
 )
 
 func (g *globals) config() *cobra.Command {
@@ -112,7 +113,10 @@ func (g *globals) configValidate() *cobra.Command {
 			}
 			cfg, err := config.Load(src)
 			var all config.Errors
-			if errors.As(err, &all) {
+			if err == nil {
+				all = node.CheckTLS(cfg)
+			}
+			if len(all) > 0 || errors.As(err, &all) {
 				for _, e := range all {
 					fmt.Fprintln(g.Err, e)
 				}

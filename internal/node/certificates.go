@@ -25,11 +25,11 @@ type securedPort struct {
 // secure reads the key and the certificate of a port with TLS, and keeps them up to date.
 func (n *Node) secure(l config.Listener) (*certs.Keeper, error) {
 	keeper, err := certs.New(certs.Options{
-		Listener: l.Name, Settings: func() certs.Settings { return n.tlsSettings(n.live.Config(), &l) },
+		Listener: l.Name, Settings: func() certs.Settings { return tlsSettings(n.live.Config(), &l) },
 		ReadFile: func(name string) ([]byte, error) { return vfs.ReadNamed(n.env.FS, name, maxStore) }, Clock: n.env.Clock, Logger: n.log,
 	})
 	if err != nil {
-		return nil, n.blamed(&l, err)
+		return nil, blamed(n.cfg, &l, err)
 	}
 	n.secured = append(n.secured, securedPort{l, keeper})
 	return keeper, nil
@@ -59,10 +59,9 @@ func (n *Node) loadCertificates() error {
 		if p.Protocol.SASL() {
 			continue // the login says who it is
 		}
-		text := n.cfg.ForListener(p.Name, "ssl.principal.mapping.rules").Text
-		rules, err := certs.ParseRules(text)
+		rules, err := mappingRules(n.cfg, &p.Listener)
 		if err != nil {
-			return n.blamed(&p.Listener, &certs.Error{Property: "ssl.principal.mapping.rules", Why: err.Error()})
+			return err
 		}
 		p.endpoint.User = func(s *tls.ConnectionState) (string, error) { return userOf(rules, s) }
 	}
@@ -72,12 +71,48 @@ func (n *Node) loadCertificates() error {
 	return nil
 }
 
+// CheckTLS returns the mistakes in the settings of ports with TLS that show without key and trust stores, which may be on another machine.
+func CheckTLS(c *config.Config) (mistakes config.Errors) {
+	ports := slices.Clone(c.Listeners())
+	if c.RaftListenAddr() != "" {
+		ports = append(ports, config.Listener{Name: config.RaftListener, Protocol: c.PortProtocol(config.RaftListener)})
+	}
+	ports = append(ports, config.Listener{Name: config.AdminListener, Protocol: c.PortProtocol(config.AdminListener)})
+	add := func(err error) { // a property for all listeners is wrong once
+		if err != nil && !slices.ContainsFunc(mistakes, func(e error) bool { return e.Error() == err.Error() }) {
+			mistakes = append(mistakes, err)
+		}
+	}
+	for _, l := range ports {
+		if !l.Protocol.TLS() {
+			continue
+		}
+		settings := tlsSettings(c, &l)
+		add(blamed(c, &l, settings.Check()))
+		if !l.Protocol.SASL() && l.Name != config.RaftListener { // where certificates name users
+			_, err := mappingRules(c, &l)
+			add(err)
+		}
+	}
+	return mistakes
+}
+
+// mappingRules returns the rules that name the users of a listener by their certificates.
+func mappingRules(c *config.Config, l *config.Listener) (certs.Rules, error) {
+	const property = "ssl.principal.mapping.rules"
+	rules, err := certs.ParseRules(c.ForListener(l.Name, property).Text)
+	if err != nil {
+		return rules, blamed(c, l, &certs.Error{Property: property, Why: err.Error()})
+	}
+	return rules, nil
+}
+
 // maxStore is the size of the largest key or trust store. That of a system, with all public authorities, has a fraction of it. Clients may name one
 // while the node runs, so that a large file must not fill the memory.
 const maxStore = 16 << 20
 
 // tlsSettings returns the properties of a listener. With SASL_SSL, that of all listeners says nothing about certificates of clients, as in Kafka.
-func (n *Node) tlsSettings(c *config.Config, l *config.Listener) certs.Settings {
+func tlsSettings(c *config.Config, l *config.Listener) certs.Settings {
 	s := certs.Read(func(property string) string { return c.ForListener(l.Name, property).Text })
 	if l.Protocol.SASL() && c.ForListener(l.Name, "ssl.client.auth").Property.Name == "ssl.client.auth" {
 		s.ClientAuth = "none"
@@ -92,12 +127,12 @@ func (n *Node) tlsSettings(c *config.Config, l *config.Listener) certs.Settings 
 }
 
 // blamed adds to an error of package certs where its property was set.
-func (n *Node) blamed(l *config.Listener, err error) error {
+func blamed(c *config.Config, l *config.Listener, err error) error {
 	var e *certs.Error
 	if !errors.As(err, &e) {
 		return err
 	}
-	v := n.cfg.ForListener(l.Name, e.Property)
+	v := c.ForListener(l.Name, e.Property)
 	mistake := &config.Error{Name: e.Property, Why: e.Why, Hint: e.Hint}
 	if v.Origin.Kind != config.FromDefault {
 		mistake.Name, mistake.Place = v.Property.Name, v.Origin.Place
@@ -165,8 +200,8 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 		return err
 	}
 	for _, p := range c.n.secured {
-		s := c.n.tlsSettings(next, &p.Listener)
-		if fmt.Sprint(s) == fmt.Sprint(c.n.tlsSettings(c.Config(), &p.Listener)) {
+		s := tlsSettings(next, &p.Listener)
+		if fmt.Sprint(s) == fmt.Sprint(tlsSettings(c.Config(), &p.Listener)) {
 			continue
 		}
 		if err := p.Fits(s); err != nil {

@@ -213,7 +213,7 @@ func TestCertificatesBesideLogins(t *testing.T) {
 	)
 	want := map[string]string{"A": "none", "B": "requested", "C": "required"}
 	for _, l := range cfg.Listeners() {
-		if got := (&Node{cfg: cfg}).tlsSettings(cfg, &l).ClientAuth; got != want[l.Name] {
+		if got := tlsSettings(cfg, &l).ClientAuth; got != want[l.Name] {
 			t.Errorf("%s: %s, want %s", l.Name, got, want[l.Name])
 		}
 	}

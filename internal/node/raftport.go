@@ -23,7 +23,7 @@ func (n *Node) secureRaft() error {
 	}
 	for _, pair := range keeper.Server().Certificates {
 		if id, named := authority.NodeID(pair.Leaf); named && id != n.cfg.NodeID {
-			return n.blamed(&port, &certs.Error{
+			return blamed(n.cfg, &port, &certs.Error{
 				Property: "ssl.keystore.location", Why: fmt.Sprintf("the certificate is for node %d, and this is node %d, so the others would refuse it", id, n.cfg.NodeID),
 				Hint: fmt.Sprintf("take the file that 'chronik-server cert node --id %d' makes", n.cfg.NodeID),
 			})
