@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ type benchmark struct {
 	linger     time.Duration
 	inFlight   int
 
+	batch int // the most bytes that the topic takes in a batch
 	meter *meter
 }
 
@@ -131,15 +133,16 @@ func produceCommand(c *command.Client) *cobra.Command {
 
 func (b *benchmark) producerOptions() []kgo.Opt {
 	return append(records.ProducerOptions(b.codec, b.acks, b.c.Timeout),
-		kgo.ProducerLinger(b.linger), kgo.MaxBufferedRecords(b.inFlight), kgo.ProducerBatchMaxBytes(records.BatchLimit(b.size)))
+		kgo.ProducerLinger(b.linger), kgo.MaxBufferedRecords(b.inFlight))
 }
 
-// ensureTopic makes the topic if it is not there.
+// ensureTopic makes the topic if it is not there, and learns which batches it takes.
 func (b *benchmark) ensureTopic(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.c.Timeout)
 	defer cancel()
 	answer, err := b.c.Admin.CreateTopic(ctx, b.partitions, b.replicas, nil, b.topic)
 	if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
+		b.batch = records.BatchLimit(ctx, b.c, b.topic)
 		return nil
 	}
 	return fmt.Errorf("cannot create %s: %s", b.topic, b.c.KafkaErrorText(err, answer.ErrMessage))
@@ -193,6 +196,7 @@ func (b *benchmark) limit(ctx context.Context) (context.Context, context.CancelF
 func (b *benchmark) produce(ctx context.Context, opts []kgo.Opt, mark func(value []byte, due time.Time), acked func(*kgo.Record, time.Duration)) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	opts = append(slices.Clip(opts), kgo.ProducerBatchMaxBytes(records.FitBatch(b.batch, b.size)))
 	limited, cancel := b.limit(ctx)
 	defer cancel()
 	var handed atomic.Int64

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,11 +100,14 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 			return err
 		}
 		c.Needs = "--producer --topic " + args[0]
+		var batch int // the library asks for it when the first record is written
+		limit := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(cmp.Or(batch, batchBytes)) })
 		return c.Run(cmd, true, func(ctx context.Context) error {
 			if err := c.hasPartition(ctx, args[0], p.partition); err != nil {
 				return err
 			}
-			return c.produceAll(ctx, args[0], p.quiet, opts, func() (*kgo.Record, error) {
+			batch = BatchLimit(ctx, c.Client, args[0])
+			return c.produceAll(ctx, args[0], p.quiet, &sender{c: c, opts: opts, batch: batch}, func() (*kgo.Record, error) {
 				r, err := next()
 				if err == nil {
 					if r.Topic = args[0]; !p.placed() {
@@ -116,7 +120,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 				}
 				return r, err
 			})
-		}, opts...)
+		}, append(opts, limit)...)
 	}
 	return cmd
 }
@@ -280,7 +284,7 @@ type production struct {
 }
 
 // produceAll writes records until next says io.EOF, waits for all acknowledgements, and unless quiet says where they are.
-func (c *client) produceAll(ctx context.Context, topic string, quiet bool, opts []kgo.Opt, next func() (*kgo.Record, error)) error {
+func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *sender, next func() (*kgo.Record, error)) error {
 	reading, enough := context.WithCancel(ctx)
 	defer enough()
 	// Records that were read are written even if the user stops the command, unless an earlier one has failed: the topic must have the
@@ -318,7 +322,7 @@ func (c *client) produceAll(ctx context.Context, topic string, quiet bool, opts 
 		p.Records++
 		p.First, p.Last = min(p.First, r.Offset), max(p.Last, r.Offset)
 	}
-	s := &sender{c: c, opts: opts, sent: d.Sent, acked: acked}
+	s.sent, s.acked = d.Sent, acked
 	defer s.close()
 	ended := make(chan struct{})
 	var watching sync.WaitGroup

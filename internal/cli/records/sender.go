@@ -11,15 +11,8 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-const (
-	batchBytes   = 1_000_012 // the client library's limit of a batch, which every topic takes that has Kafka's defaults
-	requestBytes = 100 << 20 // the greatest request, by the default of socket.request.max.bytes
-	requestRest  = 1 << 10   // more than the bytes of a request beside its only record
-	readAhead    = 8 << 20   // the bytes of the records that are read and not handed to the client
-)
-
-// BatchLimit is the limit of a batch that a record of the given size fits: where it is larger than a batch of the library's, it has one of its own.
-func BatchLimit(size int) int32 { return int32(min(max(batchBytes, size+requestRest), requestBytes)) }
+// readAhead is the bytes of the records that are read and not handed to the client.
+const readAhead = 8 << 20
 
 // recordSize returns an upper estimate of a record's size in a batch.
 func recordSize(r *kgo.Record) int {
@@ -36,6 +29,7 @@ func recordSize(r *kgo.Record) int {
 type sender struct {
 	c     *client
 	opts  []kgo.Opt // of a producer
+	batch int       // the limit of the client's batches
 	sent  func()
 	acked func(*kgo.Record, error)
 	large atomic.Pointer[kgo.Client] // nil: there was no such record yet
@@ -57,7 +51,7 @@ func (s *sender) abandon() {
 
 func (s *sender) send(ctx context.Context, r *kgo.Record) error {
 	s.sent()
-	if recordSize(r) <= batchBytes-requestRest {
+	if recordSize(r) <= s.batch-requestRest {
 		s.c.Kafka.Produce(ctx, r, s.acked)
 		return nil
 	}
