@@ -3,10 +3,7 @@ package replica
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"runtime/debug"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -49,10 +46,12 @@ type modelBroker struct {
 
 	lead        *leadership // nil while it does not lead
 	leaderEpoch int32
-	keptTo      int64 // the watermark at its last look: it must not fall
-	shownTo     int64 // the records below it were compared with those that consumers have read
+	keptTo      int64   // the watermark at its last look: it must not fall
+	shownTo     int64   // the records below it were compared with those that consumers have read
+	waiting     []int64 // the ends of the writes with acks=all that the watermark has not reached
 
 	fetch *modelFetch // the one under way, nil if there is none
+	cutIn int32       // the leader epoch in which the last answer had it cut its log, -1 if that did not
 }
 
 // modelFetch is a fetch on its way to the leader, and then its answer on the way back.
@@ -94,6 +93,7 @@ type modelCluster struct {
 	committed   []modelRecord   // what consumers may have read: below any watermark that a leader ever had
 	committedIn []int32         // the leader epoch in which each record was first below the watermark
 	leaders     map[int32]int32 // of each epoch that has records
+	elected     time.Time       // the last election
 	trace       uint64
 	reached     map[string]int
 }
@@ -117,7 +117,7 @@ func newModel(t testing.TB, seed uint64) *modelCluster {
 	p := &metadata.Partition{Leader: 1, Durable: replicas > 1 && m.rnd.IntN(2) == 0}
 	spares := m.rnd.IntN(2)
 	for id := int32(1); id <= int32(replicas+spares); id++ {
-		b := &modelBroker{id: id, leaderEpoch: -1}
+		b := &modelBroker{id: id, leaderEpoch: -1, cutIn: -1}
 		m.brokers = append(m.brokers, b)
 		m.start(b)
 		m.unfence(b)
@@ -154,7 +154,25 @@ func (m *modelCluster) commit(recs []*metadatav1.Record) {
 		return
 	}
 	img, _ := m.image().Apply(m.image().Index()+1, recs)
+	m.noteElection(m.partition(), img.Partition(m.topic, 0))
 	m.images = append(m.images, img)
+}
+
+// noteElection counts the kinds of elections, if there is one between two states of the partition.
+func (m *modelCluster) noteElection(before, after *metadata.Partition) {
+	if before == nil || after.Leader == before.Leader || after.Leader == metadata.NoLeader {
+		return
+	}
+	m.sometimes(m.now.Sub(m.elected) < 100*time.Millisecond, "two elections within 100 ms")
+	m.sometimes(len(before.ISR) == 0 && slices.Contains(before.ELR, after.Leader), "a member of the ELR is elected while the ISR is empty")
+	m.elected = m.now
+}
+
+// sometimes counts a situation if it has come up.
+func (m *modelCluster) sometimes(ok bool, situation string) {
+	if ok {
+		m.reached[situation]++
+	}
 }
 
 func (m *modelCluster) decide(c *clusterv1.Command) *clusterv1.Answer {
@@ -234,13 +252,14 @@ func (m *modelCluster) see(b *modelBroker, image int) {
 	case b.broken:
 		b.lead, b.leaderEpoch = nil, p.LeaderEpoch
 	case p.Leader == b.id && p.LeaderEpoch == b.leaderEpoch && b.lead != nil:
+		m.sometimes(len(p.ISR) == 1 && len(b.lead.isr) > 1 && len(b.waiting) > 0, "the ISR shrinks to the leader while a write waits")
 		b.lead.follow(p, m.minISR(m.images[image]))
 	case p.Leader == b.id:
 		b.leaderEpoch = p.LeaderEpoch
 		b.log.begin(p.LeaderEpoch, b.log.End())
 		b.lead = lead(b.id, p, m.minISR(m.images[image]), b.log.End(), m.now)
 		b.keptTo, b.shownTo = b.watermark, b.log.start
-		b.fetch = nil
+		b.fetch, b.waiting = nil, nil
 		m.checkLeader(b, p)
 	default:
 		b.lead, b.leaderEpoch = nil, p.LeaderEpoch
@@ -256,6 +275,7 @@ func (m *modelCluster) checkLeader(b *modelBroker, p *metadata.Partition) {
 	if n < 0 {
 		n = len(m.committed)
 	}
+	m.sometimes(b.log.End() > int64(len(m.committed)), "a leader begins with records above every earlier watermark")
 	if b.log.start > m.deleted {
 		m.fail("the log of broker %d begins at %d, and records were deleted up to %d", b.id, b.log.start, m.deleted)
 	}
@@ -291,13 +311,23 @@ func (m *modelCluster) advance(b *modelBroker) {
 			m.fail("broker %d shows another record at offset %d", b.id, b.shownTo)
 		}
 	}
+	m.answerWrites(b)
+}
+
+// answerWrites ends the writes with acks=all that wait at a leader: they are acknowledged below its watermark, and refused when too few replicas are left.
+func (m *modelCluster) answerWrites(b *modelBroker) {
+	b.waiting = slices.DeleteFunc(b.waiting, func(end int64) bool { return end <= b.watermark })
+	if len(b.waiting) > 0 && !b.lead.stillEnough() {
+		m.reached["too few replicas after the append"]++
+		b.waiting = nil
+	}
 }
 
 // step is one event. Its name goes into the trace.
 func (m *modelCluster) step() {
 	b := m.brokers[m.rnd.IntN(len(m.brokers))]
 	name := ""
-	switch n := m.rnd.IntN(111); {
+	switch n := m.rnd.IntN(112); {
 	case n < 20:
 		name = m.produce(b)
 	case n < 32:
@@ -331,6 +361,8 @@ func (m *modelCluster) step() {
 		name = m.copyDisk(b)
 	case n < 110:
 		name = m.late(b)
+	case n < 111:
+		name = m.seesaw()
 	default:
 		name = m.alter("write.caching", fmt.Sprint(!m.caching(len(m.images)-1)))
 	}
@@ -366,6 +398,7 @@ func (m *modelCluster) late(b *modelBroker) string {
 
 func (m *modelCluster) produce(b *modelBroker) string {
 	if !b.up || b.lead == nil {
+		m.sometimes(b.up && m.leaders[b.leaderEpoch-1] == b.id, "a deposed leader refuses a write")
 		return "no leader"
 	}
 	if other, ok := m.leaders[b.leaderEpoch]; ok && other != b.id {
@@ -378,6 +411,9 @@ func (m *modelCluster) produce(b *modelBroker) string {
 		batch[i] = modelRecord{epoch: b.leaderEpoch, value: m.values, batch: b.log.End()}
 	}
 	b.log.append(batch)
+	if b.lead.enough() { // else it is a write with acks=1
+		b.waiting = append(b.waiting, b.log.End())
+	}
 	m.advance(b)
 	return "produce"
 }
@@ -478,7 +514,11 @@ func (m *modelCluster) serve(f *modelFetch) {
 		f.refused = true
 		return
 	}
+	leaving := l.lead.asked != nil && slices.Contains(l.lead.isr, f.Broker) && !slices.Contains(l.lead.asked, f.Broker)
+	m.sometimes(leaving && f.Flushed == l.log.End(), "a follower catches up while it is being taken out of the ISR")
+	before := l.watermark
 	m.advance(l)
+	m.sometimes(l.leaderEpoch > 0 && before < l.lead.epochStart && l.watermark > before, "a follower's fetch commits records of an earlier leader")
 	f.log.Watermark = l.watermark
 	if f.End == l.log.End() {
 		return
@@ -509,6 +549,9 @@ func (m *modelCluster) take(b *modelBroker, f *modelFetch) {
 		if at < b.watermark {
 			m.fail("broker %d cuts its log at %d, below its watermark", b.id, at)
 		}
+		m.sometimes(at < b.log.End(), "a follower removes records")
+		m.sometimes(b.cutIn == f.LeaderEpoch, "a follower needs a second round to find where the logs part")
+		b.cutIn = f.LeaderEpoch
 		if !b.log.cut(at) {
 			m.fail("broker %d cuts its log at %d, inside a batch", b.id, at)
 		}
@@ -519,6 +562,7 @@ func (m *modelCluster) take(b *modelBroker, f *modelFetch) {
 		}
 		b.log.anew(at)
 	case takeRecords:
+		b.cutIn = -1
 		for _, batch := range f.batches {
 			if !b.log.append(batch) {
 				m.fail("broker %d gets records that do not continue its log: %v", b.id, batch)
@@ -711,49 +755,4 @@ func (m *modelCluster) run(steps int) {
 		m.step()
 	}
 	m.heal()
-}
-
-// TestReplicationModel runs schedules of the protocol, TEST_SCHEDULES of them. None loses or changes a record that a consumer may have read, and each
-// comes to rest.
-func TestReplicationModel(t *testing.T) {
-	schedules := uint64(20_000)
-	if testing.Short() {
-		schedules = 2_000
-	}
-	if s := os.Getenv("TEST_SCHEDULES"); s != "" {
-		var err error
-		if schedules, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // much is allocated and little kept: it takes half the time
-	reached := map[string]int{}
-	for seed := range schedules {
-		m := newModel(t, seed)
-		m.run(200)
-		for what, n := range m.reached {
-			reached[what] += n
-		}
-	}
-	for _, what := range []string{
-		"leaderships", "diverged", "ISR changes", "fenced", "power lost with unsynced records", "a log begins inside a batch", "started anew", "changes of the min ISR",
-		"reassignments", "replicas removed", "logs that failed", "logs made anew", "logs recovered", "older disks", "flushes that failed unseen", "logs compared",
-	} {
-		if reached[what] == 0 {
-			t.Errorf("no schedule has reached: %s", what)
-		}
-	}
-	t.Log(reached)
-}
-
-// TestReplicationModelRepeats runs a schedule twice.
-func TestReplicationModelRepeats(t *testing.T) {
-	for seed := range uint64(20) {
-		a, b := newModel(t, seed), newModel(t, seed)
-		a.run(200)
-		b.run(200)
-		if a.trace != b.trace {
-			t.Fatalf("seed %d: two runs of the same schedule differ", seed)
-		}
-	}
 }
