@@ -22,7 +22,7 @@ import (
 )
 
 // TestSchedules runs seeds: TEST_SEEDS=N or A-B, or TEST_SEED=N, TEST_TIMES times each. A schedule makes faults for 30 seconds of fake time, with -short for
-// 10, or for TEST_SECONDS.
+// 10, or for TEST_SECONDS. A seed does not fix the order in which goroutines run, so a red one is run again, to tell how often it is red.
 func TestSchedules(t *testing.T) {
 	first, last, times, duration := 1, 30, 1, 30*time.Second
 	if testing.Short() {
@@ -45,32 +45,47 @@ func TestSchedules(t *testing.T) {
 		times = number(t, s)
 	}
 	var mu sync.Mutex
-	red := map[int]int{}
+	runs, red := map[int]int{}, map[int]int{} // by seed
 	before := cputime.Used()
 	t.Cleanup(func() {
-		seeds := last - first + 1
-		fmt.Printf("%d seeds, %.1f CPU-seconds each\n", seeds*times, (cputime.Used()-before).Seconds()/float64(seeds*times))
-		checkReached(t, seeds)
+		all := 0
+		for _, n := range runs {
+			all += n
+		}
+		fmt.Printf("%d seeds, %.1f CPU-seconds each\n", all, (cputime.Used()-before).Seconds()/float64(max(1, all)))
+		checkReached(t, len(runs))
 		for _, seed := range slices.Sorted(maps.Keys(red)) {
-			fmt.Printf("seed %d was red %d of %d times; to run it again: TEST_SEED=%d TEST_TIMES=20 make sim\n", seed, red[seed], times, seed)
+			fmt.Printf("seed %d was red %d of %d times; to run it again: TEST_SEED=%d TEST_TIMES=%d make sim\n", seed, red[seed], runs[seed], seed, timesOfRed)
 		}
 	})
+	// run runs a seed once, and reports whether it is to be run again.
+	run := func(t *testing.T, seed int) (again bool) {
+		green := t.Run("run", func(t *testing.T) {
+			bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
+		})
+		mu.Lock()
+		defer mu.Unlock()
+		if runs[seed]++; !green {
+			red[seed]++
+		}
+		return times == 1 && red[seed] > 0 && runs[seed] < timesOfRed && len(red) <= fewRed
+	}
 	for seed := first; seed <= last; seed++ {
 		for range times {
 			t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 				t.Parallel()
-				defer func() {
-					if t.Failed() {
-						mu.Lock()
-						red[seed]++
-						mu.Unlock()
-					}
-				}()
-				bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
+				for again := true; again; {
+					again = run(t, seed)
+				}
 			})
 		}
 	}
 }
+
+const (
+	timesOfRed = 20 // how often a red seed is run
+	fewRed     = 3  // if more seeds are red, the fault is easy to meet, and none is run again
+)
 
 // situations are those in which bugs of replication may be, so that schedules have to get there: see invariant.Sometimes.
 var situations = []string{
