@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"runtime"
 	"testing"
 
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -128,6 +129,7 @@ func BenchmarkDecode(b *testing.B) {
 	}
 }
 
+// BenchmarkSnapshot is that of 100,000 partitions.
 func BenchmarkSnapshot(b *testing.B) {
 	img, _ := bigImage(b, 10_000)
 	var data bytes.Buffer
@@ -135,20 +137,34 @@ func BenchmarkSnapshot(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.Run("write", func(b *testing.B) {
-		b.ReportMetric(float64(data.Len()), "bytes")
 		for b.Loop() {
 			if err := metadata.WriteSnapshot(io.Discard, img); err != nil {
 				b.Fatal(err)
 			}
 		}
+		b.ReportMetric(float64(data.Len())/(1<<20), "file-MiB")
 	})
 	b.Run("read", func(b *testing.B) {
+		var restored *metadata.Image
+		before := liveHeap()
 		for b.Loop() {
-			if _, err := metadata.ReadSnapshot(bytes.NewReader(data.Bytes())); err != nil {
+			var err error
+			if restored, err = metadata.ReadSnapshot(bytes.NewReader(data.Bytes())); err != nil {
 				b.Fatal(err)
 			}
 		}
+		b.ReportMetric((liveHeap()-before)/(1<<20), "heap-MiB")
+		runtime.KeepAlive(restored)
 	})
+	runtime.KeepAlive(img) // or its memory would be set against that of the restored one
+}
+
+// liveHeap returns the bytes of the heap that are in use.
+func liveHeap() float64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
 }
 
 // BenchmarkDiff is that of a restored image of 100,000 partitions with one change.
