@@ -17,6 +17,7 @@ var mutants = []mutanttest.Mutant{
 	{"cluster-wiped-disk-votes", "a node with an empty disk votes as the one that it was before", "TestWipedFounderHasNoVote|TestBootstrapDecision"},
 	{"cluster-new-request-id", "the retry of a command has another id", "TestRetryGetsTheSameTopicID"},
 	{"cluster-two-registrations-at-once", "an entry registers a broker and has another command that needs its epoch", "TestRegistrationsShareAnEntryWithNobodyElse"},
+	{"cluster-answers-before-its-image", "a node answers a command before its own image has the effect", "TestAnyNodeTakesCommandsAndReadsItsWrites"},
 }
 
 func TestMutants(t *testing.T) { mutanttest.Run(t, mutants, "-test.timeout=60s", "-test.count=3") }

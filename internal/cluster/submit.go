@@ -121,7 +121,7 @@ func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.Timing.CatchUp)
 	defer cancel()
 	defer context.AfterFunc(c.runCtx, cancel)()
-	if c.images.awaitIndex(ctx, index) != nil {
+	if !invariant.Mutant("cluster-answers-before-its-image") && c.images.awaitIndex(ctx, index) != nil {
 		c.m.catchUpMissed.Inc()
 	}
 }

@@ -198,6 +198,9 @@ func (s *shard[M]) load(ctx context.Context) error {
 	tail := make(chan error, 1)
 	err := s.log.Load(ctx, s.epoch, func(rec Record) error {
 		n++
+		if invariant.Mutant("coordinator-answers-unloaded") {
+			return nil
+		}
 		return m.Apply(rec)
 	}, func(err error) { tail <- err })
 	if err != nil {

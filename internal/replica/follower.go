@@ -85,6 +85,9 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 		}
 		switch act, at := follow(log, &f.Leader, first); {
 		case act != takeRecords:
+			if invariant.Mutant("replica-cuts-at-the-watermark") {
+				at = min(at, f.Partition.hw.Load())
+			}
 			invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")
 			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == startAnew, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)

@@ -149,6 +149,21 @@ func TestAFollowerTakesItsLeadersBounds(t *testing.T) {
 	})
 }
 
+// A follower's watermark is behind the leader's, so records above it may be committed. It keeps all that the leader has too.
+func TestAFollowerCutsByEpochsAlone(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.followed("t")
+		b.take(b.fetched(p, LeaderLog{End: 12, Watermark: 4}, 4, 4, 4))
+		_, epoch := p.LeaderEpoch()
+		b.change(p, func(part *metadata.Partition) { part.LeaderEpoch++ })
+		b.settle()
+		b.take(b.fetched(p, LeaderLog{End: 20, Diverges: true, Epoch: epoch, EpochEnd: 8}))
+		if at, _ := p.Position(epoch + 1); at.End != 8 {
+			t.Errorf("the log ends at %d, and parts from the leader's at 8", at.End)
+		}
+	})
+}
+
 // A leader's log that begins inside a batch has forgotten the epochs before it. What a follower has of that batch may be another history, so it begins anew.
 func TestAFollowerBeginsAnewInsideABatch(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {

@@ -178,6 +178,9 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 		f.fetched, f.endThen = m.now, m.end
 	}
 	f.brokerEpoch, f.end, f.synced, f.start, f.early, f.heard = q.BrokerEpoch, q.End, q.Flushed, q.Start, nil, m.now
+	if invariant.Mutant("replica-follower-vouches-unflushed") {
+		f.synced = q.End
+	}
 	return nil
 }
 
@@ -238,6 +241,9 @@ func (l *leadership) watermark(m *moment) (offset int64, moves bool) {
 		return 0, false
 	}
 	offset = l.claim(m, m.end, m.synced)
+	if invariant.Mutant("replica-leader-vouches-unflushed") {
+		offset = m.end
+	}
 	for i := range l.followers {
 		f := &l.followers[i]
 		if !l.waitsFor(f, m) {

@@ -27,6 +27,14 @@ var mutants = []mutanttest.Mutant{
 	{"replica-settles-before-the-image", "a leader takes an in-sync set over from an answer, and not from the image", "TestTheISRIsThatOfTheImage|TestReplicationModel"},
 	{"replica-renews-unasked", "a failed log is replaced before the controller knows that it has failed", "TestReplicationModel"},
 	{"controller-compares-no-logs", "after all replicas were down the first one to return leads, whatever it has lost", "TestReplicationModel"},
+	{"replica-acks-all-alone", "acks=all is answered when the leader alone has the records", "TestAWriteWaitsForTheInSyncSet"},
+	{"replica-min-isr-at-append-only", "a write is acknowledged although too few replicas are left after its append", "TestAWriteWaitsForTheInSyncSet"},
+	{"replica-reads-above-the-watermark", "consumers get records that are not committed", "TestAWriteWaitsForTheInSyncSet"},
+	{"replica-deposed-acknowledges", "a leader that is deposed acknowledges the writes that wait", "TestCancelAndLostLeadership"},
+	{"replica-appends-in-any-epoch", "a coordinator of an earlier leader epoch may still append", "TestAppendInAnotherEpoch"},
+	{"replica-follower-vouches-unflushed", "what a follower has counts before it is flushed", "TestReplicationModel"},
+	{"replica-leader-vouches-unflushed", "the watermark does not wait for the leader's own flush", "TestReplicationModel"},
+	{"replica-cuts-at-the-watermark", "a follower cuts its log at its own watermark, and not where the epochs part", "TestAFollowerCutsByEpochsAlone"},
 }
 
 func TestMutants(t *testing.T) { mutanttest.Run(t, mutants, "-test.count=5") }

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -121,6 +122,30 @@ func TestAcksOfAMovingPartition(t *testing.T) {
 		b.settle()
 		if !z.Acknowledged(end, false) {
 			t.Error("not acknowledged while the partition is moved off a dead broker")
+		}
+	})
+}
+
+// What the leader alone has is neither acknowledged with acks=all nor read, and it is not when the in-sync set has shrunk below its minimum.
+func TestAWriteWaitsForTheInSyncSet(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.followed("t")
+		b.commit(metadata.ConfigRecord("t", map[string]string{"min.insync.replicas": "2"}))
+		b.change(p, func(part *metadata.Partition) { part.Leader, part.LeaderEpoch = 1, part.LeaderEpoch+1 })
+		b.settle()
+		end := b.append(p, "a")
+		b.settle()
+		if !p.Acknowledged(end, false) || !p.StillInSync() {
+			t.Fatal("the leader has not flushed the record, or is alone")
+		}
+		w := &waiter{}
+		if p.Await(end, true, w) || len(b.read(p, 0)) > 0 {
+			t.Error("the record is acknowledged or read, and the follower lacks it")
+		}
+		b.change(p, func(part *metadata.Partition) { part.ISR = []int32{1} })
+		b.settle()
+		if p.StillInSync() || slices.Contains(w.got, nil) {
+			t.Errorf("one replica is enough; the write was told %v", w.got)
 		}
 	})
 }

@@ -158,7 +158,7 @@ func (p *Partition) InSync() bool { return p.view.Load().inSync }
 // StillInSync reports whether enough replicas are in sync after an append with acks=all. One that is about to enter or leave the in-sync set
 // counts, because the high watermark has waited for it.
 func (p *Partition) StillInSync() bool {
-	if p.InSync() {
+	if p.InSync() || invariant.Mutant("replica-min-isr-at-append-only") {
 		return true
 	}
 	p.mu.Lock()
@@ -218,6 +218,9 @@ func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) err
 
 // AppendInEpoch is AppendLeader for a caller that must append in this leader epoch or not at all.
 func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Notifications) error {
+	if invariant.Mutant("replica-appends-in-any-epoch") {
+		epoch = -1
+	}
 	v := p.view.Load()
 	if err := v.check(epoch); err != nil {
 		return err
@@ -322,6 +325,9 @@ func (p *Partition) Acknowledged(target int64, all bool) bool {
 // watermark. If they are not, it registers w. With write.caching this replica acknowledges an append without a flush. In a reassignment nothing is
 // acknowledged above the high watermark: it ends with another leader, and a partition with one replica promises as much with acks=1 as with acks=all.
 func (p *Partition) Await(target int64, all bool, w Waiter) bool {
+	if invariant.Mutant("replica-acks-all-alone") {
+		all = false
+	}
 	v := p.view.Load()
 	if v.err == nil && p.reached(v, target, all) {
 		return true
@@ -472,6 +478,9 @@ func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
 
 // failWaitersLocked ends all waits with err, and has readers look at the partition again.
 func (p *Partition) failWaitersLocked(n *Notifications, err error) {
+	if invariant.Mutant("replica-deposed-acknowledges") {
+		err = nil
+	}
 	for _, w := range p.waiters {
 		n.completed = append(n.completed, completion{w.w, p, w.target, err})
 	}

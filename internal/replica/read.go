@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -38,6 +39,9 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	}
 	// The watermark is read first. If it rises during the read, the records are still below it.
 	res.HighWatermark, res.LogStart = p.hw.Load(), v.log.Start()
+	if invariant.Mutant("replica-reads-above-the-watermark") {
+		res.HighWatermark = v.log.End()
+	}
 	if q.LastFetchedEpoch > v.epoch {
 		if p.Superseded() {
 			return res, ErrUnknownLeaderEpoch

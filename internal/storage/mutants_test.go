@@ -22,6 +22,10 @@ var mutants = []mutanttest.Mutant{
 	{"cleaner-full-map", "a log counts as clean as far as it was dirty, though the map was full", "TestCompaction"},
 	{"cleaner-tombstones-early", "tombstones go the first time they are met", "TestCompaction"},
 	{"cleaner-forget-producers", "the batches that retries are told from go", "TestCompaction"},
+	{"storage-follower-forgets-producers", "a follower does not learn producers from the batches that it copies", "TestRetriesAtAFormerFollower"},
+	{"producers-short-window", "four batches of a producer are remembered, and five may be in flight", "TestRetriesAtAFormerFollower"},
+	{"storage-truncation-keeps-producers", "batches that a truncation has removed still count as written", "TestRetriesAtAFormerFollower"},
+	{"storage-retention-above-the-bound", "retention deletes records above the high watermark", "TestRetention"},
 }
 
 func TestMutants(t *testing.T) { mutanttest.Run(t, mutants, "-seeds=1000") }

@@ -68,6 +68,33 @@ func TestRetryWithinOneCall(t *testing.T) {
 	}
 }
 
+// A replica that has become leader knows the five batches that a producer may have in flight, but for those that it has cut off.
+func TestRetriesAtAFormerFollower(t *testing.T) {
+	const inFlight = 5
+	batch := func(n int) record.Batch {
+		return makeBatch(batchSpec{records: 1, valueSize: 16, timestamp: 1, pid: 9, seq: int32(n)})
+	}
+	for _, kept := range []int{inFlight, 3} {
+		d := memDirectory(t, vfs.NewMem())
+		l := createLog(t, d, "orders", LogOptions{})
+		for n := range inFlight {
+			if err := l.AppendReplicated([]record.Batch{numbered(batch(n), int64(n), 1)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cut := []Truncation{{Log: l, Offset: int64(kept), LeaderEpoch: 1}}
+		if d.TruncateTo(cut); cut[0].Err != nil {
+			t.Fatal(cut[0].Err)
+		}
+		for n := range inFlight {
+			in := []Append{{Batch: batch(n)}}
+			if err := l.Append(2, in); err != nil || in[0].Err != nil || in[0].BaseOffset != int64(n) || in[0].Duplicate != (n < kept) {
+				t.Errorf("%d batches are kept; the retry of batch %d: %v, %v, offset %d, duplicate %v", kept, n, err, in[0].Err, in[0].BaseOffset, in[0].Duplicate)
+			}
+		}
+	}
+}
+
 // The marker that ends a transaction keeps the producer's window, and closes the transaction.
 func TestTransactionMarkers(t *testing.T) {
 	fsys := vfs.NewMem()

@@ -519,7 +519,7 @@ func (l *Log) restoreProducers(cut *truncation) error {
 		l.noProducers = (*l.segments.Load())[0].base
 	}
 	l.mu.Unlock()
-	if unchanged {
+	if unchanged || invariant.Mutant("storage-truncation-keeps-producers") {
 		return nil
 	}
 	state := producers.New()

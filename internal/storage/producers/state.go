@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -196,7 +197,7 @@ func (s *State) Apply(b record.Batch, now int64) (Change, error) {
 	case b.IsTransactional() && p.txnStart < 0:
 		p.txnStart = b.BaseOffset()
 	}
-	if p.n == window {
+	if p.n == window || invariant.Mutant("producers-short-window") && p.n == window-1 {
 		copy(p.batches[:], p.batches[1:])
 		p.n--
 	}
