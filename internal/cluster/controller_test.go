@@ -50,6 +50,12 @@ func TestAnyNodeTakesCommandsAndReadsItsWrites(t *testing.T) {
 			if _, err := n.create(name); !errors.As(err, &refusal) || refusal.Code != metadata.CodeTopicAlreadyExists {
 				t.Errorf("node %d: the same topic again: %v, want TOPIC_ALREADY_EXISTS", n.id, err)
 			}
+			// Unlike a creation, this does not wait for all brokers.
+			remove := &clusterv1.DeleteTopics{Topics: []*clusterv1.DeleteTopics_Topic{{Name: name}}}
+			_, err = n.c.Submit(t.Context(), &clusterv1.Command{Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: remove}})
+			if err != nil || n.c.Image().TopicByName(name) != nil {
+				t.Errorf("node %d has the topic after its deletion was answered: %v", n.id, err)
+			}
 		}
 		w.agree(time.Second)
 	})

@@ -32,26 +32,6 @@ func (m *modelCluster) move(a *clusterv1.AlterPartitionReassignments_Partition) 
 	}}})
 }
 
-// seesaw hands the leadership on several times, and each leader writes before anybody has fetched. So logs get epochs of which the others know
-// nothing, and one look at the last epoch does not tell where they part. Single steps hardly ever get there.
-func (m *modelCluster) seesaw() string {
-	for range 1 + m.rnd.IntN(4) {
-		p := m.partition()
-		if len(p.ISR) < 2 || len(p.Adding)+len(p.Removing) > 0 || slices.ContainsFunc(m.brokers, (*modelBroker).hasLost) {
-			break
-		}
-		m.move(&clusterv1.AlterPartitionReassignments_Partition{Replicas: slices.Concat(p.Replicas[1:], p.Replicas[:1])})
-		m.decide(&clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: &clusterv1.ElectLeaders{All: true}}})
-		for _, b := range m.brokers {
-			if b.up && !m.controllerCut[b.id] {
-				m.see(b, len(m.images)-1)
-				m.produce(b)
-			}
-		}
-	}
-	return "seesaw"
-}
-
 // remove deletes the broker's replica.
 func (b *modelBroker) remove() {
 	b.lead, b.fetch, b.leaderEpoch = nil, nil, -1

@@ -158,10 +158,13 @@ func (m *modelCluster) commit(recs []*metadatav1.Record) {
 	m.images = append(m.images, img)
 }
 
-// noteElection counts the kinds of elections, if there is one between two states of the partition.
+// noteElection checks and counts an election, if there is one between two states of the partition.
 func (m *modelCluster) noteElection(before, after *metadata.Partition) {
 	if before == nil || after.Leader == before.Leader || after.Leader == metadata.NoLeader {
 		return
+	}
+	if m.absent()[after.Leader] {
+		m.fail("broker %d is elected, and the controller does not hear it", after.Leader)
 	}
 	m.sometimes(m.now.Sub(m.elected) < 100*time.Millisecond, "two elections within 100 ms")
 	m.sometimes(len(before.ISR) == 0 && slices.Contains(before.ELR, after.Leader), "a member of the ELR is elected while the ISR is empty")
@@ -176,7 +179,11 @@ func (m *modelCluster) sometimes(ok bool, situation string) {
 }
 
 func (m *modelCluster) decide(c *clusterv1.Command) *clusterv1.Answer {
-	recs, answer := controller.Decide(m.image(), c, controller.Env{LogEnds: m.logEnds, Absent: m.absent()})
+	return m.decideWithin(controller.Limits{}, c)
+}
+
+func (m *modelCluster) decideWithin(limits controller.Limits, c *clusterv1.Command) *clusterv1.Answer {
+	recs, answer := controller.Decide(m.image(), c, controller.Env{LogEnds: m.logEnds, Absent: m.absent(), Limits: limits})
 	m.commit(recs)
 	m.noteInSync()
 	return answer
@@ -201,6 +208,9 @@ func (m *modelCluster) start(b *modelBroker) {
 		b.brokenIn = p.LeaderEpoch
 	}
 	b.report = nil
+	if p := m.partition(); p != nil && slices.Contains(p.ISR, b.id) && p.Leader != metadata.NoLeader && p.Leader != b.id {
+		m.fail("broker %d has returned, and is in sync beside a leader without having shown it", b.id)
+	}
 }
 
 func (m *modelCluster) unfence(b *modelBroker) {
@@ -289,6 +299,27 @@ func (m *modelCluster) checkLeader(b *modelBroker, p *metadata.Partition) {
 	}
 }
 
+// checkElectable holds every replica that can be elected against what clients were told, whether or not this schedule ever elects it.
+func (m *modelCluster) checkElectable() {
+	p, committed, gone := m.partition(), int64(len(m.committed)), int64(0)
+	for _, to := range m.gone {
+		gone = max(gone, to)
+	}
+	for _, b := range m.brokers {
+		if !slices.Contains(p.ISR, b.id) && !slices.Contains(p.ELR, b.id) || b.hasLost() || b.broken {
+			continue
+		}
+		switch {
+		case b.log.End() < committed:
+			m.fail("broker %d can be elected, and lacks committed records", b.id)
+		case p.Durable && b.log.synced < committed:
+			m.fail("broker %d has not flushed all committed records of a durable partition", b.id)
+		case b.log.start < gone:
+			m.fail("broker %d can be elected, and has records that were deleted up to %d", b.id, gone)
+		}
+	}
+}
+
 // advance moves a leader's watermark.
 func (m *modelCluster) advance(b *modelBroker) {
 	if b.lead == nil {
@@ -327,7 +358,7 @@ func (m *modelCluster) answerWrites(b *modelBroker) {
 func (m *modelCluster) step() {
 	b := m.brokers[m.rnd.IntN(len(m.brokers))]
 	name := ""
-	switch n := m.rnd.IntN(112); {
+	switch n := m.rnd.IntN(113); {
 	case n < 20:
 		name = m.produce(b)
 	case n < 32:
@@ -363,37 +394,16 @@ func (m *modelCluster) step() {
 		name = m.late(b)
 	case n < 111:
 		name = m.seesaw()
+	case n < 112:
+		name = []func(*modelBroker) string{m.blackout, m.deleteWhileAway}[m.rnd.IntN(2)](b)
 	default:
 		name = m.alter("write.caching", fmt.Sprint(!m.caching(len(m.images)-1)))
 	}
 	m.compareLogs()
+	m.checkElectable()
 	for _, n := range []int64{int64(len(name)), int64(b.id), b.log.start, b.log.End(), b.watermark, int64(len(m.images))} {
 		m.trace = (m.trace ^ uint64(n)) * 0x100000001b3 // FNV
 	}
-}
-
-// late is a leader that gets answers of the controller, but no image, while its followers are slow. In the end it may stop.
-func (m *modelCluster) late(b *modelBroker) string {
-	if !b.up || b.lead == nil {
-		return "no leader"
-	}
-	m.now = m.now.Add(modelLag)
-	for range 12 {
-		switch m.rnd.IntN(6) {
-		case 0:
-			m.alterMinISR()
-		case 1:
-			m.produce(b)
-			m.sync(b)
-		default:
-			m.moveRequest(b)
-		}
-	}
-	if m.rnd.IntN(2) == 0 {
-		m.crash(b)
-		m.fence(b)
-	}
-	return "late images"
 }
 
 func (m *modelCluster) produce(b *modelBroker) string {
@@ -601,7 +611,11 @@ func (m *modelCluster) moveRequest(b *modelBroker) string {
 	if m.controllerCut[b.id] {
 		return "request waits"
 	}
-	answer := m.decide(&clusterv1.Command{Kind: &clusterv1.Command_AlterPartition{AlterPartition: r.command}})
+	var limits controller.Limits
+	if m.rnd.IntN(20) == 0 {
+		limits.EntryBytes = 1 // changes of other partitions have filled the entry
+	}
+	answer := m.decideWithin(limits, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartition{AlterPartition: r.command}})
 	r.answer = &clusterv1.AlterPartitionAnswer_Partition{Code: answer.GetCode()}
 	if parts := answer.GetAlterPartition().GetPartitions(); len(parts) > 0 {
 		r.answer = parts[0]
