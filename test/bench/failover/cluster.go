@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -69,6 +70,22 @@ func (c *cluster) restart(ctx context.Context, n *proctest.Node) error {
 		return err
 	}
 	return n.WaitReady(ctx)
+}
+
+// restartAll stops and starts one node after another, each when the one before is in sync again.
+func (c *cluster) restartAll(ctx context.Context) error {
+	for _, n := range c.Nodes {
+		if err := n.Stop(); err != nil {
+			return fmt.Errorf("stop of node %d: %w", n.ID, err)
+		}
+		if err := c.restart(ctx, n); err != nil {
+			return err
+		}
+		if _, err := c.inSync(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // inSync waits until every partition has all replicas in sync, and returns the topics.

@@ -62,28 +62,37 @@ func run(ctx context.Context, bin string, repeats int, only, page, logs string) 
 		fmt.Fprintf(&table, format+"\n", args...)
 	}
 	say("Before: %s.\n", rig.Machine())
-	say("| what happens to the leader | median | worst | if it is Raft leader too: median | worst | repeats | load |")
-	say("|---|---|---|---|---|---|---|")
+	say("| what happens to the leader | median | worst | bars | if it is Raft leader too: median | worst | bars | repeats | load | |")
+	say("|---|---|---|---|---|---|---|---|---|---|")
+	missed := 0
 	for _, r := range rows {
 		if !strings.Contains(r.name, only) {
 			continue
 		}
 		var cells []string
-		for _, raft := range []bool{false, true} {
+		verdict := ""
+		for i, raft := range []bool{false, true} {
 			times, err := r.measure(ctx, bin, filepath.Join(logs, fmt.Sprintf("%s-%v", strings.ReplaceAll(r.name, " ", "-"), raft)), raft, r.repeats(repeats))
 			if err != nil {
 				return fmt.Errorf("%s: %w", r.name, err)
 			}
-			cells = append(cells, text(rig.Median(times)), text(slices.Max(times)))
+			median, worst, bar := rig.Median(times).Milliseconds(), slices.Max(times).Milliseconds(), r.bars[i]
+			cells = append(cells, fmt.Sprintf("%d ms | %d ms | <= %d, %d", median, worst, bar.median, bar.worst))
+			if median > bar.median || worst > bar.worst {
+				verdict = "MISSED"
+			}
 		}
-		say("| %s | %s | %d | %s |", r.name, strings.Join(cells, " | "), r.repeats(repeats), rig.LoadAverage())
+		if verdict != "" {
+			missed++
+		}
+		say("| %s | %s | %d | %s | %s |", r.name, strings.Join(cells, " | "), r.repeats(repeats), rig.LoadAverage(), verdict)
 	}
-	missed := 0
 	if strings.Contains("slow followers", only) {
-		var err error
-		if missed, err = slowFollowers(ctx, bin, filepath.Join(logs, "slow"), say); err != nil {
+		n, err := slowFollowers(ctx, bin, filepath.Join(logs, "slow"), say)
+		if err != nil {
 			return err
 		}
+		missed += n
 	}
 	say("\nAfter: %s.", rig.Machine())
 	if page != "" {

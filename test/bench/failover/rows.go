@@ -6,8 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
 	"github.com/chronik-stream/chronik/test/proctest"
@@ -21,30 +24,41 @@ type row struct {
 	lasts time.Duration // how long it is watched after the fault
 	// measured is what the time is taken of: a probe of each partition unless it is set.
 	measured func(ctx context.Context, c *cluster, n *proctest.Node, fault func() error) (time.Duration, error)
-	rare     bool // repeated a third as often
+	fewer    int  // if it is set, the repeats are divided by it
 	anew     bool // each repeat has a cluster of its own: a node that was hit is not trusted for some minutes
 	tls      bool // between the nodes
+	bars     bars
 }
+
+// bar is how long something may take, in milliseconds.
+type bar struct{ median, worst int64 }
+
+// bars are those of a node that is no Raft leader, and of one that is.
+type bars [2]bar
+
+var (
+	killed = bars{{100, 1000}, {150, 1000}}
+	silent = bars{{600, 1200}, {1000, 1500}}
+)
+
+// always are the bars of a row in which it does not matter who is Raft leader.
+func always(median, worst int64) bars { return bars{{median, worst}, {median, worst}} }
 
 var rows = []row{
-	{name: "kill -9", fault: kill, lasts: 1500 * time.Millisecond},
-	{name: "SIGSTOP", fault: pause, lasts: 3 * time.Second},
-	{name: "cut cable", fault: cut, lasts: 3 * time.Second},
-	{name: "data disk frozen", fault: freeze, lasts: 4 * time.Second, anew: true},
-	{name: "stop", fault: stop, lasts: time.Second},
-	{name: "rolling restart", measured: rollingRestart, rare: true},
-	{name: "kill -9 with 2000 partitions led by the node, until all are writable", fault: kill, measured: manyPartitions, rare: true},
-	{name: "kill -9 of a group's coordinator, until a commit", fault: kill, measured: groupCommits},
-	{name: "kill -9, mutual TLS between the nodes", fault: kill, lasts: 1500 * time.Millisecond, rare: true, tls: true},
-	{name: "SIGSTOP, mutual TLS between the nodes", fault: pause, lasts: 3 * time.Second, rare: true, tls: true},
+	{name: "kill -9", fault: kill, lasts: 1500 * time.Millisecond, bars: killed},
+	{name: "SIGSTOP", fault: pause, lasts: 3 * time.Second, bars: silent},
+	{name: "cut cable", fault: cut, lasts: 3 * time.Second, bars: silent},
+	{name: "data disk frozen", fault: freeze, lasts: 4 * time.Second, anew: true, bars: always(1500, 2000)},
+	{name: "stop", fault: stop, lasts: time.Second, bars: always(50, 200)},
+	{name: "rolling restart", measured: rollingRestart, fewer: 3, bars: always(50, 200)},
+	{name: "after a rolling restart, until each node leads its share", measured: sharesReturn, fewer: 10, bars: always(30_000, 30_000)},
+	{name: "kill -9 with 2000 partitions led by the node, until all are writable", fault: kill, measured: manyPartitions, fewer: 3, bars: always(1000, 1000)},
+	{name: "kill -9 of a group's coordinator, until a commit", fault: kill, measured: groupCommits, bars: always(1000, 1000)},
+	{name: "kill -9, mutual TLS between the nodes", fault: kill, lasts: 1500 * time.Millisecond, fewer: 3, tls: true, bars: killed},
+	{name: "SIGSTOP, mutual TLS between the nodes", fault: pause, lasts: 3 * time.Second, fewer: 3, tls: true, bars: silent},
 }
 
-func (r *row) repeats(n int) int {
-	if r.rare {
-		return max(1, n/3)
-	}
-	return n
-}
+func (r *row) repeats(n int) int { return max(1, n/max(1, r.fewer)) }
 
 func kill(_ *cluster, n *proctest.Node) (func() error, error) {
 	n.Kill9()
@@ -126,20 +140,24 @@ func (r *row) measure(ctx context.Context, bin, logs string, raft bool, repeats 
 	return times, nil
 }
 
-// rollingRestart stops and starts one node after another, each when the one before is in sync again.
+// rollingRestart returns the longest time without a write while all nodes are restarted.
 func rollingRestart(ctx context.Context, c *cluster, _ *proctest.Node, _ func() error) (time.Duration, error) {
-	return c.longestGap(ctx, func() error {
-		for _, n := range c.Nodes {
-			if err := n.Stop(); err != nil {
-				return fmt.Errorf("stop of node %d: %w", n.ID, err)
-			}
-			if err := c.restart(ctx, n); err != nil {
-				return err
-			}
-			if _, err := c.inSync(ctx); err != nil {
-				return err
-			}
+	return c.longestGap(ctx, func() error { return c.restartAll(ctx) })
+}
+
+// sharesReturn returns how long after a rolling restart every partition is led by its first replica again, without anybody asking for it.
+func sharesReturn(ctx context.Context, c *cluster, _ *proctest.Node, _ func() error) (time.Duration, error) {
+	if err := c.restartAll(ctx); err != nil {
+		return 0, err
+	}
+	displaced := func(p kadm.PartitionDetail) bool { return p.Leader != p.Replicas[0] }
+	for began := time.Now(); ; {
+		topics, err := c.inSync(ctx)
+		if err != nil || !slices.ContainsFunc(topics[topic].Partitions.Sorted(), displaced) {
+			return time.Since(began), err
 		}
-		return nil
-	})
+		if err := rig.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return 0, err
+		}
+	}
 }
