@@ -36,7 +36,7 @@ func (m *modelCluster) copyDisk(b *modelBroker) string {
 
 // kill ends a broker's process. Its machine goes on.
 func (m *modelCluster) kill(b *modelBroker) string {
-	if b.broken || slices.ContainsFunc(m.brokers, (*modelBroker).hasLost) || !m.spare(b) {
+	if slices.ContainsFunc(m.brokers, func(other *modelBroker) bool { return other.broken || other.hasLost() }) || !m.spare(b) {
 		return "kill"
 	}
 	switch lost := b.log.End() - b.log.synced; {
@@ -53,12 +53,18 @@ func (m *modelCluster) kill(b *modelBroker) string {
 	return "kill"
 }
 
-// noteInSync looks whether a broker has what it had lost.
-func (m *modelCluster) noteInSync() {
+// noteLosses looks whether a broker has again what it had lost, and whether a loss of power counts after all: a leader that begins to cache goes by what a
+// follower has last told it.
+func (m *modelCluster) noteLosses() {
+	p := m.partition()
+	if p == nil {
+		return
+	}
 	for _, b := range m.brokers {
-		if p := m.partition(); b.worn && b.up && p != nil && keeps(p, b.id) {
+		if b.worn && b.up && keeps(p, b.id) && (!p.Durable || b.log.synced >= int64(len(m.committed))) {
 			b.worn = false
 		}
+		b.lossy = b.lossy || b.dark && !p.Durable
 	}
 }
 
@@ -71,13 +77,14 @@ func (m *modelCluster) absent() map[int32]bool {
 	return absent
 }
 
-// logEnds is controller.Env.LogEnds: the replicas answer that know that nobody leads.
+// logEnds is controller.Env.LogEnds: the replicas answer that know that nobody leads. As in a cluster, only the process of an active broker is asked.
 func (m *modelCluster) logEnds(q controller.Inquiry) (map[int32]controller.LogEnd, bool) {
 	ends, missing := map[int32]controller.LogEnd{}, q.Down > 0
 	for _, id := range q.Replicas {
 		b := m.broker(id)
 		p := m.images[b.seen].Partition(m.topic, 0)
-		if !b.up || m.controllerCut[id] || p == nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != q.LeaderEpoch {
+		registered := m.image().Broker(id)
+		if !b.up || !registered.Active() || registered.Epoch != b.epoch || m.controllerCut[id] || p == nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != q.LeaderEpoch {
 			missing = true
 			continue
 		}

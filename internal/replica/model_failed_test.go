@@ -14,14 +14,21 @@ func (m *modelCluster) failLog(b *modelBroker) string {
 	switch {
 	case !b.up || p == nil || !slices.Contains(p.Replicas, b.id):
 		return "no log"
-	case !b.broken && (m.rnd.IntN(4) > 0 || slices.ContainsFunc(m.brokers, (*modelBroker).hasLost)):
-		return m.assign(b) // a log does not fail while another one has lost records and nobody knows: it may be the last one that has them
+	case !b.broken && (m.rnd.IntN(4) > 0 || m.lastCopyIsUnknown()):
+		return m.assign(b) // no log fails then: with all copies gone nothing can be kept
 	case !b.broken:
 		b.broken, b.brokenIn, b.lead, b.fetch = true, p.LeaderEpoch, nil, nil
 		m.reached["logs that failed"]++
 		return "the log fails"
 	}
 	return m.reportFailed(b)
+}
+
+// lastCopyIsUnknown reports whether the controller cannot know which replicas have all records: one has lost some and it is not told yet, or all that it
+// counted on have.
+func (m *modelCluster) lastCopyIsUnknown() bool {
+	p := m.partition()
+	return len(p.ISR)+len(p.ELR) == 0 || slices.ContainsFunc(m.brokers, (*modelBroker).hasLost)
 }
 
 // reportFailed tells the controller of a log that has failed. A report may come late, or twice.

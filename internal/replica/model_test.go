@@ -30,7 +30,8 @@ type modelBroker struct {
 	id    int32
 	up    bool
 	boot  int   // rises when the machine loses power
-	lossy bool  // it has lost power with write.caching, and has not registered since
+	dark  bool  // it has lost power, and has not registered since
+	lossy bool  // that, with write.caching
 	worn  bool  // it has lost records without a sign of that, and has not been in sync since (model_disk_test.go)
 	kept  bool  // its process has been in sync
 	epoch int64 // with which its process has registered
@@ -185,13 +186,13 @@ func (m *modelCluster) decide(c *clusterv1.Command) *clusterv1.Answer {
 func (m *modelCluster) decideWithin(limits controller.Limits, c *clusterv1.Command) *clusterv1.Answer {
 	recs, answer := controller.Decide(m.image(), c, controller.Env{LogEnds: m.logEnds, Absent: m.absent(), Limits: limits})
 	m.commit(recs)
-	m.noteInSync()
+	m.noteLosses()
 	return answer
 }
 
 // start begins a broker's process: it registers, fenced.
 func (m *modelCluster) start(b *modelBroker) {
-	b.up, b.lead, b.fetch, b.leaderEpoch, b.kept = true, nil, nil, -1, false
+	b.up, b.epoch, b.lead, b.fetch, b.leaderEpoch, b.kept = true, -1, nil, nil, -1, false
 	incarnation, directory := metadata.ID{0: 2, 1: byte(b.id), 7: byte(len(m.images) >> 8), 8: byte(len(m.images))}, modelDirectory(b.id)
 	answer := m.decide(&clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{RegisterBroker: &clusterv1.RegisterBroker{Request: &clusterv1.RegisterRequest{
 		NodeId: b.id, Incarnation: incarnation[:], ClusterId: "model", Generation: 1, PreviousBrokerEpoch: -1, BootId: fmt.Sprint("boot", b.boot),
@@ -200,7 +201,7 @@ func (m *modelCluster) start(b *modelBroker) {
 	if answer.GetCode() != 0 {
 		m.fail("broker %d cannot register: %s", b.id, answer.GetMessage())
 	}
-	b.epoch, b.lossy = m.image().Broker(b.id).Epoch, false
+	b.epoch, b.dark, b.lossy = m.image().Broker(b.id).Epoch, false, false
 	b.seen = len(m.images) - 1
 	if p := m.partition(); p != nil && !slices.Contains(p.Replicas, b.id) {
 		b.remove()
@@ -665,7 +666,7 @@ func (m *modelCluster) crash(b *modelBroker) string {
 		return m.kill(b)
 	}
 	b.boot++
-	b.lossy = !durable
+	b.dark, b.lossy = true, !durable
 	if lost := b.log.End() - b.log.synced; lost > 0 {
 		m.reached["power lost with unsynced records"]++
 		b.log.losePower(b.log.End() - m.rnd.Int64N(lost+1))
@@ -675,8 +676,12 @@ func (m *modelCluster) crash(b *modelBroker) string {
 }
 
 // spare reports whether a partition that is not durable survives the loss of b's unsynced records: another member of the ISR has everything, and the
-// minimum ISR is such that this member can lead even if it stops before b is known to have stopped.
+// minimum ISR is such that this member can lead even if it stops before b is known to have stopped. A min ISR of two bears one replica that has
+// lost records unnoticed, and no other loss beside it.
 func (m *modelCluster) spare(b *modelBroker) bool {
+	if slices.ContainsFunc(m.brokers, func(other *modelBroker) bool { return other.worn }) {
+		return false
+	}
 	return !m.minISRs && m.minISR(m.image()) > 1 && slices.ContainsFunc(m.partition().ISR, func(id int32) bool { return id != b.id && !m.broker(id).hasLost() && !m.broker(id).broken })
 }
 
