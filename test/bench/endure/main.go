@@ -24,6 +24,7 @@ type options struct {
 	kafka    bool
 	restarts int
 	steady   time.Duration
+	phase    string
 }
 
 func main() {
@@ -36,6 +37,7 @@ func main() {
 	flag.BoolVar(&o.kafka, "kafka", true, "measure Apache Kafka too")
 	flag.IntVar(&o.restarts, "restarts", 1000, "how often a node is restarted")
 	flag.DurationVar(&o.steady, "steady", 30*time.Minute, "how long three nodes are under full load; a tenth of that with hostile clients, and a third beside a build")
+	flag.StringVar(&o.phase, "phase", "", "run the phases of full load whose names contain this: alone, hostile, build")
 	write := flag.String("write", "", "the page whose table is written")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -46,6 +46,9 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		{"and hostile clients at one of them", o.steady / 10, attackers},
 		{"beside a build", o.steady / 3, builds},
 	} {
+		if !strings.Contains(phase.name, o.phase) {
+			continue
+		}
 		var before []float64
 		for _, q := range quiet {
 			n, err := cl.Sum(ctx, q.series)
