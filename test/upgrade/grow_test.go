@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -61,14 +62,19 @@ func TestASingleNodeGrows(t *testing.T) {
 	defer stop()
 	var load sync.WaitGroup
 	load.Go(func() { w.Load(loading) })
-	load.Go(func() { r.useAsApplication(loading) })
+	var app application
+	load.Go(func() { r.useAsApplication(loading, &app) })
 	r.probe("at first")
+	app.awaitReading(r.ctx, t)
+	app.nobodyServes.Store(true)
 
 	if err := first.Stop(); err != nil {
 		t.Fatalf("%v\n%s", err, first.LogTail(20))
 	}
 	first.As("raft-cluster", "--raft-addr", at(first))
 	r.start(first)
+	app.awaitReading(r.ctx, t)
+	app.nobodyServes.Store(false)
 	for _, n := range r.Nodes[1:] {
 		n.As("raft-cluster", "--raft-addr", at(n), "--join", at(first))
 		r.start(n)
@@ -139,8 +145,25 @@ func (r *rolling) fill(mib int) {
 	}
 }
 
+// application is what useAsApplication shares with its test.
+type application struct {
+	read atomic.Int64
+	// nobodyServes: the only node is being restarted, and a member of a group may be told that its port refuses.
+	nobodyServes atomic.Bool
+}
+
+// awaitReading waits until the application has read another record.
+func (a *application) awaitReading(ctx context.Context, t *testing.T) {
+	t.Helper()
+	for before := a.read.Load(); a.read.Load() == before; time.Sleep(5 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatal("the application reads nothing")
+		}
+	}
+}
+
 // useAsApplication writes and reads as an application does, with the client's own settings, until ctx ends. It must see no error.
-func (r *rolling) useAsApplication(ctx context.Context) {
+func (r *rolling) useAsApplication(ctx context.Context, a *application) {
 	const topic = "application"
 	if _, err := r.adm.CreateTopic(ctx, 3, 1, nil, topic); err != nil {
 		r.t.Error(err)
@@ -152,17 +175,17 @@ func (r *rolling) useAsApplication(ctx context.Context) {
 		return
 	}
 	defer k.Close()
-	var written, read atomic.Int64
+	var written atomic.Int64
 	var consumer sync.WaitGroup
 	consumer.Go(func() {
 		for ctx.Err() == nil {
 			fetches := k.PollFetches(ctx)
 			fetches.EachError(func(topic string, partition int32, err error) {
-				if !errors.Is(err, context.Canceled) {
+				if refused := a.nobodyServes.Load() && errors.Is(err, syscall.ECONNREFUSED); !refused && !errors.Is(err, context.Canceled) {
 					r.t.Errorf("an application reads %s-%d: %v", topic, partition, err)
 				}
 			})
-			read.Add(int64(fetches.NumRecords()))
+			a.read.Add(int64(fetches.NumRecords()))
 		}
 	})
 	for ctx.Err() == nil {
@@ -178,10 +201,7 @@ func (r *rolling) useAsApplication(ctx context.Context) {
 	if err := k.Flush(r.ctx); err != nil {
 		r.t.Error(err)
 	}
-	r.t.Logf("an application has written %d records and read %d", written.Load(), read.Load())
-	if read.Load() == 0 {
-		r.t.Error("the application has read nothing")
-	}
+	r.t.Logf("an application has written %d records and read %d", written.Load(), a.read.Load())
 }
 
 // awaitVoters waits until so many nodes vote about the metadata.
