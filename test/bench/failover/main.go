@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,7 +27,7 @@ import (
 func main() {
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
 	repeats := flag.Int("repeats", 30, "how often each fault is repeated")
-	only := flag.String("only", "", "measure the rows whose names contain this")
+	only := flag.String("only", "", "measure the rows whose names match this regular expression")
 	page := flag.String("write", "", "put the table between the marks in this file")
 	logs := flag.String("logs", "", "keep the logs of the nodes in this directory")
 	flag.Parse()
@@ -43,8 +44,11 @@ func main() {
 }
 
 func run(ctx context.Context, bin string, repeats int, only, page, logs string) error {
-	bin, err := filepath.Abs(bin)
+	wanted, err := regexp.Compile(only)
 	if err != nil {
+		return err
+	}
+	if bin, err = filepath.Abs(bin); err != nil {
 		return err
 	}
 	if logs == "" {
@@ -66,7 +70,7 @@ func run(ctx context.Context, bin string, repeats int, only, page, logs string) 
 	say("|---|---|---|---|---|---|---|---|---|---|")
 	missed := 0
 	for _, r := range rows {
-		if !strings.Contains(r.name, only) {
+		if !wanted.MatchString(r.name) {
 			continue
 		}
 		var cells []string
@@ -87,7 +91,7 @@ func run(ctx context.Context, bin string, repeats int, only, page, logs string) 
 		}
 		say("| %s | %s | %d | %s | %s |", r.name, strings.Join(cells, " | "), r.repeats(repeats), rig.LoadAverage(), verdict)
 	}
-	if strings.Contains("slow followers", only) {
+	if wanted.MatchString("slow followers") {
 		n, err := slowFollowers(ctx, bin, filepath.Join(logs, "slow"), say)
 		if err != nil {
 			return err
