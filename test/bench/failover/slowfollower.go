@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
@@ -129,7 +130,7 @@ func (s *slowness) measure(ctx context.Context, bin, logs string) (r slowResult,
 	began := time.Now()
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	w := watchISRs(watching, c, int32(follower.ID))
+	w := watchISRs(watching, c.client.Broker(leader.ID), int32(follower.ID))
 	select {
 	case <-w.without:
 		r.after = time.Since(began)
@@ -166,20 +167,22 @@ type isrWatch struct {
 
 func (w *isrWatch) end() int { return <-w.left }
 
-func watchISRs(ctx context.Context, c *cluster, broker int32) *isrWatch {
+// watchISRs asks one node, which is well. The metadata of the slow one is behind, and would show it in sets that it has left.
+func watchISRs(ctx context.Context, witness *kgo.Broker, broker int32) *isrWatch {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(slowTopic)}}
 	w := &isrWatch{make(chan struct{}), make(chan int, 1)}
 	go func() {
 		in, left, told := map[int32]bool{}, map[int32]int{}, false
 		for rig.Sleep(ctx, 50*time.Millisecond) == nil {
 			asked, cancel := context.WithTimeout(ctx, time.Second)
-			topics, err := c.admin.ListTopics(asked, slowTopic)
+			resp, err := req.RequestWith(asked, witness)
 			cancel()
-			partitions := topics[slowTopic].Partitions
-			if err != nil || len(partitions) != slowPartitions {
+			if err != nil || len(resp.Topics[0].Partitions) != slowPartitions {
 				continue
 			}
 			members := 0
-			for _, p := range partitions {
+			for _, p := range resp.Topics[0].Partitions {
 				member := slices.Contains(p.ISR, broker)
 				if in[p.Partition] && !member {
 					left[p.Partition]++
