@@ -78,6 +78,9 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		}
 		if !ok {
 			missed++
+			for _, n := range cl.Nodes { // they go with the cluster, and a miss is too rare to wait for another
+				fmt.Printf("%s: the log of node %d:\n%s\n", phase.name, n.ID, n.LogTail(100))
+			}
 		}
 		say("| %s | %v | %d |%s %s | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), verdict(ok))
 	}
