@@ -107,22 +107,28 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 				return err
 			}
 			batch = BatchLimit(ctx, c.Client, args[0])
-			return c.produceAll(ctx, args[0], p.quiet, &sender{c: c, opts: opts, batch: batch}, func() (*kgo.Record, error) {
-				r, err := next()
-				if err == nil {
-					if r.Topic = args[0]; !p.placed() {
-						r.Partition = p.partition
-					}
-					r.Headers = append(r.Headers, headers...)
-					if p.hasKey && r.Key == nil {
-						r.Key = []byte(p.key)
-					}
-				}
-				return r, err
-			})
+			return c.produceAll(ctx, args[0], p.quiet, &sender{c: c, opts: opts, batch: batch}, p.completed(next, args[0], headers))
 		}, append(opts, limit)...)
 	}
 	return cmd
+}
+
+// completed gives the records of the input what the command line says of all.
+func (p *producing) completed(next nextRecord, topic string, headers []kgo.RecordHeader) nextRecord {
+	return func() (*kgo.Record, error) {
+		r, err := next()
+		if err != nil {
+			return r, err
+		}
+		if r.Topic = topic; !p.placed() {
+			r.Partition = p.partition
+		}
+		r.Headers = append(r.Headers, headers...)
+		if p.hasKey && r.Key == nil {
+			r.Key = []byte(p.key)
+		}
+		return r, nil
+	}
 }
 
 // ProducerOptions returns the options of a client that writes with the given compression and acks, which are values of the flags.
