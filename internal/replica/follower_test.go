@@ -158,8 +158,8 @@ func TestAFollowerCutsByEpochsAlone(t *testing.T) {
 		b.change(p, func(part *metadata.Partition) { part.LeaderEpoch++ })
 		b.settle()
 		b.take(b.fetched(p, LeaderLog{End: 20, Diverges: true, Epoch: epoch, EpochEnd: 8}))
-		if at, _ := p.Position(epoch + 1); at.End != 8 {
-			t.Errorf("the log ends at %d, and parts from the leader's at 8", at.End)
+		if at, follows := p.Position(epoch + 1); !follows || at.End != 8 {
+			t.Errorf("the log ends at %d, and parts from the leader's at 8; it follows: %v", at.End, follows)
 		}
 	})
 }
