@@ -36,7 +36,7 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 	for _, q := range quiet {
 		say(" %s |", q.what)
 	}
-	say(" load of the machine | |\n|---|---|---|%s---|---|\n", strings.Repeat("---|", len(quiet)))
+	say(" load of the machine | taken by its host, worst second | |\n|---|---|---|%s---|---|---|\n", strings.Repeat("---|", len(quiet)))
 	for _, phase := range []struct {
 		name   string
 		lasts  time.Duration
@@ -63,9 +63,12 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 				return missed, err
 			}
 		}
+		steal := rig.WatchSteal()
 		res, err := r.Load(ctx, cl, strings.Fields(steadyLoad+phase.lasts.String())...)
+		steal.Stop()
 		if err := errors.Join(err, end()); err != nil {
-			return missed, fmt.Errorf("%s: %w", phase.name, err)
+			printLogs(phase.name, cl)
+			return missed, fmt.Errorf("%s (the machine's host took up to %d %% of a second): %w", phase.name, steal.Worst(), err)
 		}
 		cells, ok := "", true
 		for i, q := range quiet {
@@ -78,13 +81,18 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		}
 		if !ok {
 			missed++
-			for _, n := range cl.Nodes { // they go with the cluster, and a miss is too rare to wait for another
-				fmt.Printf("%s: the log of node %d:\n%s\n", phase.name, n.ID, n.LogTail(100))
-			}
+			printLogs(phase.name, cl)
 		}
-		say("| %s | %v | %d |%s %s | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), verdict(ok))
+		say("| %s | %v | %d |%s %s | %d %% | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), steal.Worst(), verdict(ok))
 	}
 	return missed, nil
+}
+
+// printLogs shows the end of the nodes' logs. They go with the cluster, and a miss is too rare to wait for another.
+func printLogs(phase string, cl *rig.Broker) {
+	for _, n := range cl.Nodes {
+		fmt.Printf("%s: the log of node %d:\n%s\n", phase, n.ID, n.LogTail(100))
+	}
 }
 
 // attackers are those of make attack.

@@ -105,6 +105,8 @@ func (b *bench) warmUp(ctx context.Context, s *rig.Broker, nodes int) error {
 
 func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int) error {
 	var values [2][3][]float64 // side, figure, round
+	steal := rig.WatchSteal()
+	defer steal.Stop()
 	for round := range b.rounds + 1 {
 		for _, i := range rand.Perm(len(sides)) {
 			if err := b.newTopic(ctx, sides[i], nodes, r.partitions, r.flushed); err != nil {
@@ -143,7 +145,7 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 		line += fmt.Sprintf(" %s | %s | %.2f |", text(ours), text(kafkas), ours/kafkas)
 		if ours >= kafkas {
 			b.worse++
-			verdict = "**not better**"
+			verdict = fmt.Sprintf("**not better**; the machine's host took up to %d %% of a second", steal.Worst())
 		}
 	}
 	b.say("%s %s | %s |", line, rig.LoadAverage(), verdict)
