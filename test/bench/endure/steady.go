@@ -68,7 +68,7 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		steal.Stop()
 		if err := errors.Join(err, end()); err != nil {
 			printLogs(phase.name, cl)
-			return missed, fmt.Errorf("%s (the machine's host took up to %d %% of a second): %w", phase.name, steal.Worst(), err)
+			return missed, fmt.Errorf("%s (taken by the machine's host, worst second: %s): %w", phase.name, steal.Worst(), err)
 		}
 		cells, ok := "", true
 		for i, q := range quiet {
@@ -83,7 +83,7 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 			missed++
 			printLogs(phase.name, cl)
 		}
-		say("| %s | %v | %d |%s %s | %d %% | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), steal.Worst(), verdict(ok))
+		say("| %s | %v | %d |%s %s | %s | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), steal.Worst(), verdict(ok))
 	}
 	return missed, nil
 }

@@ -145,7 +145,7 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 		line += fmt.Sprintf(" %s | %s | %.2f |", text(ours), text(kafkas), ours/kafkas)
 		if ours >= kafkas {
 			b.worse++
-			verdict = fmt.Sprintf("**not better**; the machine's host took up to %d %% of a second", steal.Worst())
+			verdict = "**not better**; taken by the machine's host, worst second: " + steal.Worst()
 		}
 	}
 	b.say("%s %s | %s |", line, rig.LoadAverage(), verdict)
