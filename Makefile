@@ -22,8 +22,9 @@ build: ## the binary, in bin/
 demo: build ## a three-node cluster with real clients, its Raft leader killed, PASS or FAIL
 	$(BIN) demo
 
-test: ## every test of the product
+test: ## every test of the product, and of the tools that measure it
 	$(GO) test -timeout 30m -tags $(TAGS) ./...
+	cd test/bench && $(GO) test ./...
 
 # In the folder of the package, so that its summary is shown while it passes too.
 sim: ## whole clusters in fake time under faults, by seeds: TEST_SEEDS=N or A-B (200), TEST_SEED=N TEST_TIMES=M for one; TEST_SECONDS of faults (30)
