@@ -347,6 +347,7 @@ func (l *Log) acceptLocked(s *segment, o *LogOptions) {
 	l.size.Add(w.bytes)
 	l.end.Store(w.metas[len(w.metas)-1].last + 1)
 	l.unflushed += w.bytes
+	l.flush.bytes += w.bytes
 	l.grown += w.bytes
 	l.records += w.records
 	l.dir.metrics.appended(len(w.metas), w.bytes)

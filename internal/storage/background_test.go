@@ -61,6 +61,55 @@ func TestWhenAFlushFollows(t *testing.T) {
 	}
 }
 
+// What a flush covers does not count for the next one, neither its bytes nor its age.
+func TestWhenTheNextFlushFollows(t *testing.T) {
+	const (
+		ms    = time.Millisecond
+		large = cachingBytes
+		took  = 10 * ms // a flush
+	)
+	type write struct {
+		at   time.Duration
+		size int
+	}
+	for _, c := range []struct {
+		name   string
+		writes []write
+		begins []time.Duration // of the flushes
+	}{
+		{"little beside a flush", []write{{0, large}, {5 * ms, 10}}, []time.Duration{0, 105 * ms}},
+		{"much beside a flush", []write{{0, large}, {5 * ms, large}}, []time.Duration{0, took}},
+		{"much, beside a flush and after it", []write{{0, large}, {5 * ms, large / 2}, {20 * ms, large / 2}}, []time.Duration{0, 20 * ms}},
+		{"little before a flush and after it", []write{{0, 10}, {20 * ms, large}, {50 * ms, 10}}, []time.Duration{20 * ms, 150 * ms}},
+		{"little again and again", []write{{0, 10}, {60 * ms, 10}, {105 * ms, 10}, {180 * ms, 10}}, []time.Duration{100 * ms, 205 * ms}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var begins []time.Duration
+				began := time.Now()
+				fsys := vfs.NewFaults(vfs.NewMem())
+				fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Delay: took})
+				d := memDirectory(t, fsys, func(o *DirectoryOptions) {
+					o.OnFlush = func([]*Log) { begins = append(begins, time.Since(began)-took) }
+				})
+				l := createLog(t, d, "orders", LogOptions{WriteCaching: true})
+				r := run(t, d)
+				for _, w := range c.writes {
+					time.Sleep(w.at - time.Since(began))
+					mustAppend(t, l, 0, simpleBatch(1, w.size))
+				}
+				time.Sleep(time.Second)
+				synctest.Wait()
+				if !slices.Equal(begins, c.begins) || l.Flushed() != l.End() {
+					t.Errorf("flushed %d of %d at %v, want %v", l.Flushed(), l.End(), begins, c.begins)
+				}
+				r.end(t)
+				d.shutAll()
+			})
+		})
+	}
+}
+
 // A log that gives write caching up is flushed at once.
 func TestCachingGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/invariant"
 )
 
-// A log with write caching asks for a flush when it has as much unflushed, or for as long.
+// A log with write caching asks for a flush when it has as much that no flush has begun with, or has had some for as long.
 const (
 	cachingBytes  = 256 << 10
 	cachingMillis = 100
@@ -53,6 +53,10 @@ type flushState struct {
 	queued   atomic.Bool
 	deferred atomic.Bool
 	due      atomic.Int64 // when the deferred log joins the queue: nanoseconds since the directory was opened
+
+	// Since the log was last in a round. Guarded by its mu.
+	bytes int64 // appended
+	timed bool  // it has asked for a flush at a time
 }
 
 // flushRequest says when the committer should flush a log after an append: flushNothing, flushNow, or a time since the
@@ -64,18 +68,20 @@ const (
 	flushNow     flushRequest = 1
 )
 
-// flushRequestLocked returns when the log should be flushed.
+// flushRequestLocked returns when the log should be flushed. Bytes and time count from the begin of the last flush: if what that one covers counted
+// too, any append beside it would be followed by another flush at once.
 func (l *Log) flushRequestLocked() flushRequest {
 	if l.unflushed == 0 {
 		return flushNothing
 	}
 	o := l.options.Load()
-	if !o.WriteCaching || l.unflushed >= cachingBytes || l.records >= o.FlushMessages {
+	if !o.WriteCaching || l.flush.bytes >= cachingBytes || l.records >= o.FlushMessages {
 		return flushNow
 	}
-	if l.flush.deferred.Load() || l.flush.queued.Load() {
+	if l.flush.timed || l.flush.bytes == 0 {
 		return flushNothing
 	}
+	l.flush.timed = true
 	wait := time.Duration(min(cachingMillis, o.FlushMillis)) * time.Millisecond
 	return max(flushNow, flushRequest(time.Since(l.dir.opened)+wait))
 }
@@ -105,7 +111,7 @@ func (c *committer) enqueue(l *Log) {
 	c.signal()
 }
 
-// enqueueAt puts the log into the first round after due, a time since the directory was opened.
+// enqueueAt puts the log into the first round after due, a time since the directory was opened. That replaces the time of an earlier call.
 func (c *committer) enqueueAt(l *Log, due time.Duration) {
 	l.flush.due.Store(int64(due))
 	if l.flush.deferred.Swap(true) {

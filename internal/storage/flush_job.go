@@ -44,6 +44,7 @@ func (j *flushJob) fail(op string, err error) {
 func (l *Log) beginFlush(job *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.flush.bytes, l.flush.timed = 0, false
 	if l.Err() != nil || l.truncating || l.unflushed == 0 && len(l.unsynced) == 0 {
 		return false
 	}
