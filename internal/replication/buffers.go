@@ -11,6 +11,8 @@ import (
 const (
 	// bufferStep is what the sizes of buffers are multiples of, so that they can be used again.
 	bufferStep = 64 << 10
+	// roomy is up to what size a buffer may be larger than its records need.
+	roomy = 4 << 20
 	// leastShare is the least that a stream asks for at a time, however many there are.
 	leastShare = 256 << 10
 )
@@ -32,11 +34,15 @@ func newBuffers(limit int64) *buffers {
 }
 
 // get returns a buffer of n bytes. It waits until the account has them; a buffer that is larger than the account gets it for itself.
-func (b *buffers) get(ctx context.Context, n int) ([]byte, error) {
-	p := b.reuse(n)
+//
+// Within the stream's share of the account the buffer may be much larger than n. Then answers of all sizes go through the same memory, which stays in
+// the processor's cache.
+func (b *buffers) get(ctx context.Context, n, share int) ([]byte, error) {
+	room := min(share, roomy)
+	p := b.reuse(n, max(2*n, room, bufferStep))
 	size := cap(p)
 	if p == nil {
-		size = (n + bufferStep - 1) / bufferStep * bufferStep
+		size = (max(n, min(2*n, room)) + bufferStep - 1) / bufferStep * bufferStep
 	}
 	if err := b.account.Take(ctx, int64(size), 0, memory.Small); err != nil {
 		return nil, err
@@ -47,12 +53,12 @@ func (b *buffers) get(ctx context.Context, n int) ([]byte, error) {
 	return p[:n], nil
 }
 
-// reuse takes out the free buffer that was used last and fits: it holds n bytes, and not many more.
-func (b *buffers) reuse(n int) []byte {
+// reuse takes out the free buffer that was used last and holds between least and most bytes.
+func (b *buffers) reuse(least, most int) []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, p := range slices.Backward(b.free) {
-		if cap(p) >= n && cap(p) <= max(2*n, bufferStep) {
+		if cap(p) >= least && cap(p) <= most {
 			b.free = slices.Delete(b.free, i, i+1)
 			b.unused = min(b.unused, len(b.free))
 			b.account.Keep(-int64(cap(p)))

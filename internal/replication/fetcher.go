@@ -200,12 +200,12 @@ func (f *fetcher) stream(ctx context.Context) error {
 	r := newReader(c, f.all.buffers, func() { f.greet(c) })
 	for err = f.ask(c, true); err == nil; err = f.ask(c, true) {
 		var a *answer
-		if a, err = r.next(ctx); err != nil {
+		if a, err = r.next(ctx, f.all.share()); err != nil {
 			break
 		}
 		began := time.Now()
 		f.take(ctx, a)
-		now, bytes := time.Now(), len(a.records)
+		now, bytes := time.Now(), a.bytes
 		r.release(a)
 		rest := time.Duration(0)
 		if bytes > 0 && f.catchUp && f.joining() {
@@ -285,15 +285,16 @@ func (f *fetcher) ask(c net.Conn, ready bool) error {
 	if ready {
 		f.taking = false
 	}
-	changed := f.changed
-	f.changed = nil
-	for _, p := range changed {
+	m.Partitions = make([]*replicav1.Fetch_Partition, 0, len(f.changed))
+	for _, p := range f.changed {
 		p.listed = false
 		_, cut := f.all.cut.Load(p.Partition)
 		if q := p.fetch(cut); q != nil {
 			m.Partitions = append(m.Partitions, q)
 		}
 	}
+	clear(f.changed)
+	f.changed = f.changed[:0]
 	f.mu.Unlock()
 	if !ready && len(m.Partitions) == 0 {
 		return nil

@@ -10,9 +10,6 @@ import (
 	"net"
 	"os"
 	"time"
-
-	"github.com/chronik-stream/chronik/internal/record"
-	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
 const (
@@ -22,61 +19,6 @@ const (
 	// than half the time.
 	checkEvery = 128 << 10
 )
-
-// answer is a message of the leader with its records.
-type answer struct {
-	message replicav1.Records
-	records []byte // of all partitions, in their order
-	batches []record.Batch
-	parts   []part // for each partition of the message
-	checked int    // bytes of records
-	part    int    // the one that they end in
-}
-
-// part is what an answer has of one partition.
-type part struct {
-	end     int            // of its records in the answer's
-	batches []record.Batch // checked
-	err     error          // of the check
-}
-
-// begin prepares a for the records of its message, and returns how many bytes they have.
-func (a *answer) begin() (total int) {
-	a.parts, a.batches, a.checked, a.part = a.parts[:0], a.batches[:0], 0, 0
-	for _, p := range a.message.GetPartitions() {
-		total += int(p.GetBytes())
-		a.parts = append(a.parts, part{end: total})
-	}
-	return total
-}
-
-// check checks the batches that have come, in so many bytes of the records.
-func (a *answer) check(read int) {
-	for ; a.part < len(a.parts); a.part++ {
-		p := &a.parts[a.part]
-		first := len(a.batches) - len(p.batches)
-		for p.err == nil && a.checked < min(read, p.end) {
-			b, _, err := record.Next(a.records[a.checked:min(read, p.end)])
-			if errors.Is(err, record.ErrIncomplete) && read < p.end {
-				return
-			}
-			if err == nil {
-				err = b.Check()
-			}
-			if err != nil {
-				p.err = err
-				break
-			}
-			a.batches = append(a.batches, b)
-			p.batches = a.batches[first:]
-			a.checked += len(b)
-		}
-		if read < p.end {
-			return
-		}
-		a.checked = p.end
-	}
-}
 
 // reader reads the answers of a stream, one after the other.
 type reader struct {
@@ -107,11 +49,11 @@ func (r *reader) Read(p []byte) (int, error) {
 	}
 }
 
-// next returns the next answer, which is to be released before another one is read.
-func (r *reader) next(ctx context.Context) (*answer, error) {
+// next returns the next answer, which is to be released before another one is read. share is the stream's part of the memory for records.
+func (r *reader) next(ctx context.Context, share int) (*answer, error) {
 	var err error
 	if r.buf, err = readMessage(r.in, &r.answer.message, r.buf); err == nil {
-		err = r.readRecords(ctx)
+		err = r.readRecords(ctx, share)
 	}
 	if err != nil {
 		r.release(&r.answer)
@@ -122,31 +64,34 @@ func (r *reader) next(ctx context.Context) (*answer, error) {
 
 // release gives the memory of an answer's records back.
 func (r *reader) release(a *answer) {
-	r.buffers.put(a.records)
+	r.buffers.put(a.buffer)
 	clear(a.parts)
 	clear(a.batches)
-	a.records = nil
+	a.buffer = nil
 }
 
-func (r *reader) readRecords(ctx context.Context) (err error) {
+func (r *reader) readRecords(ctx context.Context, share int) (err error) {
 	a := &r.answer
-	total := a.begin()
+	size := a.layOut()
 	switch {
-	case total == 0:
+	case size == 0:
 		return nil
-	case total > maxRecords:
-		return fmt.Errorf("replication: %d bytes of records, the most is %d", total, maxRecords)
+	case size > maxRecords:
+		return fmt.Errorf("replication: %d bytes of records, the most is %d", size, maxRecords)
 	}
-	if a.records, err = r.buffers.get(ctx, total); err != nil {
+	if a.buffer, err = r.buffers.get(ctx, size, share); err != nil {
 		return err
 	}
-	for read := 0; read < total; {
-		n := min(checkEvery, total-read)
-		if _, err := io.ReadFull(r.in, a.records[read:read+n]); err != nil {
-			return err
+	for i := range a.parts {
+		p := &a.parts[i]
+		for read := p.begin; read < p.end; {
+			n := min(checkEvery, p.end-read)
+			if _, err := io.ReadFull(r.in, a.buffer[read:read+n]); err != nil {
+				return err
+			}
+			read += n
+			a.check(p, read)
 		}
-		read += n
-		a.check(read)
 	}
 	return nil
 }

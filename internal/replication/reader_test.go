@@ -46,8 +46,8 @@ func TestRecordsAreCheckedAsTheyCome(t *testing.T) {
 	}{{n, nil}, {n - 2, record.ErrCorrupt}, {1, nil}, {0, nil}, {2, nil}, {0, record.ErrIncomplete}}
 
 	m := new(replicav1.Records)
-	for _, p := range records {
-		m.Partitions = append(m.Partitions, &replicav1.Records_Partition{Bytes: uint32(len(p))})
+	for i, p := range records {
+		m.Partitions = append(m.Partitions, &replicav1.Records_Partition{Bytes: uint32(len(p)), Position: 1001 * int64(i+1)})
 	}
 	message, err := appendMessage(nil, m)
 	if err != nil {
@@ -63,7 +63,7 @@ func TestRecordsAreCheckedAsTheyCome(t *testing.T) {
 	}()
 	r := newReader(c, newBuffers(1<<30), func() {})
 	for range 2 {
-		a, err := r.next(t.Context())
+		a, err := r.next(t.Context(), leastShare)
 		if err != nil {
 			t.Fatal(err)
 		}

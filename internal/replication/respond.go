@@ -96,8 +96,8 @@ func (s *stream) respond(beat bool) error {
 	due, maxBytes, maxPartitionBytes := s.due, s.maxBytes, s.maxPartitionBytes
 	s.due, s.ready = nil, false
 	s.mu.Unlock()
-	m := new(replicav1.Records)
-	var slices []storage.Slice
+	m := &replicav1.Records{Partitions: make([]*replicav1.Records_Partition, 0, len(due))}
+	slices := make([]storage.Slice, 0, len(due))
 	var left []*served
 	total, misses := 0, 0
 	for i, p := range due {
@@ -199,7 +199,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	if records.Len == 0 && !tell && a.Start == p.start {
 		return nil, records, false
 	}
-	a.Bytes = uint32(records.Len)
+	a.Bytes, a.Position = uint32(records.Len), records.Off
 	p.watermark, p.start = a.Watermark, a.Start
 	return a, records, false
 }

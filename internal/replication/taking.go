@@ -23,6 +23,10 @@ type taken struct {
 	bytes   []int // of records
 }
 
+func newTaken(partitions int) taken {
+	return taken{make([]replica.Fetched, 0, partitions), make([]*followed, 0, partitions), make([]int, 0, partitions)}
+}
+
 func (t *taken) add(f replica.Fetched, of *followed, bytes uint32) {
 	t.fetched, t.of, t.bytes = append(t.fetched, f), append(t.of, of), append(t.bytes, int(bytes))
 }
@@ -37,7 +41,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 	f.mu.Lock()
 	f.taking = true
 	f.mu.Unlock()
-	var records, cuts taken
+	records, cuts := newTaken(len(answered)), taken{}
 	for i, q := range answered {
 		p, current := f.answeredFor(q)
 		if p == nil {
@@ -71,9 +75,9 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 			signal(f.wake)
 		})
 	}
-	f.all.received.Add(float64(len(a.records)))
+	f.all.received.Add(float64(a.bytes))
 	if !f.catchUp {
-		f.all.followed.Add(uint64(len(a.records)))
+		f.all.followed.Add(uint64(a.bytes))
 	}
 	flushed := make(chan struct{})
 	if !f.hand(&records, func() {

@@ -357,7 +357,9 @@ type Records_Partition struct {
 	Epoch    int32 `protobuf:"zigzag32,9,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	EpochEnd int64 `protobuf:"varint,10,opt,name=epoch_end,json=epochEnd,proto3" json:"epoch_end,omitempty"`
 	// How many bytes of records follow the message for this partition.
-	Bytes         uint32 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bytes uint32 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Where they lie in the leader's file. That tells the follower where in its memory they are copied fastest; any value gives the same records.
+	Position      int64 `protobuf:"varint,13,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,6 +478,13 @@ func (x *Records_Partition) GetBytes() uint32 {
 	return 0
 }
 
+func (x *Records_Partition) GetPosition() int64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
 var File_replica_v1_replica_proto protoreflect.FileDescriptor
 
 const file_replica_v1_replica_proto_rawDesc = "" +
@@ -502,11 +511,11 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"\aremoved\x18\t \x01(\bR\aremoved\x12\x18\n" +
 	"\awatched\x18\n" +
 	" \x01(\bR\awatched\x12\x18\n" +
-	"\adamaged\x18\v \x01(\bR\adamaged\"\x9e\x04\n" +
+	"\adamaged\x18\v \x01(\bR\adamaged\"\xba\x04\n" +
 	"\aRecords\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.chronik.replica.v1.Records.PartitionR\n" +
-	"partitions\x1a\xe8\x02\n" +
+	"partitions\x1a\x84\x03\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\x03R\x05asked\x12!\n" +
@@ -521,7 +530,8 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"\x05epoch\x18\t \x01(\x11R\x05epoch\x12\x1b\n" +
 	"\tepoch_end\x18\n" +
 	" \x01(\x03R\bepochEnd\x12\x14\n" +
-	"\x05bytes\x18\v \x01(\rR\x05bytes\"a\n" +
+	"\x05bytes\x18\v \x01(\rR\x05bytes\x12\x1a\n" +
+	"\bposition\x18\r \x01(\x03R\bposition\"a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\x01\x12\x17\n" +
