@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/listener"
@@ -11,6 +12,9 @@ import (
 
 // maxMisses is how many partitions are looked at whose next batch has no room in a message: it is nearly full, and each look is a read of a file.
 const maxMisses = 16
+
+// busyBytes is how many bytes of records in a message show that more are likely to be on their way.
+const busyBytes = 32 << 10
 
 // write answers when the follower is ready and there is something to tell.
 func (s *stream) write(ctx context.Context) error {
@@ -23,6 +27,9 @@ func (s *stream) write(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-s.wake:
+			if s.busy {
+				runtime.Gosched() // requests that have come are appended first, and go in the same message
+			}
 		case <-s.watermarks.C:
 			s.listWatermarks()
 		case <-tick.C:
@@ -141,7 +148,7 @@ func (s *stream) respond(beat bool) error {
 	if nothing {
 		return nil
 	}
-	s.spoken = true
+	s.spoken, s.busy = true, total > busyBytes
 	s.leader.sent.Add(float64(total))
 	return s.send(m, slices)
 }

@@ -28,6 +28,7 @@ type stream struct {
 
 	// The writer's.
 	spoken bool   // there was a message since the last tick
+	busy   bool   // the last message had more than busyBytes
 	head   []byte // of the last message, to be used again
 
 	mu    sync.Mutex
