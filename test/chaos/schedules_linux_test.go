@@ -226,7 +226,11 @@ func (m *machines) writable(t *testing.T, w *history.Workload, events *timeline,
 		for p := range int32(6) {
 			writing.Go(func() {
 				r := &kgo.Record{Topic: topic, Partition: p, Value: fmt.Appendf(nil, "after %s, %v", after, time.Now())}
+				sent := time.Now()
 				err := k.ProduceSync(ctx, r).FirstErr()
+				if err == nil {
+					w.Written(r, sent)
+				}
 				mu.Lock()
 				defer mu.Unlock()
 				longest[topic] = max(longest[topic], time.Since(began).Round(time.Millisecond))

@@ -273,8 +273,28 @@ func behind(at kadm.OffsetResponses, ends map[partition]int64) (left []string) {
 	return left
 }
 
-// checkObserved compares what consumers saw with what was read back from the healed cluster: what
-// was readable once is there, and the end is not below any high watermark that was told.
+// checkEnds checks that the logs of the healed cluster end above all that consumers have seen, and not below any high watermark that was told. No consumer
+// may have read since the ends were asked for.
+func (w *Workload) checkEnds(s *Summary, ends map[partition]int64) {
+	o := w.observed
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for at, seen := range o.hashes {
+		if end := ends[partition{at.topic, at.partition}]; at.offset >= end && !w.Lossy(at.topic) {
+			s.wrong("a consumer saw a record at %v at %s; the end is now %d", at, seen.at.Format("05.000"), end)
+		}
+	}
+	for p, hw := range o.marks {
+		if ends[p] < hw && !w.Lossy(p.topic) {
+			s.wrong("a consumer was told high watermark %d of %s-%d; its end is now %d", hw, p.topic, p.index, ends[p])
+		}
+	}
+}
+
+// checkObserved compares what consumers saw with what was read back from the healed cluster: what was readable once is there.
+//
+// The last member may have read beyond the ends. The system goes on sending a request when its producer is closed, and on a connection that was cut
+// that takes seconds. The next check has these records.
 func (w *Workload) checkObserved(s *Summary, found map[place]string, ends map[partition]int64) {
 	o := w.observed
 	o.mu.Lock()
@@ -284,15 +304,13 @@ func (w *Workload) checkObserved(s *Summary, found map[place]string, ends map[pa
 		s.wrong("%s", wrong)
 	}
 	for at, seen := range o.hashes {
-		if value, ok := found[at]; !ok || maphash.String(o.seed, value) != seen.hash {
-			if !w.Lossy(at.topic) {
-				s.wrong("a consumer saw a record at %v at %s; there now: %.60q", at, seen.at.Format("05.000"), value)
-			}
-		}
-	}
-	for p, hw := range o.marks {
-		if ends[p] < hw && !w.Lossy(p.topic) {
-			s.wrong("a consumer was told high watermark %d of %s-%d; its end is now %d", hw, p.topic, p.index, ends[p])
+		value, ok := found[at]
+		switch {
+		case w.Lossy(at.topic):
+		case at.offset >= ends[partition{at.topic, at.partition}]:
+			s.Late++
+		case !ok || maphash.String(o.seed, value) != seen.hash:
+			s.wrong("a consumer saw a record at %v at %s; there now: %.60q", at, seen.at.Format("05.000"), value)
 		}
 	}
 }

@@ -194,6 +194,13 @@ func (w *Workload) told(note func()) {
 	}
 }
 
+// Written tells of a record of a data topic that another producer has sent at some moment, and that was acknowledged with acks=all.
+func (w *Workload) Written(r *kgo.Record, sent time.Time) {
+	w.told(func() {
+		w.acknowledged(ack{place: place{r.Topic, r.Partition, r.Offset}, value: string(r.Value), all: true, sent: sent, at: time.Now()})
+	})
+}
+
 // acknowledged is called by told.
 func (w *Workload) acknowledged(a ack) {
 	if other, ok := w.acked[a.place]; ok {
@@ -323,13 +330,14 @@ type Summary struct {
 	Acked, Found, Lost int      // records acknowledged, read back, acknowledged and not read back
 	Excused            int      // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
 	Seen, Starts       int      // records that consumers saw while it ran; partitions that members of the group began to read
+	Late               int      // records that were appended during the check
 	Commits, Topics    int      // partitions with acknowledged commits; acknowledged topics
 	Wrong              []string // what must not be, in words; the first ones of each kind
 }
 
 // String is one line.
 func (s *Summary) String() string {
-	return fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d starts of members; %d commits and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Starts, s.Commits, s.Topics)
+	return fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d late, %d starts of members; %d commits and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Late, s.Starts, s.Commits, s.Topics)
 }
 
 const wrongLimit = 20
@@ -355,6 +363,7 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 			s.wrong("%v was acknowledged for %.40q and for %.40q", two[0].place, two[0].value, two[1].value)
 		}
 	}
+	w.checkEnds(s, ends)
 	if w.Members > 0 {
 		w.finish(ctx, s, ends)
 	}
@@ -442,6 +451,9 @@ func (w *Workload) readBack(ctx context.Context, s *Summary) (map[place]string, 
 		}
 		fs.EachRecord(func(r *kgo.Record) {
 			p := place{r.Topic, r.Partition, r.Offset}
+			if r.Offset >= at[partition{r.Topic, r.Partition}] {
+				return // a late one, see checkObserved
+			}
 			if _, ok := found[p]; ok {
 				s.wrong("%v was read twice", p)
 			}
