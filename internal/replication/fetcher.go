@@ -19,8 +19,10 @@ const (
 	// only, for openingTime from the begin of the leader epoch on.
 	openingPause = 2 * time.Millisecond
 	openingTime  = time.Second
-	// fullPause is the pause of a partition for which the disk has no space. Its records come from the leader before they are refused.
-	fullPause = 15 * time.Second
+	// fullPause is the longest pause of a partition for which the disk has no space: its records come from the leader before they are refused. It ends
+	// within spaceCheck when there is space again, because writes wait for the replica where too few are in sync.
+	fullPause  = 15 * time.Second
+	spaceCheck = 250 * time.Millisecond
 	// throttleCheck is how long a throttled partition rests at the most before it is looked at again: its quota may have risen.
 	throttleCheck = time.Second
 )
@@ -431,16 +433,27 @@ func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	p.pause = min(max(2*p.pause, first), longest)
 	last := p.pause == f.lastPause() && before < p.pause
 	pause := p.pause
-	if vfs.OutOfSpace(err) && !p.InISR(f.o.NodeID) { // for others writes wait
-		pause = fullPause
-	}
+	full := vfs.OutOfSpace(err) && !p.InISR(f.o.NodeID) // for others writes wait
 	p.held = true
 	f.listLocked(p) // the leader is to send no more of it
 	f.mu.Unlock()
 	if last { // not for what an election brings with it
 		f.o.Logger.Warn("a partition cannot follow its leader; it is tried again and again", "topic", p.Topic, "partition", p.Index, "leader", f.leader, "error", err)
 	}
+	if full {
+		time.AfterFunc(pause, func() { f.awaitSpace(p, fullPause-pause) })
+		return
+	}
 	time.AfterFunc(pause, func() { f.release(p) })
+}
+
+// awaitSpace has a partition fetched again when the disk takes its records, or after so long.
+func (f *fetcher) awaitSpace(p *followed, most time.Duration) {
+	if log := p.Replica(); log != nil && most > 0 && !log.HasRoomToFollow() {
+		time.AfterFunc(spaceCheck, func() { f.awaitSpace(p, most-spaceCheck) })
+		return
+	}
+	f.release(p)
 }
 
 // failing returns how many partitions could not be fetched at the last try.

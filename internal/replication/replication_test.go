@@ -598,6 +598,25 @@ func TestAFullDiskLeavesTheNetworkAlone(t *testing.T) {
 	})
 }
 
+// Writes may wait for a replica whose disk was full, so it goes on as soon as there is space.
+func TestAFollowerGoesOnWhenThereIsSpace(t *testing.T) {
+	for _, full := range []time.Duration{3 * time.Second, 8 * time.Second, 20 * time.Second} {
+		threeBrokers(t, func(t *testing.T, b *brokers) {
+			id := b.topic("t", nil)
+			b.nodes[3].dir.SetSpace(storage.SpaceForNone, fmt.Errorf("the disk: %w", syscall.ENOSPC))
+			b.write(1, "t", "a")
+			for len(b.image().Partition(id, 0).ISR) == 3 {
+				time.Sleep(time.Second)
+			}
+			time.Sleep(full)
+			b.nodes[3].dir.SetSpace(storage.SpaceForAll, nil)
+			if took := b.untilInSync(id); took > 2*time.Second {
+				t.Errorf("after %v without space it is in sync %v later", full, took)
+			}
+		})
+	}
+}
+
 // What a replica has to catch up with is throttled where its topic asks for it, and delays no record of a partition that is in sync.
 func TestThrottledCatchingUp(t *testing.T) {
 	for _, side := range []string{"leader", "follower"} {

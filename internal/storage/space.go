@@ -28,6 +28,9 @@ func (d *Directory) SetSpace(s Space, why error) {
 	}
 }
 
+// HasRoomToFollow reports whether the disk has room for what the log gets from its leader, as far as is known without a write.
+func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load(), false) == nil }
+
 // roomFor returns why the disk has no room for an append, as the leader of the partition or as a follower.
 func (l *Log) roomFor(o *LogOptions, leads bool) error {
 	lack := l.dir.lack.Load()
