@@ -7,8 +7,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -25,9 +23,9 @@ type dataDirectory struct {
 	id   [16]byte     // the directory's own
 	meta datadir.Meta // the content of meta.properties; when the node runs, only saveIdentity may use it
 
-	clean         bool  // the last stop was clean
-	previousEpoch int64 // the broker epoch of that stop, -1 without one
-	registered    datadir.Registration
+	clean         bool                 // the last stop was clean
+	previousEpoch int64                // the broker epoch of that stop, -1 without one
+	registered    datadir.Registration // at the start
 	bootID        string
 }
 
@@ -93,56 +91,11 @@ func (d *dataDirectory) kept() bool {
 	return d.previousEpoch > 0 && d.previousEpoch == d.registered.Epoch
 }
 
-// beginRegistration notes that a process is about to register, so that the directory is not taken for an older copy of itself if the process ends
-// before it has noted its epoch. A directory that has never noted one is not compared.
-func (n *Node) beginRegistration() error {
-	if n.dir.registered.Epoch == 0 {
-		return nil
-	}
-	return n.noteRegistration(n.dir.registered.Begin(n.incarnation))
-}
-
-// noteWait is how long a stop waits for a slow disk before it tells the others.
-const noteWait = time.Second
-
-// beginStop notes that this process is about to tell the others that it stops. Otherwise the directory would be taken for an older copy of itself if the
-// process were killed before it has stopped. The error says that it cannot be noted. A disk that is only slow is not waited for: that costs a comparison of logs at
-// most, and without a word to the others the partitions would stay here.
-func (n *Node) beginStop(writing *sync.WaitGroup) error {
-	noted := make(chan error, 1)
-	writing.Go(func() {
-		r, err := datadir.LoadRegistration(n.dir.fs, n.dir.path)
-		if err == nil && r.Epoch > 0 {
-			err = n.disk.reserve.Room(func() error { return datadir.SaveRegistration(n.dir.fs, n.dir.path, r.Begin(n.incarnation)) })
-		}
-		noted <- err
-	})
-	select {
-	case err := <-noted:
-		return err
-	case <-time.After(noteWait):
-		n.log.Warn("the data directory does not show yet that this broker stops", "waited", noteWait)
-		return nil
-	}
-}
-
-// noteRegistration does without the note when the disk is full: a node has to start, so that topics can be deleted. The next start may then take the
-// directory for an older copy of itself, and has its replicas compared with the others.
-func (n *Node) noteRegistration(r datadir.Registration) error {
-	err := n.disk.reserve.Room(func() error { return datadir.SaveRegistration(n.dir.fs, n.dir.path, r) })
-	if vfs.OutOfSpace(err) {
-		n.log.Warn("the disk is full: the registration of this broker could not be noted", "error", err)
-		return nil
-	}
-	return err
-}
-
 // removeCleanMarker removes the clean-shutdown marker. It must be called before anything else is written, so that the
 // next start recognizes a crash. That the stop was clean is noted elsewhere before, until this process registers.
 func (n *Node) removeCleanMarker() error {
-	if r := &n.dir.registered; n.dir.clean && r.Epoch > 0 && r.Stopped != n.dir.previousEpoch {
-		r.Stopped = n.dir.previousEpoch
-		if err := n.noteRegistration(*r); err != nil {
+	if n.dir.clean && n.dir.registered.Stopped != n.dir.previousEpoch {
+		if err := n.notes.stopped(n.dir.previousEpoch); err != nil {
 			return err
 		}
 	}

@@ -82,6 +82,7 @@ type Node struct {
 	adminTLS   func() *tls.Config // nil: plaintext
 
 	dir      *dataDirectory
+	notes    *registrationNotes
 	disk     *diskSpace
 	watch    *vfs.Watch
 	memory   *memory.Account // of the memory that clients make this node hold
@@ -172,6 +173,7 @@ func (n *Node) bind(ctx context.Context) (err error) {
 		return err
 	}
 	n.disk.reserve = datadir.OpenReserve(n.env.FS, n.dir.path, n.loggers.Logger("storage"))
+	n.notes = n.newRegistrationNotes()
 	if n.cluster, err = cluster.New(n.clusterOptions()); err != nil {
 		return err
 	}
@@ -252,6 +254,7 @@ func (n *Node) run(ctx context.Context) error {
 	n.parts.start("audit", n.audit.Run)
 	n.parts.start("admin", n.admin.Run)
 	n.parts.start("disk space", n.disk.Run)
+	n.parts.start("registration notes", n.notes.Run)
 	for _, p := range n.ports {
 		n.parts.start("kafka port", p.early.Run)
 		if p.tokens != nil {
@@ -322,7 +325,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("groups", n.groups.Run)
 
 	n.setPhase("the cluster takes the broker's registration")
-	if err := n.beginRegistration(); err != nil {
+	if err := n.notes.registering(); err != nil {
 		return err
 	}
 	epoch, err := n.cluster.Register(ctx, n.registration())
@@ -363,7 +366,7 @@ func (n *Node) stop(clean bool) error {
 	var noted sync.WaitGroup
 	if clean && n.epoch > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
-		err := n.beginStop(&noted)
+		err := n.notes.stopping(&noted)
 		if err == nil {
 			err = n.cluster.Drain(ctx)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/datadir"
 	"github.com/chronik-stream/chronik/internal/group"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/memory"
@@ -36,7 +35,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Incarnation:  n.incarnation,
 		Identity:     n.dir.identity(),
 		SaveIdentity: n.dir.saveIdentity,
-		NoteEpoch:    func(epoch int64) error { return n.noteRegistration(datadir.Registration{Epoch: epoch}) },
+		NoteEpoch:    n.notes.registered,
 		RaftListen:   c.RaftListenAddr(),
 		Network:      n.env.Network,
 		Security:     n.raft,

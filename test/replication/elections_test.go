@@ -212,6 +212,36 @@ func TestTwoNodesServeAfterAPowerCut(t *testing.T) {
 	}
 }
 
+// A node that has started on a full disk could not note its registration. It does so when there is space, or it would count as an older snapshot at its
+// next start, and the other one that returns would wait for the third.
+func TestAStartOnAFullDiskIsNotedLater(t *testing.T) {
+	inShop(t, 3, nil, func(s *shop) {
+		s.write(10)
+		n := s.Nodes[2]
+		n.Kill()
+		n.Start()
+		full := n.Disk().Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "registration*", Err: syscall.ENOSPC})
+		s.start()
+		if full.Fired() == 0 {
+			s.t.Fatal("nothing was refused for lack of space: the test shows nothing")
+		}
+		full.Heal()
+		time.Sleep(2 * time.Second)
+		s.await("all replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
+		s.PowerLoss()
+		s.start(s.Nodes[0], n)
+		ready := time.Now()
+		s.write(1)
+		if waited := time.Since(ready); waited > 5*time.Second {
+			s.t.Errorf("written to after %v", waited)
+		}
+		s.checkAll()
+		if n := s.unclean(); n != 0 {
+			s.t.Errorf("%v unclean elections", n)
+		}
+	})
+}
+
 // With write.caching every node may have lost something. The one that has most leads, once all have said what they have.
 func TestLongestLogLeadsAfterAPowerCut(t *testing.T) {
 	caching := "true"
