@@ -69,19 +69,12 @@ func (m *Machines) Disk(n *proctest.Node) *Disk { return m.disks[n.ID-1] }
 // PowerOff takes the power from nodes. First nobody hears them any more, then they lose what they have not synced, then they are gone. The machines are on
 // again, without their nodes, when it is undone.
 func (m *Machines) PowerOff(nodes ...*proctest.Node) (on func() error, err error) {
-	var connect []func() error
-	on = func() (err error) {
-		for _, undo := range connect {
-			err = errors.Join(err, undo())
-		}
-		return err
-	}
+	var hosts []int
 	for _, n := range nodes {
-		undo, err := m.Net.Isolate(m.Host(n))
-		if err != nil {
-			return nil, errors.Join(err, on())
-		}
-		connect = append(connect, undo)
+		hosts = append(hosts, m.Host(n))
+	}
+	if on, err = m.Net.Isolate(hosts...); err != nil {
+		return nil, err
 	}
 	for _, n := range nodes {
 		if err := m.Disk(n).cutPower(); err != nil {

@@ -3,7 +3,9 @@ package hosts
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"strconv"
+	"strings"
 	"sync/atomic"
 )
 
@@ -80,28 +82,39 @@ func (n *Network) enter(host int) []string {
 
 // Cut drops what one host sends to another from now on, until it is undone. Nobody is told, as with a broken cable.
 func (n *Network) Cut(from, to int) (undo func() error, err error) {
-	return n.drop("from", n.Addr(from), "to", n.Addr(to))
+	return n.drop("from " + n.Addr(from) + " to " + n.Addr(to))
 }
 
-// Isolate drops all that a host sends, and then all that is sent to it, until it is undone.
-func (n *Network) Isolate(host int) (undo func() error, err error) {
-	out, err := n.drop("from", n.Addr(host))
-	if err != nil {
-		return nil, err
+// Isolate drops all that the hosts send, and all that is sent to them, until it is undone.
+func (n *Network) Isolate(hosts ...int) (undo func() error, err error) {
+	var from, to []string
+	for _, host := range hosts {
+		from, to = append(from, "from "+n.Addr(host)), append(to, "to "+n.Addr(host))
 	}
-	in, err := n.drop("to", n.Addr(host))
-	if err != nil {
-		return nil, errors.Join(err, out())
-	}
-	return func() error { return errors.Join(in(), out()) }, nil
+	return n.drop(append(from, to...)...)
 }
 
-func (n *Network) drop(what ...string) (undo func() error, err error) {
-	pref := strconv.Itoa(int(n.rules.Add(1)))
-	if err := run(append([]string{"ip", "-n", router, "rule", "add", "pref", pref, "blackhole"}, what...)...); err != nil {
+// drop adds a rule for each selector. One program adds all: on a busy machine the start of another takes so long that nodes would notice the order.
+func (n *Network) drop(selectors ...string) (undo func() error, err error) {
+	var add, del []string
+	for _, selector := range selectors {
+		pref := n.rules.Add(1)
+		add, del = append(add, fmt.Sprintf("rule add pref %d blackhole %s", pref, selector)), append(del, fmt.Sprintf("rule del pref %d", pref))
+	}
+	if err := route(add); err != nil {
 		return nil, err
 	}
-	return func() error { return run("ip", "-n", router, "rule", "del", "pref", pref) }, nil
+	return func() error { return route(del) }, nil
+}
+
+// route runs commands of ip at the router.
+func route(commands []string) error {
+	cmd := exec.Command("ip", "-n", router, "-batch", "-")
+	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%q: %w: %s", commands, err, out)
+	}
+	return nil
 }
 
 // Slow bounds what a host sends and what is sent to it to so many kilobits a second, until it is undone. Packets wait for up to half a second, and are
