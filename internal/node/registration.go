@@ -18,7 +18,7 @@ type registrationNotes struct {
 	log         *slog.Logger
 	refused     chan struct{} // one token: a note has found no space
 
-	mu      sync.Mutex // held across save
+	saving  chan struct{} // a mutex, locked by sending: it is held across save, and a wait for a sync.Mutex would stop the fake time of tests
 	latest  datadir.Registration
 	unsaved bool // the directory lacks latest
 }
@@ -28,14 +28,14 @@ func (n *Node) newRegistrationNotes() *registrationNotes {
 		save: func(r datadir.Registration) error {
 			return n.disk.reserve.Room(func() error { return datadir.SaveRegistration(n.dir.fs, n.dir.path, r) })
 		},
-		incarnation: n.incarnation, log: n.log, refused: make(chan struct{}, 1), latest: n.dir.registered,
+		incarnation: n.incarnation, log: n.log, refused: make(chan struct{}, 1), saving: make(chan struct{}, 1), latest: n.dir.registered,
 	}
 }
 
 // note makes a change durable. A directory that has never had an epoch is not compared, and gets no note.
 func (r *registrationNotes) note(change func(*datadir.Registration)) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.saving <- struct{}{}
+	defer func() { <-r.saving }()
 	next := r.latest
 	if change(&next); next.Epoch == 0 {
 		return nil
@@ -81,8 +81,8 @@ func (r *registrationNotes) Run(ctx context.Context) error {
 const noteRetry = diskCheckEvery / 4
 
 func (r *registrationNotes) retry() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.saving <- struct{}{}
+	defer func() { <-r.saving }()
 	if !r.unsaved {
 		return nil
 	}
