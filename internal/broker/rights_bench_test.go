@@ -38,41 +38,60 @@ func manyRights(b *box) {
 	}
 }
 
-// BenchmarkRights is the processor time of a produce and a fetch of one small record, with 10,000 ACLs and without an authorizer, and of Metadata of all
-// topics for who may see ten of a thousand. The client's part is in it.
-func BenchmarkRights(b *testing.B) {
-	const pipelined = 20
-	for _, api := range []string{"produce", "fetch"} {
-		for _, rights := range []bool{false, true} {
-			b.Run(fmt.Sprint(api, "/authorizer=", rights), func(b *testing.B) {
-				box := overTCP(b, func(b *box) {
-					if rights {
-						b.rights = &acl.Settings{}
-					}
-				})
-				topic := box.topicOf("t-0", 1, "write.caching=true")
-				if rights {
-					manyRights(box)
-				}
-				batch := batchOf(b, nil, string(make([]byte, 100)))
-				p := newRawProducer(b, box, topic, 12, pipelined, batch)
-				p.send(pipelined)
-				if end := one(b, do[*kmsg.ListOffsetsResponse](box.dial(), listOf(topic.name), 6).Topics).Partitions[0].Offset; end != pipelined {
-					b.Fatal(end, "records are written")
-				}
-				if api == "fetch" {
-					req := fetchOf(topic, 0)
-					req.Topics[0].Partitions[0].PartitionMaxBytes = int32(len(batch))
-					req.Version = 12
-					p.frame = bytes.Repeat(kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw")).AppendRequest(nil, req, 7), pipelined)
-				}
-				begin := cputime.Used()
-				for b.Loop() {
-					p.send(pipelined)
-				}
-				b.ReportMetric(float64(cputime.Used()-begin)/float64(b.N*pipelined), "cpu-ns/request")
-			})
+// rightsPipelined is how many requests a client of BenchmarkRights sends at once.
+const rightsPipelined = 20
+
+// rightsClient returns a client that produces or fetches one small record a request, at a broker of its own.
+func rightsClient(b *testing.B, api string, rights bool) *rawProducer {
+	box := overTCP(b, func(b *box) {
+		if rights {
+			b.rights = &acl.Settings{}
 		}
+	})
+	topic := box.topicOf("t-0", 1, "write.caching=true")
+	if rights {
+		manyRights(box)
+	}
+	batch := batchOf(b, nil, string(make([]byte, 100)))
+	p := newRawProducer(b, box, topic, 12, rightsPipelined, batch)
+	p.send(rightsPipelined)
+	if end := one(b, do[*kmsg.ListOffsetsResponse](box.dial(), listOf(topic.name), 6).Topics).Partitions[0].Offset; end != rightsPipelined {
+		b.Fatal(end, "records are written")
+	}
+	if api == "fetch" {
+		req := fetchOf(topic, 0)
+		req.Topics[0].Partitions[0].PartitionMaxBytes = int32(len(batch))
+		req.Version = 12
+		p.frame = bytes.Repeat(kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw")).AppendRequest(nil, req, 7), rightsPipelined)
+	}
+	return p
+}
+
+// BenchmarkRights is the processor time of a produce and a fetch of one small record, with 10,000 ACLs and without an authorizer, and of Metadata of all
+// topics for who may see ten of a thousand. The client's part is in it. The two brokers are loaded in turns, because the machine's speed changes by more
+// than they differ.
+func BenchmarkRights(b *testing.B) {
+	const sendsPerTurn = 100
+	for _, api := range []string{"produce", "fetch"} {
+		b.Run(api, func(b *testing.B) {
+			open, guarded := rightsClient(b, api, false), rightsClient(b, api, true)
+			turn := func(p *rawProducer) float64 {
+				begin := cputime.Used()
+				for range sendsPerTurn {
+					p.send(rightsPipelined)
+				}
+				return float64(cputime.Used() - begin)
+			}
+			var without, with float64
+			for b.Loop() {
+				without += turn(open)
+				with += turn(guarded)
+			}
+			requests := float64(b.N * sendsPerTurn * rightsPipelined)
+			b.ReportMetric(without/requests, "open-cpu-ns/request")
+			b.ReportMetric(with/requests, "acls-cpu-ns/request")
+			b.ReportMetric(with/without, "ratio")
+		})
 	}
 	b.Run("metadata", func(b *testing.B) {
 		box := overTCP(b, func(b *box) { b.rights = &acl.Settings{} })
