@@ -11,7 +11,8 @@ func recordProperties() []Property {
 		{
 			Name: "write.caching", Type: Boolean, Default: "false", Own: true, Change: ClusterWide,
 			Doc: "The default of topics' write.caching. false: a write is acknowledged, and can be read, when it is on the disk. " +
-				"true: when it is in the system's cache; it is on the disk within 256 KiB or 100 ms, and lost if the power fails before.",
+				"true: when it is in the system's cache; it is on the leader's disk within 256 KiB or 100 ms, on a follower's within 4 MiB or 100 ms, " +
+				"and lost if the power fails before.",
 			field: func(s *Settings) any { return &s.WriteCaching },
 		},
 		{

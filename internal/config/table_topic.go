@@ -17,7 +17,8 @@ func topicRecordProperties() []Property {
 		{
 			Name: "write.caching", Type: Boolean, Own: true, Synonyms: []string{"write.caching"},
 			Doc: "false: a write is acknowledged, and can be read, when it is on the disk. " +
-				"true: when it is in the system's cache; it is on the disk within 256 KiB or 100 ms, and lost if the power fails before.",
+				"true: when it is in the system's cache; it is on the leader's disk within 256 KiB or 100 ms, on a follower's within 4 MiB or 100 ms, " +
+				"and lost if the power fails before.",
 			topic: func(t *Topic) any { return &t.WriteCaching }, from: func(s *Settings) any { return &s.WriteCaching },
 		},
 		{

@@ -54,7 +54,7 @@ func (l *Log) Append(epoch int32, batches []Append) error {
 	}
 	l.mu.Lock()
 	err := l.leaderAppendLocked(epoch, batches, l.dir.clock.NowMillis()) // under the lock, so that LogAppendTime does not fall
-	flush := l.flushRequestLocked()
+	flush := l.flushRequestLocked(cachingBytes)
 	l.mu.Unlock()
 	l.requestFlush(flush)
 	l.announce() // also without an error: the failure may have come after a part of the call

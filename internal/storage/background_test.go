@@ -61,6 +61,72 @@ func TestWhenAFlushFollows(t *testing.T) {
 	}
 }
 
+// With write caching a follower gathers more than its leader before it flushes, but for no longer.
+func TestWhenAFollowerFlushes(t *testing.T) {
+	const size = 100_000
+	for _, c := range []struct {
+		name    string
+		o       LogOptions
+		batches int
+		after   time.Duration
+	}{
+		{"no caching", LogOptions{}, 1, 0},
+		{"less than 4 MiB", LogOptions{WriteCaching: true}, 41, 100 * time.Millisecond},
+		{"4 MiB", LogOptions{WriteCaching: true}, 42, 0},
+		{"flush.messages", LogOptions{WriteCaching: true, FlushMessages: 5}, 5, 0},
+		{"flush.ms", LogOptions{WriteCaching: true, FlushMillis: 30}, 5, 30 * time.Millisecond},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began, took := time.Now(), time.Duration(-1)
+				d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.OnFlush = func([]*Log) { took = time.Since(began) } })
+				l := createLog(t, d, "orders", c.o)
+				r := run(t, d)
+				for range c.batches {
+					mustFollow(t, l, simpleBatch(1, size))
+				}
+				time.Sleep(200 * time.Millisecond)
+				synctest.Wait()
+				if took != c.after || l.Flushed() != l.End() {
+					t.Errorf("flushed %d of %d after %v, want %v", l.Flushed(), l.End(), took, c.after)
+				}
+				r.end(t)
+				d.shutAll()
+			})
+		})
+	}
+}
+
+// What a log has gathered as a follower counts against the leader's bound as soon as it leads.
+func TestANewLeaderFlushesWhatItHasGathered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := memDirectory(t, vfs.NewMem())
+		l := createLog(t, d, "orders", LogOptions{WriteCaching: true})
+		r := run(t, d)
+		mustFollow(t, l, simpleBatch(1, cachingBytes))
+		synctest.Wait()
+		if l.Flushed() != 0 {
+			t.Error("a follower has flushed at the leader's bound")
+		}
+		mustAppend(t, l, 1, simpleBatch(1, 10))
+		synctest.Wait()
+		if l.Flushed() != 2 {
+			t.Errorf("the leader has flushed %d of 2", l.Flushed())
+		}
+		r.end(t)
+		d.shutAll()
+	})
+}
+
+// mustFollow appends a batch as a follower in epoch 0, and lets the committer do what that asks for.
+func mustFollow(t *testing.T, l *Log, b record.Batch) {
+	t.Helper()
+	if err := l.AppendReplicated([]record.Batch{numbered(b, l.End(), 0)}); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+}
+
 // What a flush covers does not count for the next one, neither its bytes nor its age.
 func TestWhenTheNextFlushFollows(t *testing.T) {
 	const (

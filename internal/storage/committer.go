@@ -12,9 +12,13 @@ import (
 )
 
 // A log with write caching asks for a flush when it has as much that no flush has begun with, or has had some for as long.
+//
+// A follower gathers more bytes in the same time. After a loss of power the longest log leads, so the leader's flushes bound the bytes that are lost,
+// and a busy follower that kept step with them would flush without a pause.
 const (
-	cachingBytes  = 256 << 10
-	cachingMillis = 100
+	cachingBytes         = 256 << 10
+	followerCachingBytes = 4 << 20
+	cachingMillis        = 100
 )
 
 // flushAgain is the pause before another try of a flush for which a file could not be opened.
@@ -68,14 +72,14 @@ const (
 	flushNow     flushRequest = 1
 )
 
-// flushRequestLocked returns when the log should be flushed. Bytes and time count from the begin of the last flush: if what that one covers counted
-// too, any append beside it would be followed by another flush at once.
-func (l *Log) flushRequestLocked() flushRequest {
+// flushRequestLocked returns when the log should be flushed; with write caching that is at once if it has gathered maxBytes. Bytes and time count from the
+// begin of the last flush: if what that one covers counted too, any append beside it would be followed by another flush at once.
+func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 	if l.unflushed == 0 {
 		return flushNothing
 	}
 	o := l.options.Load()
-	if !o.WriteCaching || l.flush.bytes >= cachingBytes || l.records >= o.FlushMessages {
+	if !o.WriteCaching || l.flush.bytes >= maxBytes || l.records >= o.FlushMessages {
 		return flushNow
 	}
 	if l.flush.timed || l.flush.bytes == 0 {

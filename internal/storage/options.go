@@ -42,9 +42,9 @@ type LogOptions struct {
 	RetentionBytes  int64         // retention.bytes; -1 for no limit; default no limit
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
-	// WriteCaching lets the flush follow an append by up to 256 KiB or 100 ms, or FlushMessages or
-	// FlushMillis if they are less (write.caching, flush.messages, flush.ms). Without it every
-	// append asks for a flush at once.
+	// WriteCaching lets the flush follow an append by up to 256 KiB (a follower: 4 MiB) or 100 ms,
+	// or FlushMessages or FlushMillis if they are less (write.caching, flush.messages, flush.ms).
+	// Without it every append asks for a flush at once.
 	WriteCaching  bool
 	FlushMessages int64
 	FlushMillis   int64

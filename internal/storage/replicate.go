@@ -90,7 +90,7 @@ func (l *Log) appendReplicated(leaderEpoch int32, batches []record.Batch) (flush
 	now := l.dir.clock.NowMillis()
 	l.mu.Lock()
 	err := l.followerAppendLocked(leaderEpoch, batches, now)
-	flush := l.flushRequestLocked()
+	flush := l.flushRequestLocked(followerCachingBytes)
 	l.mu.Unlock()
 	if err != nil {
 		l.announce()
