@@ -1,6 +1,7 @@
 // Package clock is the wall clock. Durations never come from it: they are
 // measured with the monotonic clock of package time. What carries a wall-clock
-// time is a record's timestamp, retention, and the now of a metadata entry.
+// time is a record's timestamp, retention, and the now of a metadata entry;
+// periodic work takes its phase from it.
 package clock
 
 import (

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -192,9 +193,8 @@ func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context
 			return stream.Recv()
 		}
 	}
-	t := time.NewTicker(l.c.o.Timing.Beat)
-	defer t.Stop()
 	for {
+		next := time.After(clock.UntilTick(l.c.o.Timing.Beat)) // first: a late answer does not put the next one off
 		if err := l.beat(ctx, exchange); err != nil {
 			return err
 		}
@@ -203,7 +203,7 @@ func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context
 			drainStep = time.After(l.c.o.Timing.Beat / 10) // each step of a controlled shutdown takes a heartbeat
 		}
 		select {
-		case <-t.C:
+		case <-next:
 		case <-drainStep:
 		case <-l.wake:
 		case <-ctx.Done():

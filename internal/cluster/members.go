@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
@@ -235,7 +236,7 @@ func (c *Cluster) watchPeers(ctx context.Context) {
 		if !c.noteTouch(ctx) {
 			wait /= 4 // perhaps a leader is being elected
 		}
-		_ = pause(ctx, wait)
+		_ = pause(ctx, clock.UntilTick(wait))
 	}
 }
 
@@ -253,7 +254,7 @@ func (c *Cluster) followMembers(conf raft.Configuration) {
 // watchVoters gives votes to nodes that should have one, while this node is the controller, until ctx ends.
 func (c *Cluster) watchVoters(ctx context.Context) {
 	well := map[int32]time.Time{} // since when the nodes that follow are well
-	for pause(ctx, voterCheck) == nil {
+	for pause(ctx, clock.UntilTick(voterCheck)) == nil {
 		img := c.ctl.image()
 		if img == nil {
 			clear(well)

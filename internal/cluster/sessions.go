@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
@@ -360,7 +361,7 @@ func (s *sessions) untilTick() time.Duration {
 	if s.lead == nil {
 		return 0
 	}
-	now, wait := time.Now(), longestTick
+	now, wait := time.Now(), clock.UntilTick(longestTick)
 	for _, x := range s.byBroker {
 		wait = min(wait, max(x.ends.Sub(now), sessionTick))
 	}
