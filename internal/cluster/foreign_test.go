@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/chronik-stream/chronik/internal/vnet"
 )
 
 // A node goes on while the peers of its own cluster can be a majority with it, and ends when they cannot.
@@ -75,12 +77,41 @@ func TestPeersOfANodeThatWasAlone(t *testing.T) {
 		w.within(3*time.Second, "two others are ready in a cluster of their own", func() bool { return w.nodes[2].c.Ready() && w.nodes[3].c.Ready() })
 		n.peers = []int32{2, 3}
 		n.startRaft()
-		_, err := n.c.Register(t.Context(), Broker{Directories: [][16]byte{n.directory}, PreviousEpoch: -1})
-		var f *FatalError
-		if !errors.As(err, &f) || f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "node 2, 3 to another one") {
-			t.Errorf("it registers: %v", err)
-		}
+		n.expectStrangers(t)
 	})
+}
+
+// A node hangs up on nodes that are no members, but not while it asks them which cluster they belong to.
+func TestPeersOfAnotherClusterThatAnswerLate(t *testing.T) {
+	bubble(t, []int32{1, 2, 3}, func(t *testing.T, w *world) {
+		n := w.nodes[1]
+		n.peers, w.nodes[2].peers, w.nodes[3].peers = nil, []int32{3}, []int32{2}
+		w.startAll()
+		w.within(3*time.Second, "both clusters are ready", func() bool { return n.c.Ready() && w.nodes[2].c.Ready() && w.nodes[3].c.Ready() })
+		joined := w.newcomer(4, n.id, 1) // a node that has always been alone takes no --peers
+		joined.start()
+		w.within(5*time.Second, "another node has joined the first", func() bool { return joined.c.Ready() })
+		n.stop()
+
+		n.peers = []int32{2, 3}
+		w.net.Between(hostName(1), hostName(2), vnet.Cut)
+		w.net.Between(hostName(1), hostName(3), vnet.Cut)
+		n.startRaft()
+		// The question is asked before a round of introduce, and answered after it.
+		time.Sleep(2*introduceEvery - handshakeTimeout/4)
+		time.AfterFunc(handshakeTimeout/2, w.net.Heal)
+		n.expectStrangers(t)
+	})
+}
+
+// expectStrangers fails the test unless the node refuses to register because the nodes 2 and 3 belong to another cluster.
+func (n *node) expectStrangers(t *testing.T) {
+	t.Helper()
+	_, err := n.c.Register(t.Context(), Broker{Directories: [][16]byte{n.directory}, PreviousEpoch: -1})
+	var f *FatalError
+	if !errors.As(err, &f) || f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "node 2, 3 to another one") {
+		t.Errorf("it registers: %v", err)
+	}
 }
 
 func TestPlainErrors(t *testing.T) {

@@ -116,7 +116,9 @@ func (c *Cluster) introduce(ctx context.Context) {
 		}
 		for _, id := range c.book.Known() {
 			if leader != 0 && c.outside(id, leader) {
-				c.peers.Disconnect(id)
+				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkStrangers may wait for the answer
+					c.peers.Disconnect(id)
+				}
 				delete(met, id) // it may join again
 				continue
 			}
