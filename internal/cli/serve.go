@@ -91,6 +91,9 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	}
 	logger.Info("starting", "version", g.program.Version, "mode", mode.String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
 		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ))
+	if err := vfs.PinProgram(); err != nil {
+		logger.Info("the program is not locked in memory, so a busy disk can stall this node; allow 128 MiB (LimitMEMLOCK, ulimit -l)", "error", err)
+	}
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })
 	unwatch := context.AfterFunc(ctx, stopping)

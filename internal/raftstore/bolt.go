@@ -21,6 +21,9 @@ const boltFile = "raft.db"
 // lockWait is how long opening the file waits for another process to close it.
 const lockWait = time.Second
 
+// pinnedBytes is how much of the file is locked in memory. Bolt's own option for that has no limit, and fails a write if the system refuses.
+const pinnedBytes = 16 << 20
+
 // The buckets of raft-boltdb. The first has the entries, with the index in big endian as their key;
 // the second has the term and the vote.
 var (
@@ -73,7 +76,7 @@ func OpenBolt(o Options) (*Stores, error) {
 	if err != nil {
 		return nil, err
 	}
-	return open(o, &boltBackend{store: b, path: path, fs: o.FS}, run)
+	return open(o, &boltBackend{store: b, path: path, fs: o.FS, pinned: vfs.PinFile(path, pinnedBytes)}, run)
 }
 
 // create makes an empty bolt file. It renames the complete file to its name, so that a crash never

@@ -24,6 +24,7 @@ type boltBackend struct {
 	store  *raftboltdb.BoltStore
 	path   string
 	fs     vfs.FS
+	pinned *vfs.PinnedFile
 	broken atomic.Pointer[error]
 }
 
@@ -84,6 +85,7 @@ func (m *boltBackend) Get(key []byte) (value []byte, err error) {
 
 // write implements backend. Each value is a transaction of its own, and so are all entries together.
 func (m *boltBackend) write(b batch) error {
+	defer m.pinned.Extend()
 	return m.guard(func() error {
 		for _, v := range b.values {
 			if err := m.store.Set([]byte(v.key), v.data); err != nil {
@@ -114,4 +116,4 @@ func (m *boltBackend) probe() error {
 }
 
 // Close implements io.Closer.
-func (m *boltBackend) Close() error { return m.guard(m.store.Close) }
+func (m *boltBackend) Close() error { return errors.Join(m.guard(m.store.Close), m.pinned.Close()) }
