@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 const defaultBootstrap = "localhost:9092"
@@ -13,6 +14,9 @@ const defaultBootstrap = "localhost:9092"
 // seeds returns the bootstrap addresses of the cluster, each with a port. The command line goes before the environment: first -b, then
 // flags that describe a node, then the properties of a client.
 func (c *Client) seeds(client *properties.Properties) ([]string, error) {
+	if err := c.checkConfigFlag(); err != nil {
+		return nil, err
+	}
 	if c.cmd.Flags().Changed("bootstrap-server") {
 		return parseSeeds("--bootstrap-server", c.bootstrap)
 	}
@@ -43,6 +47,17 @@ func (c *Client) seeds(client *properties.Properties) ([]string, error) {
 		return nil, &exitError{ExitUsage, err}
 	}
 	return []string{addr}, nil
+}
+
+// checkConfigFlag refuses --config key=value, by which kafka-topics configures a topic. Beside -b it would do nothing, without a word.
+func (c *Client) checkConfigFlag() error {
+	if c.cmd.Flags().Lookup("topic-config") == nil || !strings.Contains(c.File, "=") {
+		return nil
+	}
+	if isFile, _ := vfs.Exists(vfs.OS{}, c.File); isFile {
+		return nil
+	}
+	return Usagef("--config names the file of a node; a topic's configuration is set with -c key=value")
 }
 
 // whereabouts reports whether a node's settings have its address for clients. other is the flag of a setting that means nothing to a
