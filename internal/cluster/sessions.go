@@ -75,8 +75,9 @@ type session struct {
 
 	heardMillis, caughtUpMillis int64 // heard and caughtUp on the wall clock, for DescribeQuorum
 
-	flush time.Duration // how long the broker's disk takes, by the last heartbeat
-	well  time.Time     // since when that is as it should be, after it was slow; zero if it is not, or has not been slow
+	flush   time.Duration // how long the broker's disk takes, by the last heartbeat
+	flushes flushHistory
+	well    time.Time // since when that is as it should be, after it was slow; zero if it is not, or has not been slow
 }
 
 func newSessions(o *Options, m *metrics, q *queue, i *images, p processes) *sessions {
@@ -203,6 +204,7 @@ func (s *sessions) recordBeat(x *session, b *clusterv1.Beat, img *metadata.Image
 	x.ends = now.Add(x.late.Timeout(s.o.Timing.Session, now))
 	x.extended = false
 	x.flush = time.Duration(b.GetFlushMs()) * time.Millisecond
+	x.flushes.note(x.flush, now)
 }
 
 // queueRequest queues the command that a heartbeat asks for.

@@ -13,12 +13,38 @@ import (
 const (
 	// betterOff is how many times faster the disk of another broker has to be.
 	betterOff = 4
+	// flushMemory is for how many seconds a slow flush counts against a broker when others are compared with it. After a hang that all have shared, a busy
+	// broker reports quick flushes at once, while for ten seconds that one flush is the slowest hundredth of a quiet one.
+	flushMemory = 15
 	// trustAfter is how long a disk must have been well before its broker is in ISRs again that can do without it: one that hangs now and then would enter
 	// and leave them again and again.
 	trustAfter = 10 * time.Second
 	// settleFor is how long a disk must have been well after it was slow, before its broker gets leaderships back.
 	settleFor = 5 * time.Minute
 )
+
+// flushHistory is the slowest flush that a broker has reported in each of the last seconds. The zero value is empty.
+type flushHistory [flushMemory]struct {
+	began   time.Time // of the second
+	slowest time.Duration
+}
+
+func (h *flushHistory) note(flush time.Duration, now time.Time) {
+	if now.Sub(h[0].began) >= time.Second {
+		copy(h[1:], h[:])
+		h[0].began, h[0].slowest = now, 0
+	}
+	h[0].slowest = max(h[0].slowest, flush)
+}
+
+func (h *flushHistory) slowest(now time.Time) (flush time.Duration) {
+	for _, second := range h {
+		if now.Sub(second.began) < flushMemory*time.Second {
+			flush = max(flush, second.slowest)
+		}
+	}
+	return flush
+}
 
 // noteStorage queues the change that follows from what a heartbeat says of the broker's disk.
 func (s *sessions) noteStorage(x *session, reg *metadata.Broker, b *clusterv1.Beat) {
@@ -72,10 +98,10 @@ func (s *sessions) storageOf(x *session, reg *metadata.Broker, said clusterv1.St
 	return clusterv1.Storage_STORAGE_UNSPECIFIED
 }
 
-// othersBetterOff reports whether another broker has a much faster disk at the moment.
+// othersBetterOff reports whether another broker has had a much faster disk throughout the last seconds.
 func (s *sessions) othersBetterOff(x *session, now time.Time) bool {
 	for _, other := range s.byBroker {
-		if other != x && !other.heard.IsZero() && now.Before(other.ends) && betterOff*other.flush <= x.flush {
+		if other != x && !other.heard.IsZero() && now.Before(other.ends) && betterOff*other.flushes.slowest(now) <= x.flush {
 			return true
 		}
 	}

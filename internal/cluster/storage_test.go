@@ -21,13 +21,17 @@ func TestStorageOfABroker(t *testing.T) {
 		s, reg := &sessions{byBroker: map[int32]*session{1: a, 2: b}}, &metadata.Broker{ID: 1}
 		step := func(what string, own, other time.Duration, said, want clusterv1.Storage) {
 			t.Helper()
-			a.flush, b.flush = own, other
+			a.flush = own
+			b.flushes.note(other, time.Now())
 			if reg.Storage = s.storageOf(a, reg, said); reg.Storage != want {
 				t.Errorf("%s: %v, want %v", what, reg.Storage, want)
 			}
 		}
 		step("all is well", time.Millisecond, time.Millisecond, ok, well)
 		step("all are slow", time.Second, time.Second/2, suspect, well)
+		time.Sleep(flushMemory*time.Second - time.Nanosecond)
+		step("the other was slow not long ago", time.Second, 0, suspect, well)
+		time.Sleep(time.Nanosecond)
 		step("one is slow", time.Second, time.Second/4, suspect, suspect)
 		step("now all are slow", time.Second, time.Second, suspect, suspect)
 		step("it is quick again", 0, 0, ok, suspect)

@@ -155,6 +155,39 @@ func TestAllDisksAreSlow(t *testing.T) {
 	})
 }
 
+// The disks of all nodes hang at the same time, as when they are the same. Afterwards that one flush is the slowest hundredth only on the nodes that
+// flush seldom. The busy one is not better off for that.
+func TestAllDisksHangOnce(t *testing.T) {
+	threeNodes(t, nil, nil, func(t *testing.T, c *cluster) {
+		_, err := c.admin.CreateTopic(c.ctx, 1, 1, nil, "busy")
+		c.must(err)
+		k := c.Client("client", kgo.ProducerLinger(0))
+		defer k.Close()
+		write := func(topic string, n int) {
+			for range n {
+				c.must(k.ProduceSync(c.ctx, &kgo.Record{Topic: topic}).FirstErr())
+			}
+		}
+		write("orders", 1)
+		write("busy", 300)
+		before := c.topic.Partitions
+		for _, n := range c.Nodes {
+			time.AfterFunc(3*time.Second, n.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Stall: true}).Heal)
+		}
+		write("orders", 1)
+		for range 20 {
+			write("busy", 50)
+			time.Sleep(time.Second)
+			c.look()
+			for i, p := range c.topic.Partitions {
+				if p.Leader != before[i].Leader || len(p.ISR) != 3 {
+					t.Fatalf("partition %d has the leader %d and the ISR %v, before %+v", p.Partition, p.Leader, p.ISR, before[i])
+				}
+			}
+		}
+	})
+}
+
 // A follower does not reach its leader while the disks of all nodes are slow. Writes do not wait for it for longer than where disks are quick.
 func TestAFollowerIsCutOffWhileAllDisksAreSlow(t *testing.T) {
 	threeNodes(t, map[string]string{"replica.lag.time.max.ms": "4000"}, nil, func(t *testing.T, c *cluster) {
