@@ -50,6 +50,9 @@ func number(t *testing.T, name string, without int) int {
 // machine is no bug: what takes as long as that is stuck.
 const settleTime = time.Minute
 
+// lateWrites is how long partitions may take no writes before their state is noted: afterwards nothing tells what they have waited for.
+const lateWrites = 5 * time.Second
+
 // flushWithin is how long records may stay unflushed where writes are cached: until a frozen disk has thawed.
 const flushWithin = 20 * time.Second
 
@@ -245,10 +248,13 @@ func (m *machines) writable(t *testing.T, w *history.Workload, events *timeline,
 		writing.Wait()
 		close(written)
 	}()
+	late := time.After(lateWrites)
 	for waiting := true; waiting; {
 		select {
 		case <-written:
 			waiting = false
+		case <-late:
+			events.add("not written to for %v:\n%s", lateWrites, m.state())
 		case <-time.After(100 * time.Millisecond):
 			m.supervise(t)
 		}
