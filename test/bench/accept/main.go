@@ -46,18 +46,19 @@ func (b *bench) add(what, bar, got string, ok bool, note string) {
 func main() {
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
 	rounds := flag.Int("rounds", 5, "rounds of every measurement that is repeated")
-	only := flag.String("only", "", "run the measurements whose names contain this")
+	var only rig.Filter
+	flag.Var(&only, "only", "run the measurements whose names contain this")
 	page := flag.String("write", "", "put the table between the marks in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	if err := run(ctx, *bin, *rounds, *only, *page); err != nil {
+	if err := run(ctx, *bin, *rounds, &only, *page); err != nil {
 		fmt.Fprintln(os.Stderr, "accept:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, bin string, rounds int, only, page string) error {
+func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page string) error {
 	if err := rig.OwnNetwork(); err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func run(ctx context.Context, bin string, rounds int, only, page string) error {
 		{"tls-failover", b.withTLS(b.failover)},
 		{"tls-memory", b.withTLS(b.memory)},
 	} {
-		if !strings.Contains(m.name, only) {
+		if !only.Selects(m.name) {
 			continue
 		}
 		if err := m.run(ctx); err != nil {
@@ -93,6 +94,9 @@ func run(ctx context.Context, bin string, rounds int, only, page string) error {
 	}
 	after := rig.Machine()
 	fmt.Printf("machine: %s\n", after)
+	if err := only.Err(); err != nil {
+		return err
+	}
 	if page != "" {
 		if err := rig.WriteTable(page, "accept", b.table(before, after)); err != nil {
 			return err

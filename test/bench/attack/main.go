@@ -81,10 +81,14 @@ func main() {
 	r.say("| what | bar | measured | |\n|---|---|---|---|")
 	o := options{*bin, *idle, *scale, *only, *length}
 	var err error
-	if !*secure && len(attackers("", 1, *only, false)) > 0 {
+	open, secured := !*secure && len(attackers("", 1, *only, false)) > 0, len(attackers("", 1, *only, true)) > 0
+	switch {
+	case open:
 		err = o.open(ctx, &r)
+	case !secured:
+		err = fmt.Errorf("no kind of attacker is called %q", *only)
 	}
-	if err == nil && len(attackers("", 1, *only, true)) > 0 {
+	if err == nil && secured {
 		err = o.secured(ctx, &r)
 	}
 	r.say("\nAfter: %s.", rig.Machine())

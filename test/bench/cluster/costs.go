@@ -51,7 +51,7 @@ var comparisons = []comparison{
 
 // costs runs the comparisons. A round begins with an empty topic on both.
 func (b *bench) costs(ctx context.Context) error {
-	wanted := slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool { return !strings.Contains(c.name, b.only) })
+	wanted := slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool { return !b.only.Selects(c.name) })
 	if len(wanted) == 0 {
 		return nil
 	}

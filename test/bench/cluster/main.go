@@ -20,7 +20,7 @@ import (
 type bench struct {
 	*rig.Rig
 	rounds  int
-	only    string
+	only    rig.Filter
 	options []string
 	table   strings.Builder
 	missed  int
@@ -30,7 +30,7 @@ func main() {
 	b := &bench{}
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
 	flag.IntVar(&b.rounds, "rounds", 5, "rounds of every comparison")
-	flag.StringVar(&b.only, "only", "", "run the measurements whose names contain this")
+	flag.Var(&b.only, "only", "run the measurements whose names contain this")
 	options := flag.String("o", "", "further options of every node, as of -o, with commas")
 	page := flag.String("write", "", "put the table between the marks in this file")
 	flag.Parse()
@@ -61,7 +61,7 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 		{"away", b.away},
 		{"raise", b.raise},
 	} {
-		if m.name != "cost" && !strings.Contains(m.name, b.only) {
+		if m.name != "cost" && !b.only.Selects(m.name) {
 			continue
 		}
 		if err := m.run(ctx); err != nil {
@@ -69,6 +69,9 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 		}
 	}
 	b.say("\nAfter: %s.", rig.Machine())
+	if err := b.only.Err(); err != nil {
+		return err
+	}
 	if page != "" {
 		if err := rig.WriteTable(page, "bench-cluster", b.table.String()); err != nil {
 			return err

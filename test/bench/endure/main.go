@@ -17,27 +17,27 @@ import (
 )
 
 type options struct {
-	only     string
+	only     rig.Filter
 	delays   string
 	nodes    string
 	duration time.Duration
 	kafka    bool
 	restarts int
 	steady   time.Duration
-	phase    string
+	phase    rig.Filter
 }
 
 func main() {
 	var o options
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
-	flag.StringVar(&o.only, "only", "", "run the measurement whose name contains this: restarts, disks, steady")
+	flag.Var(&o.only, "only", "run the measurement whose name contains this: restarts, disks, steady")
 	flag.StringVar(&o.delays, "delays", "10ms,160ms,400ms,1s", "how long every flush takes, one run each")
 	flag.StringVar(&o.nodes, "nodes", "1,3", "how many nodes a cluster has, one run each")
 	flag.DurationVar(&o.duration, "duration", 2*time.Minute, "how long a run with slow flushes takes")
 	flag.BoolVar(&o.kafka, "kafka", true, "measure Apache Kafka too")
 	flag.IntVar(&o.restarts, "restarts", 1000, "how often a node is restarted")
 	flag.DurationVar(&o.steady, "steady", 30*time.Minute, "how long three nodes are under full load; a tenth of that with hostile clients, and a third beside a build")
-	flag.StringVar(&o.phase, "phase", "", "run the phases of full load whose names contain this: alone, hostile, build")
+	flag.Var(&o.phase, "phase", "run the phases of full load whose names contain this: alone, hostile, build")
 	write := flag.String("write", "", "the page whose table is written")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -69,7 +69,7 @@ func run(ctx context.Context, bin string, o options, page string) error {
 		{"restarts", restarts},
 		{"steady", steady},
 	} {
-		if !strings.Contains(m.name, o.only) {
+		if !o.only.Selects(m.name) {
 			continue
 		}
 		say("Before: %s.\n\n", rig.Machine())
@@ -79,6 +79,9 @@ func run(ctx context.Context, bin string, o options, page string) error {
 		}
 		missed += n
 		say("\n")
+	}
+	if err := o.only.Err(); err != nil {
+		return err
 	}
 	if page != "" {
 		if err := rig.WriteTable(page, "endure", text.String()); err != nil {

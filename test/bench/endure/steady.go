@@ -46,7 +46,7 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		{"and hostile clients at one of them", o.steady / 10, attackers},
 		{"beside a build", o.steady / 3, builds},
 	} {
-		if !strings.Contains(phase.name, o.phase) {
+		if !o.phase.Selects(phase.name) {
 			continue
 		}
 		var before []float64
@@ -85,7 +85,7 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		}
 		say("| %s | %v | %d |%s %s | %s | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), steal.Worst(), verdict(ok))
 	}
-	return missed, nil
+	return missed, o.phase.Err()
 }
 
 // printLogs shows the end of the nodes' logs. They go with the cluster, and a miss is too rare to wait for another.

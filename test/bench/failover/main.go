@@ -24,6 +24,9 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest/hosts"
 )
 
+// slowName is what -only selects the table of slow followers by.
+const slowName = "slow followers"
+
 func main() {
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
 	repeats := flag.Int("repeats", 30, "how often each fault is repeated")
@@ -47,6 +50,9 @@ func run(ctx context.Context, bin string, repeats int, only, page, logs string) 
 	wanted, err := regexp.Compile(only)
 	if err != nil {
 		return err
+	}
+	if !wanted.MatchString(slowName) && !slices.ContainsFunc(rows, func(r row) bool { return wanted.MatchString(r.name) }) {
+		return fmt.Errorf("no row has a name that matches %q", only)
 	}
 	if bin, err = filepath.Abs(bin); err != nil {
 		return err
@@ -91,7 +97,7 @@ func run(ctx context.Context, bin string, repeats int, only, page, logs string) 
 		}
 		say("| %s | %s | %d | %s | %s |", r.name, strings.Join(cells, " | "), r.repeats(repeats), rig.LoadAverage(), verdict)
 	}
-	if wanted.MatchString("slow followers") {
+	if wanted.MatchString(slowName) {
 		n, err := slowFollowers(ctx, bin, filepath.Join(logs, "slow"), say)
 		if err != nil {
 			return err

@@ -33,18 +33,19 @@ type bench struct {
 func main() {
 	b := &bench{}
 	flag.StringVar(&b.bin, "bin", "../../bin/chronik-server", "the binary to measure")
-	only := flag.String("only", "", "run the measurements whose names contain this")
+	var only rig.Filter
+	flag.Var(&only, "only", "run the measurements whose names contain this")
 	page := flag.String("write", "", "put the table between the marks in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	if err := b.run(ctx, *only, *page); err != nil {
+	if err := b.run(ctx, &only, *page); err != nil {
 		fmt.Fprintln(os.Stderr, "growth:", err)
 		os.Exit(1)
 	}
 }
 
-func (b *bench) run(ctx context.Context, only, page string) (err error) {
+func (b *bench) run(ctx context.Context, only *rig.Filter, page string) (err error) {
 	if b.bin, err = filepath.Abs(b.bin); err != nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func (b *bench) run(ctx context.Context, only, page string) (err error) {
 		{"sessions", b.sessions},
 		{"offsets", b.offsets},
 	} {
-		if !strings.Contains(m.name, only) {
+		if !only.Selects(m.name) {
 			continue
 		}
 		if err := m.run(ctx); err != nil {
@@ -70,6 +71,9 @@ func (b *bench) run(ctx context.Context, only, page string) (err error) {
 		}
 	}
 	b.say("\nAfter: %s.", rig.Machine())
+	if err := only.Err(); err != nil {
+		return err
+	}
 	if page != "" {
 		if err := rig.WriteTable(page, "growth", b.table.String()); err != nil {
 			return err

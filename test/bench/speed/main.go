@@ -21,18 +21,19 @@ import (
 func main() {
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
 	rounds := flag.Int("rounds", 5, "rounds of every comparison")
-	only := flag.String("only", "", "run the comparisons whose names contain this")
+	var only rig.Filter
+	flag.Var(&only, "only", "run the comparisons whose names contain this")
 	page := flag.String("write", "", "put the table between the marks in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	if err := run(ctx, *bin, *rounds, *only, *page); err != nil {
+	if err := run(ctx, *bin, *rounds, &only, *page); err != nil {
 		fmt.Fprintln(os.Stderr, "speed:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, bin string, rounds int, only, page string) error {
+func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page string) error {
 	if err := rig.OwnNetwork(); err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func run(ctx context.Context, bin string, rounds int, only, page string) error {
 	say("|---|---|---|---|---|---|---|---|")
 	missed := 0
 	for _, c := range slices.Concat(comparisons, overTLS()) {
-		if !strings.Contains(c.name, only) {
+		if !only.Selects(c.name) {
 			continue
 		}
 		got, err := c.run(ctx, r, rounds)
@@ -67,7 +68,7 @@ func run(ctx context.Context, bin string, rounds int, only, page string) error {
 		}
 	}
 	for _, g := range growths {
-		if !strings.Contains(g.name, only) {
+		if !only.Selects(g.name) {
 			continue
 		}
 		lines, err := g.run(ctx, r, rounds)
@@ -83,6 +84,9 @@ func run(ctx context.Context, bin string, rounds int, only, page string) error {
 		}
 	}
 	say("\nAfter: %s.", rig.Machine())
+	if err := only.Err(); err != nil {
+		return err
+	}
 	if page != "" {
 		if err := rig.WriteTable(page, "bench", table.String()); err != nil {
 			return err

@@ -20,7 +20,7 @@ import (
 type bench struct {
 	*rig.Rig
 	rounds int
-	only   string
+	only   rig.Filter
 	table  strings.Builder
 	worse  int // figures
 }
@@ -29,7 +29,7 @@ func main() {
 	b := &bench{}
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
 	flag.IntVar(&b.rounds, "rounds", 5, "rounds of every row")
-	flag.StringVar(&b.only, "only", "", "run the rows whose names contain this, as in 1/produce-16k, 3/fetch or 3/kill")
+	flag.Var(&b.only, "only", "run the rows whose names contain this, as in 1/produce-16k, 3/fetch or 3/kill")
 	page := flag.String("write", "", "put the table between the marks in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -56,12 +56,15 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 			return fmt.Errorf("nodes: %d: %w", nodes, err)
 		}
 	}
-	if strings.Contains("3/kill", b.only) {
+	if b.only.Selects("3/kill") {
 		if err := b.kill(ctx); err != nil {
 			return fmt.Errorf("kill -9: %w", err)
 		}
 	}
 	b.say("\nAfter: %s.", rig.Machine())
+	if err := b.only.Err(); err != nil {
+		return err
+	}
 	if page != "" {
 		if err := rig.WriteTable(page, "versus", b.table.String()); err != nil {
 			return err

@@ -63,7 +63,7 @@ func figures(r *rig.Result) [3]float64 {
 
 // compare runs the rows for a number of nodes.
 func (b *bench) compare(ctx context.Context, nodes int) error {
-	wanted := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !strings.Contains(fmt.Sprintf("%d/%s", nodes, r.name), b.only) })
+	wanted := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !b.only.Selects(fmt.Sprintf("%d/%s", nodes, r.name)) })
 	if len(wanted) == 0 {
 		return nil
 	}
