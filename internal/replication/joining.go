@@ -12,8 +12,9 @@ const (
 	joiningBytes = 1 << 20
 	// joiningRate is how much a second is copied, of all new replicas of a broker.
 	joiningRate = 30 << 20
-	// joiningRest is how many times as long as the disk was occupied it is left to others.
-	joiningRest = 14
+	// joiningRest is how many times as long as the disk was occupied it is left to others. Writing and flushing joiningBytes takes 5 to 10 ms on a
+	// virtual disk that is in use, and at that speed the rate is to be the limit, not the rests.
+	joiningRest = 4
 	// joiningPatience is the time after which the rate begins to grow and the rests get shorter: after twice that time the rate is twice as high, and so on. So
 	// a replica joins in the end, however slow the disk is and however much clients write to its partition.
 	joiningPatience = time.Minute

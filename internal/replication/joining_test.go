@@ -8,10 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// copied has new replicas copied until a time, by several streams and on a disk that takes 1 ms for each MiB, and returns how many MiB that were. clients is
+// copied has new replicas copied until a time, by several streams and on a disk that took so long for each MiB, and returns how many MiB that were. clients is
 // how many MiB they write a second.
-func copied(j *joining, began, until time.Time, streams int, clients float64) float64 {
-	const took = time.Millisecond
+func copied(j *joining, began, until time.Time, streams int, took time.Duration, clients float64) float64 {
 	next := make([]time.Time, streams)
 	for i := range next {
 		next[i] = began
@@ -49,7 +48,7 @@ func TestNewReplicasLeaveTheDiskToClients(t *testing.T) {
 				{joiningPatience, rate},
 				{2 * joiningPatience, rate * 1.5},
 			} {
-				got := copied(&j, began, began.Add(c.until), streams, clients) / (c.until - before).Seconds()
+				got := copied(&j, began, began.Add(c.until), streams, time.Millisecond, clients) / (c.until - before).Seconds()
 				if got < 0.9*c.rate || got > 1.1*c.rate {
 					t.Errorf("%d streams, clients write %v MiB/s: %.1f MiB/s until %v, want %.1f", streams, clients, got, c.until, c.rate)
 				}
@@ -59,11 +58,21 @@ func TestNewReplicasLeaveTheDiskToClients(t *testing.T) {
 	}
 }
 
+// A disk that takes 10 ms to write and flush a MiB is not a slow one: a broker that copies from two others keeps its rate on it.
+func TestNewReplicasOnAnOrdinaryDisk(t *testing.T) {
+	const rate = joiningRate >> 20
+	var j joining
+	began := time.Now()
+	if got := copied(&j, began, began.Add(joiningPatience), 2, 10*time.Millisecond, 10) / joiningPatience.Seconds(); got < 0.9*rate {
+		t.Errorf("%.1f MiB/s, want %d", got, rate)
+	}
+}
+
 // While nobody writes, new replicas are copied as fast as it goes, after a moment in which that is found out.
 func TestNewReplicasOfAQuietBroker(t *testing.T) {
 	var j joining
 	now := time.Now()
-	copied(&j, now, now.Add(clientsGone+time.Second), 2, 0)
+	copied(&j, now, now.Add(clientsGone+time.Second), 2, time.Millisecond, 0)
 	if rest := j.took(joiningBytes, time.Second, 0, j.last); rest != 0 {
 		t.Errorf("waits for %v though nobody writes", rest)
 	}
@@ -75,9 +84,9 @@ func TestNewReplicasOfAQuietBroker(t *testing.T) {
 // A disk is left to clients most of the time, and for less after a while. A single wait is bounded.
 func TestNewReplicasOnASlowDisk(t *testing.T) {
 	for _, c := range []struct{ took, after, want time.Duration }{
-		{50 * time.Millisecond, 0, 700 * time.Millisecond},
-		{50 * time.Millisecond, joiningPatience, 700 * time.Millisecond},
-		{50 * time.Millisecond, 5 * joiningPatience, 140 * time.Millisecond},
+		{50 * time.Millisecond, 0, 200 * time.Millisecond},
+		{50 * time.Millisecond, joiningPatience, 200 * time.Millisecond},
+		{50 * time.Millisecond, 5 * joiningPatience, 40 * time.Millisecond},
 		{time.Minute, 0, longestRest},
 	} {
 		var j joining
