@@ -2,9 +2,10 @@ package acl
 
 import (
 	"net/netip"
-	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/alloctest"
 )
 
 // Any binding that Check lets through can be added, found, used and removed, with little memory.
@@ -15,16 +16,18 @@ func FuzzBinding(f *testing.F) {
 	f.Add(int8(2), int8(3), "*", "User:*", "::ffff:"+strings.Repeat("\xef", 4000)+"/104", int8(2), int8(3), "a")
 	f.Fuzz(func(t *testing.T, on, pattern int8, name, principal, host string, op, permission int8, asked string) {
 		b := Binding{ResourceType(on), PatternType(pattern), name, principal, host, Operation(op), Permission(permission)}
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		err := b.Check()
 		who := Subject{Principal: principal, Address: netip.MustParseAddr("10.0.0.1")}
-		set := NewSet(b)
-		a := (&Settings{}).Authorizer(set)
-		allowed, rule := a.Explain(who, b.Operation, b.Resource, asked)
-		runtime.ReadMemStats(&after)
-		input := uint64(len(name) + len(principal) + len(host) + len(asked))
-		if used := after.TotalAlloc - before.TotalAlloc; used > 8*input+64<<10 {
+		var (
+			err     error
+			set     *Set
+			allowed bool
+			rule    string
+		)
+		used := alloctest.Bytes(func() {
+			err, set = b.Check(), NewSet(b)
+			allowed, rule = (&Settings{}).Authorizer(set).Explain(who, b.Operation, b.Resource, asked)
+		})
+		if input := len(name) + len(principal) + len(host) + len(asked); used > alloctest.Allowed(input) {
 			t.Errorf("%d bytes for an input of %d", used, input)
 		}
 		if strings.ContainsAny(rule, "\n\r\x1b") {

@@ -21,7 +21,7 @@ const module = "github.com/chronik-stream/chronik/"
 // levels holds the import level of every package: a package imports only packages of lower levels.
 var levels = map[string]int{
 	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0,
-	"internal/accept": 0, "internal/acl": 0, "internal/vfs": 0, "internal/clock": 0, "internal/cputime": 0, "internal/certs/authority": 0, "internal/invariant": 0, "internal/mutanttest": 0, "internal/logging": 0, "internal/memory": 0, "internal/record": 0, "internal/text": 0, "internal/turns": 0, "internal/vnet": 0,
+	"internal/accept": 0, "internal/acl": 0, "internal/alloctest": 0, "internal/vfs": 0, "internal/clock": 0, "internal/cputime": 0, "internal/certs/authority": 0, "internal/invariant": 0, "internal/mutanttest": 0, "internal/logging": 0, "internal/memory": 0, "internal/record": 0, "internal/text": 0, "internal/turns": 0, "internal/vnet": 0,
 
 	"internal/rpc": 1, "internal/certs": 1, "internal/certs/certstest": 1, "internal/metadata": 1, "internal/oauth": 1, "internal/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1,
 
@@ -46,7 +46,7 @@ var levels = map[string]int{
 }
 
 // testOnly packages may be imported by test files and by each other alone.
-var testOnly = []string{"internal/testcluster", "internal/vnet", "internal/certs/certstest", "internal/mutanttest", "internal/cputime"}
+var testOnly = []string{"internal/testcluster", "internal/vnet", "internal/certs/certstest", "internal/mutanttest", "internal/cputime", "internal/alloctest"}
 
 // same lists the few imports within one level, each with its reason.
 var same = map[string]string{
@@ -77,6 +77,7 @@ var outside = []struct {
 	{"go.yaml.in/yaml/", []string{"internal/config", "internal/cli/command"}},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/certs"}},
 	{"github.com/go-jose/go-jose/", []string{"internal/oauth"}},
+	{"github.com/golang-jwt/jwt/", []string{"internal/oauth"}},
 	{"github.com/pavlo-v-chernykh/keystore-go/", []string{"internal/certs"}},
 	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/admin"}},
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},

@@ -18,8 +18,8 @@ const basic = "BASIC"
 // looked at.
 func (b *Broker) LogIn(ctx context.Context, l *Logins, who audit.Who, password string) error {
 	right := false
-	check := func() { right = l.Server.CheckPassword(who.User, password) }
-	if !l.Server.Hashes(who.User, password) {
+	check := func() { right = l.Server.CheckPassword(who.User, []byte(password)) }
+	if !l.Server.Hashes(who.User, []byte(password)) {
 		check()
 	} else if err := b.InTurn(ctx, who.Address, check); err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/alloctest"
 )
 
 func TestParseJAAS(t *testing.T) {
@@ -45,8 +47,14 @@ func TestParseJAAS(t *testing.T) {
 
 func FuzzParseJAAS(f *testing.F) {
 	f.Add(plainModule + ` required user_a="b\"" c='d';`)
+	f.Add(strings.Repeat("=", 10_000))
+	f.Add(strings.Repeat("a b;", 2000))
 	f.Fuzz(func(t *testing.T, text string) {
-		modules, err := ParseJAAS(text)
+		var modules []LoginModule
+		var err error
+		if used := alloctest.Bytes(func() { modules, err = ParseJAAS(text) }); used > uint64(160*len(text)+64<<10) { // files have maxValue at most
+			t.Errorf("%d bytes of memory for %d", used, len(text))
+		}
 		if err != nil {
 			return
 		}

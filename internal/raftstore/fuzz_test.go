@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -21,18 +20,10 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
-
-// allocated returns how many bytes f allocates.
-func allocated(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
 
 // anyFSM is a state machine that accepts every entry and every snapshot.
 type anyFSM struct{}
@@ -107,7 +98,7 @@ func FuzzValues(f *testing.F) {
 		}
 		want := putValues(t, path, term, vote, logs)
 		putRaw(t, path, raw)
-		n := allocated(func() {
+		n := alloctest.Bytes(func() {
 			s, err := OpenBolt(Options{FS: vfs.OS{}, Dir: dir, WriteDeadline: time.Minute, HardDeadline: time.Minute})
 			if err != nil {
 				checkRefused(t, err)

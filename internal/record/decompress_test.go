@@ -16,6 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -89,7 +90,7 @@ func TestBombs(t *testing.T) {
 	try := func(name string, codec record.Codec, p []byte, times int) {
 		for _, limit := range limits {
 			var err error
-			n := allocated(func() { _, err = record.Decompress(codec, p, limit) })
+			n := alloctest.Bytes(func() { _, err = record.Decompress(codec, p, limit) })
 			if !errors.Is(err, record.ErrLimit) {
 				t.Errorf("%s, limit %d: %v", name, limit, err)
 			}
@@ -150,7 +151,7 @@ func TestClaims(t *testing.T) {
 		"zstd with a skippable frame and no more": {record.Zstd, u32(u32(nil, 0x184d2a50), 1<<31)},
 	} {
 		var err error
-		n := allocated(func() { _, err = record.Decompress(c.codec, c.p, record.MaxDecompressed) })
+		n := alloctest.Bytes(func() { _, err = record.Decompress(c.codec, c.p, record.MaxDecompressed) })
 		if !errors.Is(err, record.ErrInvalidRecord) {
 			t.Errorf("%s: %v", name, err)
 		}

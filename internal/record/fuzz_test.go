@@ -7,25 +7,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // fuzzLimit is small, so that a fuzzer's bombs are, too.
 const fuzzLimit = 256 << 10
-
-// allocated returns how many bytes f allocates.
-func allocated(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
 
 // allowed is how many bytes may be allocated for n bytes, decompressed to at most fuzzLimit: a multiple of both, and a constant for the
 // blocks that zstd goes beyond the limit, for decompressors, and for noise.
@@ -62,7 +53,7 @@ func FuzzBatch(f *testing.F) {
 			p[16] = record.Magic
 			sign(p)
 		}
-		n := allocated(func() { fuzzBatch(t, p) })
+		n := alloctest.Bytes(func() { fuzzBatch(t, p) })
 		if most := allowed(len(p)); n > most {
 			t.Errorf("%d bytes allocated for %d, at most %d", n, len(p), most)
 		}
@@ -127,7 +118,7 @@ func FuzzDecompress(f *testing.F) {
 	f.Fuzz(func(t *testing.T, codec byte, p []byte) {
 		var out []byte
 		var err error
-		n := allocated(func() { out, err = record.Decompress(record.Codec(codec%5), p, fuzzLimit) })
+		n := alloctest.Bytes(func() { out, err = record.Decompress(record.Codec(codec%5), p, fuzzLimit) })
 		if most := allowed(len(p)); n > most {
 			t.Errorf("codec %d: %d bytes allocated for %d, at most %d", codec, n, len(p), most)
 		}

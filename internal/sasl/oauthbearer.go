@@ -30,7 +30,7 @@ func (o *oauthBearer) next(token []byte) ([]byte, string, error) {
 		return nil, "", malformed
 	}
 	bearer := ""
-	for _, field := range strings.Split(rest, "\x01") {
+	for field := range strings.SplitSeq(rest, "\x01") {
 		if value, ok := strings.CutPrefix(field, "auth="); ok {
 			if len(value) < 7 || !strings.EqualFold(value[:7], "bearer ") || bearer != "" {
 				return nil, "", malformed

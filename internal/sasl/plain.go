@@ -30,39 +30,39 @@ func (p *plain) hashes(token []byte) bool {
 	return err == nil && p.s.Hashes(user, password)
 }
 
-func readPlain(token []byte) (user, password string, err error) {
-	parts := bytes.Split(token, []byte{0})
+func readPlain(token []byte) (user string, password []byte, err error) {
+	parts := bytes.SplitN(token, []byte{0}, 4)
 	if len(parts) != 3 || !utf8.Valid(token) {
-		return "", "", &Refused{Why: "the token of PLAIN is not made of an authorization id, a user and a password in UTF-8"}
+		return "", nil, &Refused{Why: "the token of PLAIN is not made of an authorization id, a user and a password in UTF-8"}
 	}
-	as, user, password := string(parts[0]), string(parts[1]), string(parts[2])
+	as, user, password := string(parts[0]), string(parts[1]), parts[2]
 	switch {
-	case user == "" || password == "":
-		return "", "", &Refused{User: user, Why: "the user or the password is empty"}
+	case user == "" || len(password) == 0:
+		return "", nil, &Refused{User: user, Why: "the user or the password is empty"}
 	case as != "" && as != user:
-		return "", "", &Refused{User: user, Why: "the client asks to act as another user"}
+		return "", nil, &Refused{User: user, Why: "the client asks to act as another user"}
 	}
 	return user, password, nil
 }
 
 // Hashes reports whether CheckPassword has to hash a password, which takes milliseconds.
-func (s *Server) Hashes(user, password string) bool {
+func (s *Server) Hashes(user string, password []byte) bool {
 	return !s.named(user, password) && !s.Users().knows(user, password)
 }
 
 // CheckPassword checks the password of a user as PLAIN does.
-func (s *Server) CheckPassword(user, password string) bool {
-	return user != "" && password != "" && (s.named(user, password) || s.Users().checkPassword(user, password))
+func (s *Server) CheckPassword(user string, password []byte) bool {
+	return user != "" && len(password) > 0 && (s.named(user, password) || s.Users().checkPassword(user, password))
 }
 
 // named reports whether the node's own settings name a password.
-func (s *Server) named(user, password string) bool {
+func (s *Server) named(user string, password []byte) bool {
 	want, ok := s.Passwords[user]
-	return equalTexts(want, password) && ok // in this order: the comparison takes time
+	return equalTexts([]byte(want), password) && ok // in this order: the comparison takes time
 }
 
 // equalTexts takes as long wherever the texts differ, and whatever their lengths.
-func equalTexts(a, b string) bool {
-	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
+func equalTexts(a, b []byte) bool {
+	x, y := sha256.Sum256(a), sha256.Sum256(b)
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }

@@ -26,19 +26,19 @@ func newProven() *proven {
 	return p
 }
 
-func (p *proven) code(password string) []byte {
-	return sign(metadata.ScramSHA256, p.key, []byte(password))
+func (p *proven) code(password []byte) []byte {
+	return sign(metadata.ScramSHA256, p.key, password)
 }
 
 // has reports whether a password was right for one of the credentials. It takes as long for a user that has none.
-func (p *proven) has(password string, of []*metadata.ScramCredential) bool {
+func (p *proven) has(password []byte, of []*metadata.ScramCredential) bool {
 	code := p.code(password)
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return slices.ContainsFunc(of, func(c *metadata.ScramCredential) bool { return hmac.Equal(p.codes[c], code) })
 }
 
-func (p *proven) add(password string, c *metadata.ScramCredential) {
+func (p *proven) add(password []byte, c *metadata.ScramCredential) {
 	code := p.code(password)
 	p.mu.Lock()
 	p.codes[c] = code

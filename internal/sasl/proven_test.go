@@ -22,7 +22,7 @@ func TestRightPasswordsAreRemembered(t *testing.T) {
 	if !hashes(token) || hashes([]byte("\x00root\x00way in")) || hashes([]byte("nonsense")) {
 		t.Error("only passwords that must be hashed are")
 	}
-	if !s.CheckPassword("alice", "secret") || hashes(token) || !s.CheckPassword("alice", "secret") {
+	if !s.CheckPassword("alice", []byte("secret")) || hashes(token) || !s.CheckPassword("alice", []byte("secret")) {
 		t.Error("the right password is not remembered")
 	}
 	for _, other := range []string{"\x00alice\x00Secret", "\x00bob\x00secret", "\x00carol\x00secret"} {
@@ -30,7 +30,7 @@ func TestRightPasswordsAreRemembered(t *testing.T) {
 			t.Errorf("%q is taken for known", other)
 		}
 	}
-	if s.CheckPassword("", "") || s.CheckPassword("alice", "") || s.CheckPassword("alice", "Secret") {
+	if s.CheckPassword("", []byte("")) || s.CheckPassword("alice", []byte("")) || s.CheckPassword("alice", []byte("Secret")) {
 		t.Error("a wrong password is right")
 	}
 	apply := func(recs ...*metadata.Record) {
@@ -46,11 +46,11 @@ func TestRightPasswordsAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	apply(c.Record(), metadata.RemovedCredentialRecord("alice", metadata.ScramSHA512))
-	if !hashes(token) || s.CheckPassword("alice", "secret") || !s.CheckPassword("alice", "other") {
+	if !hashes(token) || s.CheckPassword("alice", []byte("secret")) || !s.CheckPassword("alice", []byte("other")) {
 		t.Error("the old password counts after the change")
 	}
 	apply(metadata.RemovedCredentialRecord("alice", metadata.ScramSHA256))
-	if s.CheckPassword("alice", "other") || len(u.proven.codes) != 0 {
+	if s.CheckPassword("alice", []byte("other")) || len(u.proven.codes) != 0 {
 		t.Errorf("a deleted user logs in, or is remembered: %d", len(u.proven.codes))
 	}
 }

@@ -378,29 +378,3 @@ func TestOrder(t *testing.T) {
 		t.Errorf("renewed with another mechanism: %v", err)
 	}
 }
-
-// FuzzLogin: no tokens of strangers log anybody in, and none ends the process.
-func FuzzLogin(f *testing.F) {
-	s := serverOf(usersWith(f, 1, "alice=a long password that is not in the corpus"))
-	s.Mechanisms = offer(append([]string{OAuthBearer}, Mechanisms...)...)
-	s.Tokens = func(string) (string, int64, error) { return "", 0, errors.New("it is not valid") }
-	for _, token := range []string{"n,,\x01auth=Bearer x\x01\x01", "n,a=alice,\x01a=b\x01auth=bearer x\x01\x01", "\x00alice\x00x", "n,,n=alice,r=x", "n,a=alice,n=alice,r=x,y=z", "c=biws,r=x,p=AAAA", "y,,n=a=2Cb,r=x"} {
-		f.Add(uint8(len(token)), []byte(token), []byte("c=biws,r=x,p=AAAA"))
-	}
-	f.Fuzz(func(t *testing.T, mechanism uint8, first, second []byte) {
-		l := s.Begin()
-		if err := l.Handshake(s.Mechanisms()[int(mechanism)%len(s.Mechanisms())]); err != nil {
-			t.Fatal(err)
-		}
-		reply, done, err := l.Next(first)
-		if err == nil && !done {
-			if len(reply) > len(first)+200 {
-				t.Fatalf("%d bytes of answer to %d", len(reply), len(first))
-			}
-			_, done, _ = l.Next(second)
-		}
-		if done || l.User() != "" {
-			t.Fatalf("%q and %q log %q in", first, second, l.User())
-		}
-	})
-}

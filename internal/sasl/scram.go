@@ -1,12 +1,11 @@
 package sasl
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/base64"
-	"fmt"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -47,8 +46,8 @@ func (s *scram) first(message string) ([]byte, error) {
 	if !ok || binding != "n" && binding != "y" {
 		return nil, malformed
 	}
-	s.header = binding + "," + as + ","
-	fields := strings.Split(bare, ",")
+	s.header = message[:len(message)-len(bare)]
+	fields := strings.SplitN(bare, ",", 3)
 	if len(fields) < 2 {
 		return nil, malformed
 	}
@@ -69,7 +68,7 @@ func (s *scram) first(message string) ([]byte, error) {
 	s.user = user
 	s.credential, _ = s.users().credential(user, s.mechanism)
 	s.nonce = nonce + rand.Text()
-	answer := fmt.Sprintf("r=%s,s=%s,i=%d", s.nonce, base64.StdEncoding.EncodeToString(s.credential.Salt), s.credential.Iterations)
+	answer := "r=" + s.nonce + ",s=" + base64.StdEncoding.EncodeToString(s.credential.Salt) + ",i=" + strconv.Itoa(int(s.credential.Iterations))
 	s.exchanged = bare + "," + answer
 	return []byte(answer), nil
 }
@@ -81,7 +80,7 @@ func (s *scram) final(message string) ([]byte, error) {
 	if at < 0 {
 		return refuse("the last message of SCRAM has no proof")
 	}
-	fields := strings.Split(message[:at], ",")
+	fields := strings.SplitN(message[:at], ",", 3)
 	proof, err := base64.StdEncoding.DecodeString(message[at+len(",p="):])
 	if err != nil || len(fields) < 2 {
 		return refuse("the last message of SCRAM is malformed")
@@ -114,10 +113,10 @@ func saslName(s string) (string, bool) {
 	if strings.Contains(s, "\x00") || strings.Count(s, "=") != strings.Count(s, "=2C")+strings.Count(s, "=3D") {
 		return "", false
 	}
-	return strings.NewReplacer("=2C", ",", "=3D", "=").Replace(s), true
+	return strings.ReplaceAll(strings.ReplaceAll(s, "=2C", ","), "=3D", "="), true
 }
 
 // printable reports whether s can be a nonce.
 func printable(s string) bool {
-	return s != "" && !bytes.ContainsFunc([]byte(s), func(r rune) bool { return r < 0x21 || r > 0x7e })
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r < 0x21 || r > 0x7e })
 }

@@ -117,7 +117,7 @@ func (s shape) drawSalt(seed []byte) []byte {
 }
 
 // knows reports whether a password fits one of the user's credentials, without hashing it: it was right before.
-func (u *Users) knows(user, password string) bool {
+func (u *Users) knows(user string, password []byte) bool {
 	var of []*metadata.ScramCredential
 	for _, m := range metadata.ScramMechanisms {
 		of = append(of, u.img.ScramCredential(user, m))
@@ -127,19 +127,20 @@ func (u *Users) knows(user, password string) bool {
 
 // checkPassword reports whether a password fits one of the user's credentials. A wrong one is hashed as many times for every user. A right one is not, because
 // clients wait for that, and who has it learns nothing from the time.
-func (u *Users) checkPassword(user, password string) bool {
+func (u *Users) checkPassword(user string, password []byte) bool {
 	if u.knows(user, password) {
 		return true
 	}
+	text := string(password)
 	for _, m := range metadata.ScramMechanisms {
 		c, known := u.credential(user, m)
-		stored, _ := Keys(m, Salted(m, password, c.Salt, int(c.Iterations)))
+		stored, _ := Keys(m, Salted(m, text, c.Salt, int(c.Iterations)))
 		if hmac.Equal(stored, c.StoredKey) && known {
 			u.proven.add(password, c)
 			return true
 		}
 		if more := u.most - int(c.Iterations); more > 0 {
-			Salted(m, password, c.Salt, more)
+			Salted(m, text, c.Salt, more)
 		}
 	}
 	return false
