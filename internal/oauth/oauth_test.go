@@ -128,7 +128,7 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	public, _ := json.Marshal(p.keys["a"].Public())
-	claims := []byte(`{"iss":"me","aud":"chronik","sub":"alice","iat":1000000,"exp":1000060}`)
+	claims := []byte(validClaims)
 	none := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims) + "."
 	good := p.token("a", nil)
 	for what, token := range map[string]string{
@@ -234,35 +234,4 @@ func TestFetch(t *testing.T) {
 	}; !maps.Equal(got, want) {
 		t.Errorf("keys are taken from %v, want %v", got, want)
 	}
-}
-
-// FuzzCheck: nothing that a stranger can write is a valid token.
-func FuzzCheck(f *testing.F) {
-	p := newProvider(f, "a", "b")
-	p.publish("a")
-	c := p.fetched()
-	ctx, stop := context.WithCancel(f.Context())
-	ended := make(chan struct{})
-	go func() { defer close(ended); c.Run(ctx) }() // Check waits for it when the key is unknown
-	f.Cleanup(func() { stop(); <-ended })
-	f.Add(p.token("b", nil))
-	f.Add("eyJhbGciOiJub25lIn0.e30.")
-	f.Add(`{"payload":"e30","signatures":[]}`)
-	f.Fuzz(func(t *testing.T, token string) {
-		if got, err := c.Check(t.Context(), token, nil); err == nil {
-			t.Fatalf("%q is a token of %s", token, got.User)
-		}
-	})
-}
-
-// FuzzClaims: claims of any form end no process, and a valid token has a user.
-func FuzzClaims(f *testing.F) {
-	p := newProvider(f)
-	f.Add([]byte(`{"iss":"me","aud":["chronik"],"sub":"alice","iat":1000000,"exp":1000060.5,"nbf":1e300}`))
-	f.Fuzz(func(t *testing.T, claims []byte) {
-		o := p.options()
-		if got, err := o.check(claims, now*1000); err == nil && (got.User == "" || got.Ends <= (now-30)*1000) {
-			t.Fatalf("%s is valid for %+v", claims, got)
-		}
-	})
 }

@@ -6,40 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/json" // tells aud from AUD, which a user may be able to add, and takes no claim twice
+	"github.com/go-jose/go-jose/v4/json"
 )
-
-// algorithms are those of signatures that only the holder of a private key can make. The public keys would make those of the others.
-var algorithms = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
-}
 
 // Token is what a valid token says.
 type Token struct {
 	User string
 	Ends int64 // wall clock in ms
-}
-
-// errNoKey: none of the keys has made the signature. A newer one may have.
-var errNoKey = errors.New("the token is signed with a key that the identity provider does not publish")
-
-// verify returns the claims of a token that one of keys has signed.
-func verify(token string, keys []jose.JSONWebKey) ([]byte, error) {
-	signed, err := jose.ParseSignedCompact(token, algorithms)
-	if err != nil {
-		return nil, fmt.Errorf("it is no signed token: %w", err)
-	}
-	id := signed.Signatures[0].Header.KeyID
-	for i := range keys {
-		if id != "" && keys[i].KeyID != id {
-			continue
-		}
-		if claims, err := signed.Verify(&keys[i]); err == nil {
-			return claims, nil
-		}
-	}
-	return nil, errNoKey
 }
 
 // list is a claim that may have one text or several.
@@ -52,7 +25,7 @@ func (l *list) UnmarshalJSON(b []byte) error {
 		*l = list{one}
 		return nil
 	}
-	return json.Unmarshal(b, (*[]string)(l))
+	return unmarshal(b, (*[]string)(l))
 }
 
 // check returns what the claims say, or why they are not valid at a time.
@@ -65,8 +38,10 @@ func (o *Options) check(claims []byte, now int64) (Token, error) {
 		Issued   *float64 `json:"iat"`
 	}
 	var named map[string]json.RawMessage
-	if err := errors.Join(json.Unmarshal(claims, &c), json.Unmarshal(claims, &named)); err != nil {
-		return Token{}, fmt.Errorf("its claims cannot be read: %w", err)
+	for _, into := range []any{&c, &named} {
+		if err := unmarshal(claims, into); err != nil {
+			return Token{}, fmt.Errorf("its claims cannot be read: %.200s", err)
+		}
 	}
 	t := Token{}
 	skew := o.Skew.Milliseconds()
