@@ -21,6 +21,7 @@ type rule struct {
 	pattern     *regexp.Regexp // nil: DEFAULT
 	whole       *regexp.Regexp // matches a subject that the pattern matches as a whole
 	source      string
+	size        int  // of the pattern, as sizeOf counts
 	matchesNone bool // the pattern can match an empty text
 	replacement []piece
 	lettering   func(string) string // nil: as it is
@@ -35,17 +36,29 @@ type piece struct {
 // ErrNoRule says that no rule applies, so that the client has no name and is not let in.
 var ErrNoRule = errors.New("no rule of ssl.principal.mapping.rules applies")
 
+// Rules take up to a kilobyte of memory for each unit of their size, in which x{1000} counts as what it stands for.
+const (
+	maxPattern   = 16 << 10 // bytes
+	maxRulesSize = 50_000
+)
+
+var errRulesTooLarge = fmt.Errorf("the rules are too large, more than %d characters with their repetitions written out: write fewer, or + in place of counts", maxRulesSize)
+
 // ParseRules reads a list of rules, separated by commas. Patterns are expressions of Java. An error says which of them Go cannot take.
 func ParseRules(text string) (Rules, error) {
+	if len(text) > maxRulesSize {
+		return nil, errRulesTooLarge
+	}
 	var rules Rules
+	room := maxRulesSize
 	for rest := strings.TrimSpace(text); rest != ""; {
 		var r rule
 		var err error
 		if after, ok := strings.CutPrefix(rest, "RULE:"); ok {
-			if r, rest, err = parseRule(after); err != nil {
+			if r, rest, err = parseRule(after, room); err != nil {
 				return nil, err
 			}
-			rules = append(rules, r)
+			rules, room = append(rules, r), room-r.size
 		} else if after, ok := strings.CutPrefix(rest, "DEFAULT"); ok {
 			rules, rest = append(rules, rule{}), after
 		}
@@ -59,24 +72,31 @@ func ParseRules(text string) (Rules, error) {
 	return rules, nil
 }
 
-// parseRule reads what follows RULE: and returns the rest.
-func parseRule(text string) (r rule, rest string, err error) {
+// parseRule reads what follows RULE: and returns the rest. The size of its pattern may be room at the most.
+func parseRule(text string, room int) (r rule, rest string, err error) {
 	pattern, rest, ok := upToSlash(text)
 	replacement, rest, ok2 := upToSlash(rest)
 	if !ok || !ok2 {
 		return r, "", fmt.Errorf("the rule %q has no end: write RULE:pattern/replacement/", text)
 	}
+	if len(pattern) > maxPattern {
+		return r, "", fmt.Errorf("the pattern %.40q... has more than %d KiB: make several rules of it", pattern, maxPattern>>10)
+	}
 	if r.source, err = fromJava(pattern); err != nil {
 		return r, "", err
 	}
-	if r.pattern, err = regexp.Compile(r.source); err == nil {
+	tree, err := syntax.Parse(r.source, syntax.Perl)
+	if err == nil {
+		if r.size, r.matchesNone = sizeOf(tree), mayBeEmpty(tree); r.size > room {
+			return r, "", errRulesTooLarge
+		}
+		r.pattern, err = regexp.Compile(r.source)
+	}
+	if err == nil {
 		r.whole, err = regexp.Compile(`\A(?:` + r.source + `)\z`)
 	}
 	if err != nil {
 		return r, "", fmt.Errorf("the pattern %q cannot be used here: %w", pattern, err)
-	}
-	if tree, err := syntax.Parse(r.source, syntax.Perl); err == nil {
-		r.matchesNone = mayBeEmpty(tree)
 	}
 	if r.replacement, err = parseReplacement(replacement, r.pattern.NumSubexp()); err != nil {
 		return r, "", err
@@ -136,6 +156,18 @@ func fromJava(pattern string) (string, error) {
 		b.WriteByte(c)
 	}
 	return b.String(), nil
+}
+
+// sizeOf returns about how many characters an expression has with its repetitions written out.
+func sizeOf(e *syntax.Regexp) int {
+	size := 1 + len(e.Rune)
+	if e.Op == syntax.OpCharClass {
+		size = 1 + len(e.Rune)/16 // \pL has hundreds of ranges, of which each is small
+	}
+	for _, sub := range e.Sub {
+		size += sizeOf(sub) * max(1, e.Min, e.Max)
+	}
+	return size
 }
 
 // mayBeEmpty reports whether an expression can match an empty text.

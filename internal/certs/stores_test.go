@@ -13,6 +13,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/certs/certstest"
 )
 
@@ -289,13 +290,21 @@ func FuzzStores(f *testing.F) {
 	for _, seed := range []string{"\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01", "0\x82\x01\x00\x02\x01\x03", "-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----"} {
 		f.Add([]byte(seed))
 	}
+	const keyOfJKS = "\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a\x00\x00\x00\x00\x00\x00\x00\x00"
+	f.Add([]byte(keyOfJKS + "\xff\xff\xff\xff"))                 // it claims to have 4 GiB
+	f.Add([]byte(keyOfJKS + "\x00\x00\x00\x00\xff\xff\xff\xff")) // and as many certificates
 	f.Fuzz(func(t *testing.T, store []byte) {
 		s := Settings{KeyStorePassword: "x", TrustStorePassword: "x"}
-		if pairs, err := readKeys(store, &s); err == nil && len(pairs) == 0 {
-			t.Error("neither a key nor an error")
+		used := alloctest.Bytes(func() {
+			if pairs, err := readKeys(store, &s); err == nil && len(pairs) == 0 {
+				t.Error("neither a key nor an error")
+			}
+			_, _ = readTrusted(store, &s)
+			_, _ = trustedOfPKCS12(store, "x")
+			_, _ = Entries(store, "x")
+		})
+		if used > mostMemory {
+			t.Errorf("%d MiB for a store of %d bytes", used>>20, len(store))
 		}
-		_, _ = readTrusted(store, &s)
-		_, _ = trustedOfPKCS12(store, "x")
-		_, _ = Entries(store, "x")
 	})
 }
