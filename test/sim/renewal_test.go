@@ -17,7 +17,7 @@ import (
 )
 
 // TestRenewalsUnderLoad: a certificate is replaced a hundred times, with -short ten, while one client produces on its connections and others come and go. No handshake fails,
-// no connection breaks, and each new certificate is served within 15 s.
+// no connection breaks, and each new certificate is served within 15 s. A broken file changes a metric, and nothing for clients.
 func TestRenewalsUnderLoad(t *testing.T) {
 	renewals := 100
 	if testing.Short() {
@@ -89,8 +89,31 @@ func TestRenewalsUnderLoad(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}
+		n.WriteFile(file, ca.Server(n.Name).Key[:100])
+		time.Sleep(15 * time.Second)
+		if produce(); served() != before || renewalFailed(t, n) != 1 {
+			t.Errorf("half a file changes the certificate, or not the metric, which is %v", renewalFailed(t, n))
+		}
+		replace()
+		time.Sleep(15 * time.Second)
+		if produce(); served() == before || renewalFailed(t, n) != 0 {
+			t.Errorf("the whole file after it is not served, or the metric stays, which is %v", renewalFailed(t, n))
+		}
 		if more := dials.Load() - open; failed.Load() != nil || more > 10 { // franz-go itself closes those for metadata when they are idle
 			t.Errorf("the producer has opened %d connections after its first ones; a handshake ended with %v", more, failed.Load())
 		}
 	})
+}
+
+// renewalFailed returns that metric of a node with one listener.
+func renewalFailed(t *testing.T, n *testcluster.Node) float64 {
+	t.Helper()
+	families, err := n.Series().Gather()
+	for _, f := range families {
+		if f.GetName() == "chronik_tls_renewal_failed" {
+			return f.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	t.Fatal("there is no metric about renewals", err)
+	return 0
 }
