@@ -28,7 +28,7 @@ test: ## every test of the product, and of the tools that measure it
 
 # In the folder of the package, so that its summary is shown while it passes too.
 sim: ## whole clusters in fake time under faults, by seeds: TEST_SEEDS=N or A-B (200), TEST_SEED=N TEST_TIMES=M for one; TEST_SECONDS of faults (30)
-	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$' .
+	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 # With one processor for each test binary: on two, the timers of a synctest bubble can crash the race detector (https://go.dev/issue/78156).
 race: ## the tests under the race detector, short (needs a C compiler)
