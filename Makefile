@@ -47,15 +47,18 @@ mutants: ## deliberate bugs, each of which the tests must notice
 	CHRONIK_MUTANTS=$${CHRONIK_MUTANTS:-1} $(GO) test -count=1 -timeout 45m -tags '$(TAGS),mutant' -run 'TestMutant' -v ./internal/...
 
 FUZZTIME ?= 10s
+FUZZDIRS ?= internal
 # The packages that show the fuzzer what it has reached. With all that a test is made of, as go test -fuzz has it, up to nine tenths of the time
 # go into looking.
 FUZZED   := github.com/chronik-stream/chronik github.com/klauspost/compress github.com/pierrec/lz4 go.yaml.in/yaml
-fuzz: ## every fuzz target for FUZZTIME
-	@mkdir -p bin; cache=$$($(GO) env GOCACHE)/fuzz; grep -rlE '^func Fuzz' --include='*_test.go' internal | xargs -n1 dirname | sort -u | while read -r dir; do \
+# Before Go 1.27 the end of that time is now and then told as a failure, without an input that has failed (https://go.dev/issue/75804).
+fuzz: ## every fuzz target in FUZZDIRS for FUZZTIME
+	@mkdir -p bin; cache=$$($(GO) env GOCACHE)/fuzz; grep -rlE '^func Fuzz' --include='*_test.go' $(FUZZDIRS) | xargs -n1 dirname | sort -u | while read -r dir; do \
 	  $(GO) test -c -tags $(TAGS) $(FUZZED:%='-gcflags=%/...=-d=libfuzzer') -o bin/fuzz.test ./$$dir || exit 1; \
 	  for f in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | awk '{print $$2}'); do \
 	    echo "$$dir $$f"; (cd $$dir && $(CURDIR)/bin/fuzz.test -test.run '^$$' -test.fuzz "^$$f\$$" -test.fuzztime $(FUZZTIME) -test.fuzzminimizetime 10x \
-	      -test.fuzzcachedir "$$cache/$$dir") || exit 1; done; done
+	      -test.fuzzcachedir "$$cache/$$dir") 2>&1 | tee bin/fuzz.log; \
+	    ! grep -q 'Failing input' bin/fuzz.log && grep -qxE 'PASS|    context deadline exceeded' bin/fuzz.log || exit 1; done; done
 
 bench: build ## this broker, the floor broker and kfake under the same load; the table of docs/BENCHMARKS.md
 	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
