@@ -37,3 +37,18 @@ func TestLatency(t *testing.T) {
 		want("ten seconds later", 0, 0)
 	})
 }
+
+// A process is stopped during a flush, as by SIGSTOP or the move of a virtual machine. That says nothing of its disk.
+func TestLatencyAfterAStandstill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaults(vfs.NewMem())
+		w := vfs.NewWatch(disk, "data", time.Minute) // which does not run: it stands still too
+		ok(t, w.Mkdir("data"))
+		file := must(w.Create("data/log"))(t)
+		disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 5 * time.Second})
+		ok(t, file.Datasync())
+		if got := w.Latency(); got > 200*time.Millisecond {
+			t.Errorf("the disk is said to take %v", got)
+		}
+	})
+}

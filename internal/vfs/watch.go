@@ -212,11 +212,13 @@ func (w *Watch) begin(kind callKind, name *string) *place {
 // flush runs a call that makes data or names durable.
 func (w *Watch) flush(kind callKind, name *string, call func() error) error {
 	p := w.begin(kind, name)
-	began := time.Now()
+	began, before := time.Now(), w.now.Load()
 	err := call()
 	p.end()
-	w.flushed.Store(w.now.Load())
-	w.pace.note(time.Now(), time.Since(began))
+	after := w.now.Load()
+	w.flushed.Store(after)
+	// Time without looks is time in which the process stood still, and not the disk. Parts of two ticks lie before the first look and behind the last.
+	w.pace.note(time.Now(), min(time.Since(began), time.Duration(after-before+2)*w.tick))
 	return err
 }
 
