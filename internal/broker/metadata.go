@@ -92,7 +92,8 @@ func (c *call) hiddenTopics(topics []kmsg.MetadataRequestTopic) (refused map[str
 	}
 	for _, rt := range topics {
 		name := orEmpty(rt.Topic)
-		if _, again := refused[name]; rt.Topic == nil || again {
+		byID := rt.TopicID != metadata.ID{} // Java's client sends an empty name with an id
+		if _, again := refused[name]; byID || rt.Topic == nil || again {
 			continue
 		}
 		if err := c.session.authorize(acl.Describe, acl.Topic, name); err != nil {
@@ -169,7 +170,7 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = rt.Topic, rt.TopicID
 	byID := rt.TopicID != metadata.ID{}
-	if code(refused) == codeTopicAuthorizationFailed { // whether it exists or not
+	if !byID && code(refused) == codeTopicAuthorizationFailed { // whether it exists or not
 		missing.ErrorCode = codeTopicAuthorizationFailed
 		return missing
 	}

@@ -72,6 +72,14 @@ var questions = map[int16][]question{
 			}
 			return req
 		}},
+		{about: "topics by id and an empty name", from: 12, need: 1, ask: func(w *rightsWorld, _ int16) kmsg.Request { // as Java's client asks
+			req := kmsg.NewPtrMetadataRequest()
+			w.nameTopics(req, seen, hidden, gone)
+			for i := range req.Topics {
+				req.Topics[i].Topic = kmsg.StringPtr("")
+			}
+			return req
+		}},
 		// The name is none, so that nobody creates it: who may gets another code than who may not.
 		{about: "a topic to be created", of: "seen but no name", ask: func(*rightsWorld, int16) kmsg.Request {
 			req := kmsg.NewPtrMetadataRequest()
