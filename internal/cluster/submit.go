@@ -25,6 +25,9 @@ const awaitBrokersTimeout = 300 * time.Millisecond
 // errNoLeader: this node knows no leader.
 var errNoLeader = errors.New("no leader of the metadata log is known")
 
+// errImageLate: the controller has answered, and this node still decides by the rights of before.
+var errImageLate = errors.New("the controller has answered, but this node's metadata does not have the change yet")
+
 // Submit sends a command to the controller, on whichever node that is, and returns the
 // answer once this node's own image holds the effect. It retries with the same RequestId
 // until ctx ends, so that the command is applied once at most. A refusal is a field of the
@@ -51,6 +54,9 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 		ans, err := c.submitOnce(ctx, cmd)
 		if err == nil {
 			c.m.submitSeconds.Observe(time.Since(start).Seconds())
+			if changesRights(cmd) && c.images.awaitIndex(ctx, ans.GetIndex()) != nil {
+				return nil, c.unanswered(ctx, errImageLate)
+			}
 			c.catchUp(ctx, ans.GetIndex())
 			if createsPartitions(cmd) {
 				c.awaitBrokers(ctx, ans.GetIndex())
@@ -86,7 +92,7 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 	if status.Code(err) == codes.InvalidArgument { // a retry would get the same answer
 		return &clusterv1.Answer{
 			Code:    int32(metadata.CodeUnsupportedVersion),
-			Message: "the controller runs an older version, which does not know this command: upgrade every node",
+			Message: "the controller runs an older version, which does not know this command: upgrade every node, then run 'chronik-server cluster upgrade'",
 		}, nil
 	}
 	return a, err
@@ -124,6 +130,16 @@ func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 	if !invariant.Mutant("cluster-answers-before-its-image") && c.images.awaitIndex(ctx, index) != nil {
 		c.m.catchUpMissed.Inc()
 	}
+}
+
+// changesRights reports whether a command may take a right away. Its answer is a promise that this node lets nobody pass by that
+// right any more, so there is none before the node's image has the change.
+func changesRights(cmd *clusterv1.Command) bool {
+	switch cmd.GetKind().(type) {
+	case *clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls, *clusterv1.Command_AlterScramCredentials:
+		return true
+	}
+	return false
 }
 
 // createsPartitions reports whether a command creates partitions, for which clients will go
