@@ -95,7 +95,7 @@ failover: build ## how long partitions take no writes when something happens to 
 	cd test/bench && $(GO) run ./failover -bin ../../$(BIN) -repeats $(REPEATS) -write ../../docs/BENCHMARKS.md
 
 upgrade: build ## three nodes of an earlier version, upgraded one by one under load, then replicated and killed in turn (the history of this clone)
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS' -v ./test/upgrade
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS|TestPropertiesOfTheEarlierVersion' -v ./test/upgrade
 
 grow: build ## a single node with 1 GiB and groups grows to three under load, and a lost disk is filled again: TEST_MIB=N
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run TestASingleNodeGrows -v ./test/upgrade

@@ -86,7 +86,7 @@ func apis() []row {
 		immediate(0, 1, anyBroker, (*Broker).describeClientQuotas).needs(acl.DescribeConfigs, acl.Cluster),
 		blocking(0, 1, controller, (*Broker).alterClientQuotas).needs(acl.AlterConfigs, acl.Cluster),
 		immediate(0, 0, anyBroker, (*Broker).describeUserScramCredentials).needs(acl.Describe, acl.Cluster),
-		blocking(0, 0, controller, (*Broker).alterUserScramCredentials).needs(acl.Alter, acl.Cluster).since(metadata.LevelUsers),
+		blocking(0, 0, controller, (*Broker).alterUserScramCredentials).needs(acl.Alter, acl.Cluster),
 		blocking(0, 2, controller, (*Broker).updateFeatures).needs(acl.Alter, acl.Cluster),
 		blocking(0, 2, controller, (*Broker).electLeaders).needs(acl.Alter, acl.Cluster),
 		blocking(0, 1, controller, (*Broker).alterPartitionReassignments).needs(acl.Alter, acl.Cluster).since(metadata.LevelReplication),

@@ -147,7 +147,11 @@ func (l *loader) value(c *Config, p *Property) Value {
 	var err error
 	if ok || p.Default != "" {
 		r.text = p.spelled(r.text)
-		if v, err = p.parse(r.text); err == nil {
+		reader := *p
+		if l.stillIgnored(p) {
+			reader.Limit = Limit{}
+		}
+		if v, err = reader.parse(r.text); err == nil {
 			err = p.keep(c, v)
 		}
 	}

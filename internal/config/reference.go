@@ -43,6 +43,10 @@ func WriteReference(w io.Writer) error {
 	}
 	b.WriteString(referenceIgnored)
 	ignored.write(&b)
+	b.WriteString(referenceGained)
+	for _, kind := range []Kind{KindBroker, KindTopic} {
+		fmt.Fprintf(&b, "| %s | `%s` |\n", kind, strings.Join(kind.GainedEffect(), "` `"))
+	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -215,5 +219,15 @@ const referenceIgnored = `
 Kafka has these properties too. They are accepted, kept and shown, so that its configurations and tools work here, and change nothing.
 
 | what happens instead | properties |
+|---|---|
+`
+
+const referenceGained = `
+## Ignored by earlier versions
+
+The version without replication and logins accepted these properties, and they changed nothing. Now they do what this page says;
+[OPERATIONS.md](OPERATIONS.md#properties-that-count-now) has what that means for an upgrade.
+
+| of a | properties |
 |---|---|
 `

@@ -23,6 +23,7 @@ type dataDirectory struct {
 	id   [16]byte     // the directory's own
 	meta datadir.Meta // the content of meta.properties; when the node runs, only saveIdentity may use it
 
+	fresh         bool                 // it belonged to no cluster at the start
 	clean         bool                 // the last stop was clean
 	previousEpoch int64                // the broker epoch of that stop, -1 without one
 	registered    datadir.Registration // at the start
@@ -57,7 +58,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 	meta, err := datadir.LoadMeta(fs, path)
 	switch {
 	case errors.Is(err, datadir.ErrNoMeta):
-		d.meta = datadir.Meta{NodeID: nodeID}
+		d.meta, d.fresh = datadir.Meta{NodeID: nodeID}, true
 		rand.Read(d.meta.DirectoryID[:])
 		err := vfs.MkdirAllDurable(fs, path)
 		if err == nil {
@@ -71,7 +72,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 	case err != nil:
 		return nil, err
 	}
-	d.meta, d.id = *meta, meta.DirectoryID
+	d.meta, d.id, d.fresh = *meta, meta.DirectoryID, meta.ClusterID == ""
 	if d.meta.NodeID != nodeID {
 		return nil, mistake{fmt.Errorf("the data directory %s belongs to node %d, and this is node %d: give the --data-dir of this node, or --node-id %d",
 			path, d.meta.NodeID, nodeID, d.meta.NodeID)}

@@ -333,6 +333,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		return err
 	}
 	n.logInitialUsers()
+	n.warnOfGainedEffects()
 	if err := n.checkAdministrators(); err != nil {
 		return err
 	}

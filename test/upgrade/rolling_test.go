@@ -57,13 +57,16 @@ func TestRollingUpgrade(t *testing.T) {
 
 	r.restart(r.Nodes[0], r.latest)
 	r.refused("cluster", "upgrade")
-	r.refused("topic", "alter", "--all", "--replication-factor", "3")
+	r.advised("topic", "alter", "--all", "--replication-factor", "3")
+	r.advised("user", "create", "alice")
 	r.restart(r.Nodes[1], r.latest)
 	r.restart(r.Nodes[1], r.earlier)
 	r.restart(r.Nodes[1], r.latest)
 	r.refused("cluster", "upgrade")
 	r.restart(r.Nodes[2], r.latest)
+	r.advised("user", "create", "alice")
 	r.done("cluster", "upgrade")
+	r.done("user", "create", "alice")
 	r.startEarlier(r.Nodes[2])
 
 	r.done("topic", "alter", "--all", "--replication-factor", "3")
@@ -196,9 +199,19 @@ func (r *rolling) refused(args ...string) {
 	}
 }
 
+// advised runs a command of the latest version, which must fail and name the command that makes it possible.
+func (r *rolling) advised(args ...string) {
+	r.t.Helper()
+	if said, err := r.command(args...); err == nil || !strings.Contains(said, advice) {
+		r.t.Errorf("%s is not refused with %s:\n%s", strings.Join(args, " "), advice, said)
+	}
+}
+
 func (r *rolling) command(args ...string) (string, error) {
 	began := time.Now()
-	said, err := exec.CommandContext(r.ctx, r.latest, append(args, "-b", strings.Join(r.Bootstrap(), ","))...).CombinedOutput()
+	cmd := exec.CommandContext(r.ctx, r.latest, append(args, "-b", strings.Join(r.Bootstrap(), ","))...)
+	cmd.Stdin = strings.NewReader("a password, if one is asked for\n")
+	said, err := cmd.CombinedOutput()
 	text := strings.TrimSpace(string(said))
 	lines := strings.Split(text, "\n")
 	r.t.Logf("%s, %v: %s", strings.Join(args, " "), time.Since(began).Round(time.Millisecond), strings.Join(lines[max(0, len(lines)-3):], "\n"))

@@ -190,7 +190,8 @@ func (c *Client) Explain(err error) error {
 	case errors.As(err, &ke):
 		return errors.New(c.KafkaErrorText(err, "") + remedies[ke])
 	case Unserved(err):
-		return errors.New("the cluster does not serve a request that this needs: 'chronik-server cluster api-versions' lists what it serves")
+		return errors.New("the cluster does not serve a request that this needs: 'chronik-server cluster api-versions' lists what it serves; " +
+			"when every node runs this version, 'chronik-server cluster upgrade' adds the rest")
 	default:
 		return err
 	}

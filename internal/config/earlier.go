@@ -1,0 +1,79 @@
+package config
+
+import "slices"
+
+// gainedEffect has the properties that the version without replication and logins accepted and ignored, and that count now. A configuration that was written
+// for it, or copied from Kafka's, may have them with values that nobody has thought about.
+var gainedEffect = map[Kind][]string{
+	KindBroker: {
+		"authorizer.class.name",
+		"auto.leader.rebalance.enable",
+		"connection.failed.authentication.delay.ms",
+		"connections.max.reauth.ms",
+		"follower.replication.throttled.rate",
+		"inter.broker.listener.name",
+		"leader.imbalance.check.interval.seconds",
+		"leader.imbalance.per.broker.percentage",
+		"leader.replication.throttled.rate",
+		"listener.security.protocol.map",
+		"replica.fetch.backoff.ms",
+		"replica.fetch.max.bytes",
+		"replica.fetch.response.max.bytes",
+		"replica.high.watermark.checkpoint.interval.ms",
+		"replica.lag.time.max.ms",
+		"replica.selector.class",
+		"sasl.enabled.mechanisms",
+		"sasl.jaas.config",
+		"sasl.oauthbearer.allow.unverified.audience",
+		"sasl.oauthbearer.allow.unverified.issuer",
+		"sasl.oauthbearer.clock.skew.seconds",
+		"sasl.oauthbearer.expected.audience",
+		"sasl.oauthbearer.expected.issuer",
+		"sasl.oauthbearer.jwks.endpoint.refresh.ms",
+		"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+		"sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
+		"sasl.oauthbearer.jwks.endpoint.url",
+		"sasl.oauthbearer.sub.claim.name",
+		"sasl.server.max.receive.size",
+		"security.inter.broker.protocol",
+		"ssl.allow.dn.changes",
+		"ssl.allow.san.changes",
+		"ssl.cipher.suites",
+		"ssl.client.auth",
+		"ssl.enabled.protocols",
+		"ssl.endpoint.identification.algorithm",
+		"ssl.key.password",
+		"ssl.keystore.certificate.chain",
+		"ssl.keystore.key",
+		"ssl.keystore.location",
+		"ssl.keystore.password",
+		"ssl.principal.mapping.rules",
+		"ssl.truststore.certificates",
+		"ssl.truststore.location",
+		"ssl.truststore.password",
+		"unclean.leader.election.enable",
+	},
+	KindTopic: {
+		"follower.replication.throttled.replicas",
+		"leader.replication.throttled.replicas",
+		"unclean.leader.election.enable",
+	},
+}
+
+// GainedEffect lists the properties of a kind that an earlier version ignored and this one does not, in name order.
+func (k Kind) GainedEffect() []string { return slices.Clone(gainedEffect[k]) }
+
+// GainedEffect lists those of Kind.GainedEffect that a person has set, and that have an effect beside the other values of c.
+func (c *Config) GainedEffect() []string {
+	return slices.DeleteFunc(KindBroker.GainedEffect(), func(name string) bool {
+		v, _ := c.Lookup(name)
+		return v.Origin.Kind == FromDefault || v.followed || c.unused(v.Property)
+	})
+}
+
+// stillIgnored reports whether a property is one of logins that an earlier version ignored, in a configuration without a listener for logins. Its value
+// is then not held to the limits that came with its effect.
+func (l *loader) stillIgnored(p *Property) bool {
+	_, listeners := l.found["listeners"]
+	return !listeners && isOfLogins(p.Name) && slices.Contains(gainedEffect[KindBroker], p.Name)
+}
