@@ -51,12 +51,12 @@ func (g *globals) health() *cobra.Command {
 		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
 		addr := reachable(cfg.AdminAddr)
-		port, err := login.AdminPort(cmd, addr, cfg.PortProtocol(config.AdminListener).TLS(), endpoint == "healthz")
+		port, err := login.AdminPort(cmd, addr, func() []string { return advertisedHosts(ctx, cfg) }, cfg.PortProtocol(config.AdminListener).TLS(), endpoint == "healthz")
 		if err != nil {
 			return err
 		}
 		report, err := port.Health(ctx, endpoint)
-		if errors.Is(err, command.ErrAdminLogin) {
+		if errors.As(err, new(command.AdminRefusal)) {
 			return err
 		}
 		if err != nil {
@@ -80,6 +80,16 @@ func reachable(listen string) string {
 		return net.JoinHostPort("localhost", port)
 	}
 	return listen
+}
+
+// advertisedHosts returns the hosts by which clients know the node.
+func advertisedHosts(ctx context.Context, cfg *config.Config) (hosts []string) {
+	for _, l := range cfg.Listeners() {
+		if e, told := l.Advertised(ctx, config.ThisMachine(), l.Port); told {
+			hosts = append(hosts, e.Host)
+		}
+	}
+	return hosts
 }
 
 func healthResult(report *admin.Report) command.Result {

@@ -18,14 +18,17 @@ import (
 func TestHealthOfASecuredPort(t *testing.T) {
 	ca := certstest.New(t, "ca")
 	s := &secured{t: t, dir: t.TempDir()}
-	pair := ca.Server("node").Pair(t)
+	pair := ca.Node(1, "node-1.example.com").Pair(t)
 	well := []admin.Check{{Name: "all", Run: func(context.Context) error { return nil }}}
 	server, err := admin.New(admin.Options{
 		Addr: "127.0.0.1:0", Live: well, Ready: well, Health: well, Gatherer: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
 		TLS: func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{pair}} },
 		Admit: func(r *http.Request, _ bool) error {
-			if user, password, _ := r.BasicAuth(); user != "ada" || password != "b" {
+			switch user, password, _ := r.BasicAuth(); {
+			case password != "b":
 				return admin.ErrLogin
+			case user != "ada":
+				return admin.ErrForbidden
 			}
 			return nil
 		},
@@ -44,6 +47,10 @@ func TestHealthOfASecuredPort(t *testing.T) {
 	}()
 	at := []string{"--admin-addr", server.Addr(), "-o", "listener.security.protocol.map=ADMIN:SSL"}
 	trust := "ssl.truststore.location=" + s.write("ca.pem", ca.PEM)
+	ada := func(password string, more ...string) []string {
+		return append([]string{"health", "healthz", "-X", "sasl.username=ada", "-X", "sasl.password=" + password}, more...)
+	}
+	const own = "--advertised-addr=node-1.example.com"
 	for _, c := range []struct {
 		args []string
 		code int
@@ -51,9 +58,11 @@ func TestHealthOfASecuredPort(t *testing.T) {
 	}{
 		{[]string{"health"}, 0, "readyz: ok"},
 		{[]string{"health", "healthz"}, 1, "wants a login"},
-		{[]string{"health", "healthz", "-X", "sasl.username=ada", "-X", "sasl.password=b", "-X", trust}, 0, "healthz: ok"},
-		{[]string{"health", "healthz", "-X", "sasl.username=ada", "-X", "sasl.password=b"}, 1, "certificate"},
-		{[]string{"health", "healthz", "-X", "sasl.username=ada", "-X", "sasl.password=c", "-X", trust}, 1, "wants a login"},
+		{ada("b", own, "-X", trust), 0, "healthz: ok"},
+		{ada("b", own), 1, "from an authority that is not trusted"},
+		{ada("b", "--advertised-addr=node-2.example.com", "-X", trust), 1, "is not for 127.0.0.1, but for node-1.example.com"},
+		{ada("c", own, "-X", trust), 1, "the password is wrong"},
+		{[]string{"health", "healthz", own, "-X", "sasl.username=eve", "-X", "sasl.password=b", "-X", trust}, 1, "wants a user with DESCRIBE"},
 		{[]string{"health", "healthz", "-X", "sasl.oauthbearer.client.credentials.client.id=ada", "-X", "sasl.oauthbearer.client.credentials.client.secret=b"}, 1, "wants a login"},
 	} {
 		code, out, errs := s.run("", nil, append(c.args, at...)...)

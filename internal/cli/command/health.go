@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/certs"
 )
 
 // AdminPort is how to ask a node's admin port.
@@ -21,8 +23,21 @@ type AdminPort struct {
 	User, Password string      // "": nobody logs in
 }
 
-// ErrAdminLogin: only users may ask for that.
-var ErrAdminLogin = errors.New("the admin port wants a login with DESCRIBE on the cluster: name the user in --command-config, or with -X sasl.username=... and CHRONIK_CLIENT_SASL_PASSWORD")
+// AdminRefusal is why a node that runs gives no report: it does not let the client in, or the client does not trust it.
+type AdminRefusal struct{ error }
+
+// refusal returns the AdminRefusal that a status of HTTP stands for, nil if it is none.
+func (a AdminPort) refusal(status int) error {
+	switch {
+	case status == http.StatusForbidden:
+		return AdminRefusal{errors.New("the admin port wants a user with DESCRIBE on the cluster: 'chronik-server acl create --allow USER --operation describe --cluster' allows it")}
+	case status != http.StatusUnauthorized:
+		return nil
+	case a.User != "":
+		return AdminRefusal{fmt.Errorf("the admin port refuses the login of %q: there is no such user, or the password is wrong", a.User)}
+	}
+	return AdminRefusal{errors.New("the admin port wants a login: name the user in --command-config, or with -X sasl.username=... and CHRONIK_CLIENT_SASL_PASSWORD")}
+}
 
 // Health fetches the report of one endpoint.
 func (a AdminPort) Health(ctx context.Context, endpoint string) (*admin.Report, error) {
@@ -39,6 +54,9 @@ func (a AdminPort) Health(ctx context.Context, endpoint string) (*admin.Report, 
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: a.TLS}} // no proxy: the node is near
 	resp, err := client.Do(req)
+	if why := certificateError(a.Addr, err); why != nil {
+		return nil, AdminRefusal{why}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +65,8 @@ func (a AdminPort) Health(ctx context.Context, endpoint string) (*admin.Report, 
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-		return nil, ErrAdminLogin
+	if err := a.refusal(resp.StatusCode); err != nil {
+		return nil, err
 	}
 	var report admin.Report
 	if err := json.Unmarshal(body, &report); err != nil || report.Endpoint != endpoint {
@@ -65,8 +83,8 @@ func NewAdminClient(g *Globals, cmd *cobra.Command) *Client {
 }
 
 // AdminPort returns how to ask the admin port at an address. Without login nothing secret is sent, and a node is believed that it is well: so any certificate will do, for
-// that of a node seldom names localhost.
-func (c *Client) AdminPort(cmd *cobra.Command, addr string, secure, login bool) (AdminPort, error) {
+// that of a node seldom names localhost. With a login it must be for the host of the address, or for one of the node's other hosts.
+func (c *Client) AdminPort(cmd *cobra.Command, addr string, otherHosts func() []string, secure, login bool) (AdminPort, error) {
 	a := AdminPort{Addr: addr}
 	if secure {
 		a.TLS = &tls.Config{InsecureSkipVerify: true}
@@ -97,8 +115,12 @@ func (c *Client) AdminPort(cmd *cobra.Command, addr string, secure, login bool) 
 			return a, err
 		}
 	}
-	if secure {
-		a.TLS, err = p.TLS()
+	if !secure {
+		return a, nil
+	}
+	if a.TLS, err = p.TLS(); err == nil && !a.TLS.InsecureSkipVerify {
+		host, _, _ := net.SplitHostPort(addr)
+		certs.AcceptHosts(a.TLS, append([]string{host}, otherHosts()...))
 	}
 	return a, err
 }
