@@ -25,6 +25,8 @@ const (
 	sumEvery = time.Minute
 	// maxKinds bounds how many different refusals are told apart in that time, and how many changes without an answer.
 	maxKinds = 200
+	// maxKindsOfAddress is the share of one address in the refusals, so that a stranger cannot hide those of all others.
+	maxKindsOfAddress = 20
 	// maxText is how many bytes of a text a line has, maxChange how many if it is about a change: who could make one has rights.
 	maxText   = 256
 	maxChange = 1024
@@ -44,6 +46,7 @@ type Log struct {
 	mu      sync.Mutex
 	counted map[event]int  // how many are not written yet, beside the first
 	kinds   map[string]int // how many of counted have each result
+	from    map[string]int // how many refusals of counted each address has
 	others  map[string]int // that were not told apart, by their results
 }
 
@@ -70,7 +73,7 @@ func (e *event) level() slog.Level {
 
 // New returns a Log. Nothing is counted for good before Run.
 func New(out *slog.Logger) *Log {
-	return &Log{out: out, counted: map[event]int{}, kinds: map[string]int{}, others: map[string]int{}}
+	return &Log{out: out, counted: map[event]int{}, kinds: map[string]int{}, from: map[string]int{}, others: map[string]int{}}
 }
 
 // Changed writes that a client has changed something. rule says by what it was allowed to.
@@ -111,19 +114,38 @@ func (l *Log) count(e event) {
 	e.who.User, e.on, e.rule = short(e.who.User, maxText), short(e.on, maxText), short(e.rule, maxText)
 	l.mu.Lock()
 	n, known := l.counted[e]
+	first := !known && l.hasRoom(e)
 	switch {
 	case known:
 		l.counted[e] = n + 1
-	case l.kinds[e.result] >= maxKinds && e.result != accepted:
-		l.others[e.result]++
-	default:
+	case first:
 		l.counted[e] = 0
-		l.kinds[e.result]++
+		l.tally(e, 1)
+	default:
+		l.others[e.result]++
 	}
-	first := !known && l.others[e.result] == 0
 	l.mu.Unlock()
 	if first {
 		l.write(e)
+	}
+}
+
+// hasRoom reports whether one more event like e can be told apart.
+func (l *Log) hasRoom(e event) bool {
+	if e.result == refused && l.from[e.who.Address] >= maxKindsOfAddress {
+		return false
+	}
+	return e.result == accepted || l.kinds[e.result] < maxKinds
+}
+
+// tally notes that counted has an event more, or one less.
+func (l *Log) tally(e event, by int) {
+	l.kinds[e.result] += by
+	if e.result != refused {
+		return
+	}
+	if l.from[e.who.Address] += by; l.from[e.who.Address] == 0 {
+		delete(l.from, e.who.Address)
 	}
 }
 
@@ -153,7 +175,7 @@ func (l *Log) sum() {
 	for e, n := range l.counted {
 		if n == 0 {
 			delete(l.counted, e)
-			l.kinds[e.result]--
+			l.tally(e, -1)
 			continue
 		}
 		again = append(again, times{e, n})

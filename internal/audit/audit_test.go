@@ -102,11 +102,24 @@ func TestFloodsAreCounted(t *testing.T) {
 		for i := range 5000 {
 			l.Refused(Who{fmt.Sprint("guess", i), "10.0.0.2", "SASL_SSL"}, "log in", "", "wrong password")
 		}
-		if got := lines(); len(got) != maxKinds-1 {
+		if got := lines(); len(got) != maxKindsOfAddress {
 			t.Errorf("%d lines of a flood with many names", len(got))
 		}
+		l.Refused(Who{"eve", "10.0.0.3", "SASL_SSL"}, "log in", "", "wrong password") // the flood hides nobody else
+		want(t, lines(), `level=WARN msg=refused action="log in" user=eve address=10.0.0.3 listener=SASL_SSL rule="wrong password"`)
 		time.Sleep(sumEvery)
-		want(t, lines(), fmt.Sprintf(`level=WARN msg="refused: others, too many to name" times=%d`, 5001-maxKinds))
+		want(t, lines(), fmt.Sprintf(`level=WARN msg="refused: others, too many to name" times=%d`, 5000-maxKindsOfAddress))
+		for i := range 5000 {
+			l.Refused(Who{"eve", fmt.Sprint("10.1.", i/250, ".", i%250), "SASL_SSL"}, "log in", "", "wrong password")
+		}
+		if got := lines(); len(got) != maxKinds {
+			t.Errorf("%d lines of a flood from many addresses", len(got))
+		}
+		time.Sleep(sumEvery)
+		want(t, lines(), fmt.Sprintf(`level=WARN msg="refused: others, too many to name" times=%d`, 5000-maxKinds))
+		if len(l.from) > 0 {
+			t.Errorf("%d addresses are remembered after the floods", len(l.from))
+		}
 	})
 }
 

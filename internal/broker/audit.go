@@ -17,8 +17,13 @@ func (s *session) who() audit.Who {
 
 // refused notes that the client was not allowed an operation on a resource, and by which rule. Every refusal for want of a right goes through here.
 func (s *session) refused(op acl.Operation, on acl.ResourceType, name, rule string) {
-	s.b.m.refused.WithLabelValues(op.String(), on.String()).Inc()
-	s.b.o.Audit.Refused(s.who(), op.String(), resource(on, name), rule)
+	s.b.Refused(s.who(), op, on, name, rule)
+}
+
+// Refused writes into the audit log, and counts, that somebody was not allowed an operation, on any port.
+func (b *Broker) Refused(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
+	b.m.refused.WithLabelValues(op.String(), on.String()).Inc()
+	b.o.Audit.Refused(who, op.String(), resource(on, name), rule)
 }
 
 func resource(on acl.ResourceType, name string) string {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -78,6 +79,7 @@ var errReplicaFetch = errors.New("only brokers of the cluster fetch as replicas"
 
 // refuse returns a set whose partitions are all refused. It belongs to no session, and leaves sessions as they are.
 func (c *fetchSessions) refuse(s *session, q *wire.Fetch) *fetchSet {
+	s.refused(acl.ClusterAction, acl.Cluster, acl.ClusterName, errReplicaFetch.Error())
 	set := c.plain(s, q)
 	for _, f := range set.parts {
 		f.partition, f.err = nil, errReplicaFetch

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -8,6 +9,7 @@ import (
 
 // Only brokers fetch as replicas, and not through this port. Clients and tools have negative ids.
 func TestFetchAsAReplicaIsRefused(t *testing.T) {
+	var log bytes.Buffer
 	inBox(t, func(t *testing.T, b *box) {
 		topic := b.topicOf("t", 1)
 		c := b.dial()
@@ -36,5 +38,7 @@ func TestFetchAsAReplicaIsRefused(t *testing.T) {
 				wantEqual(t, "tool", []any{p.ErrorCode, len(p.RecordBatches) > 0}, []any{0, true})
 			}
 		}
-	})
+		wantEqual(t, "the audit log", log.String(), `msg=refused action=CLUSTER_ACTION on="cluster kafka-cluster" user=ANONYMOUS address=10.0.0.2 listener=PLAINTEXT `+
+			`rule="only brokers of the cluster fetch as replicas"`+"\n")
+	}, withAudit(&log))
 }

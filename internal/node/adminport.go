@@ -54,12 +54,12 @@ func (n *Node) admit(r *http.Request, profiles bool) error {
 		if slices.Contains(n.rights.SuperUsers, subject.Principal) {
 			return nil
 		}
-		n.audit.Refused(who, "PROFILE", "node", "no super user")
+		n.broker.Refused(who, acl.All, acl.Cluster, acl.ClusterName, "profiles are for super users")
 		return fmt.Errorf("%w: profiles are for super.users", admin.ErrForbidden)
 	}
 	allowed, rule := n.rights.Authorizer(n.cluster.Image().ACLs()).Explain(subject, acl.Describe, acl.Cluster, acl.ClusterName)
 	if !allowed {
-		n.audit.Refused(who, acl.Describe.String(), "cluster "+acl.ClusterName, rule)
+		n.broker.Refused(who, acl.Describe, acl.Cluster, acl.ClusterName, rule)
 		return fmt.Errorf("%w: it needs DESCRIBE on the cluster", admin.ErrForbidden)
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/config"
 )
@@ -29,7 +31,7 @@ func TestAdminPortAsksWho(t *testing.T) {
 		"connection.failed.authentication.delay.ms", "10", "listener.security.protocol.map", "ADMIN:SSL", "listener.name.admin.ssl.keystore.location", filepath.Join(dir, "node.pem"),
 		"listener.name.admin.ssl.truststore.location", trusted, "listener.name.admin.ssl.client.auth", "required", "listener.name.admin.ssl.principal.mapping.rules", "RULE:^CN=([^,]*).*$/$1/",
 		"authorizer.class.name", config.StandardAuthorizer, "super.users", "User:root",
-		"plain.sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="way in" user_ada="b";`)
+		"plain.sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="way in" user_ada="b" user_prometheus="c";`)
 	if err := runUntilReady(t, cfg, func(n *Node) {
 		_, port, _ := net.SplitHostPort(n.admin.Addr())
 		get := func(path, user, password string, own ...certstest.Issued) (int, string) {
@@ -50,6 +52,10 @@ func TestAdminPortAsksWho(t *testing.T) {
 			body, _ := io.ReadAll(resp.Body)
 			return resp.StatusCode, string(body)
 		}
+		describe := kadm.NewACLs().Clusters().Allow("User:prometheus").AllowHosts("127.0.0.1", "::1").Operations(kadm.OpDescribe)
+		if _, err := kadm.NewClient(n.client(t, 0, byPlain("root", "way in"))).CreateACLs(t.Context(), describe); err != nil {
+			t.Fatal(err)
+		}
 		for _, c := range []struct {
 			path, user, password string
 			code                 int
@@ -61,7 +67,8 @@ func TestAdminPortAsksWho(t *testing.T) {
 			{"/metrics", "nobody", "way in", 401},
 			{"/metrics", "ada", "b", 403},
 			{"/metrics", "root", "way in", 200},
-			{"/debug/pprof/cmdline", "ada", "b", 403},
+			{"/metrics", "prometheus", "c", 200},
+			{"/debug/pprof/cmdline", "prometheus", "c", 403},
 			{"/debug/pprof/cmdline", "root", "way in", 200},
 		} {
 			if code, body := get(c.path, c.user, c.password); code != c.code {
@@ -77,6 +84,7 @@ func TestAdminPortAsksWho(t *testing.T) {
 		_, metrics := get("/metrics", "root", "way in")
 		for _, line := range []string{
 			`chronik_logins_total{listener="ADMIN",mechanism="BASIC",result="refused"} 2`, `chronik_tls_certificate_expiry_timestamp_seconds{listener="ADMIN"}`,
+			`chronik_authorization_refused_total{operation="DESCRIBE",resource="CLUSTER"} 2`,
 		} {
 			if !strings.Contains(metrics, line) {
 				t.Errorf("the metrics lack %s", line)
@@ -88,6 +96,18 @@ func TestAdminPortAsksWho(t *testing.T) {
 		}
 	}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A port that is open beyond loopback is one warning, and one on loopback none.
+func TestOpenPortsAreWarnedOf(t *testing.T) {
+	for host, want := range map[string]int{"127.0.0.1": 0, "0.0.0.0": 1} {
+		log := logOf(t, settings(t, "admin.addr", host+":0", "raft.addr", host+":0"), nil)
+		for _, warning := range []string{"everybody who reaches the admin port", "the Raft port is plaintext"} {
+			if got := strings.Count(log, warning); got != want {
+				t.Errorf("on %s the log has %q %d times:\n%s", host, warning, got, log)
+			}
+		}
 	}
 }
 
