@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -813,12 +813,7 @@ func TestLongUnknownNamesAreKeptOnce(t *testing.T) {
 		c := b.dial()
 		for _, epoch := range []int32{-1, 0} {
 			req.SessionEpoch = epoch
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			parts := fetchFrom(c, 11, req)
-			runtime.ReadMemStats(&after)
-			wantEqual(t, "parts", len(parts), int(n))
-			if got := after.TotalAlloc - before.TotalAlloc; got > 64<<20 {
+			if got := alloctest.Bytes(func() { wantEqual(t, "parts", len(fetchFrom(c, 11, req)), int(n)) }); got > 64<<20 {
 				t.Errorf("%d MiB for a request of %d partitions", got>>20, n)
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"math"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/memory"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/internal/vnet"
@@ -621,28 +621,27 @@ func TestGarbageEndsItsConnectionAlone(t *testing.T) {
 func TestTrap12_WhatAFrameClaimsCostsNothing(t *testing.T) {
 	f := overTCP(t, nil)
 	defer f.stop()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for name, p := range map[string]string{
-		"HTTP": "GET / HTTP/1.1\r\n\r\n", "TLS": "\x16\x03\x01\x02\x00\x01\x00\x01", "text": "5.0\x00 and more", "2 GiB": "\x7f\xff\xff\xff\x00\x01\x00\x00",
-	} {
-		c := f.dial()
-		send(t, c, []byte(p))
-		expectClosed(t, c)
-		c.Close()
-		if t.Failed() {
-			t.Fatal(name)
+	n := alloctest.Bytes(func() {
+		for name, p := range map[string]string{
+			"HTTP": "GET / HTTP/1.1\r\n\r\n", "TLS": "\x16\x03\x01\x02\x00\x01\x00\x01", "text": "5.0\x00 and more", "2 GiB": "\x7f\xff\xff\xff\x00\x01\x00\x00",
+		} {
+			c := f.dial()
+			send(t, c, []byte(p))
+			expectClosed(t, c)
+			c.Close()
+			if t.Failed() {
+				t.Fatal(name)
+			}
 		}
-	}
-	half := f.dial()
-	defer half.Close()
-	send(t, half, append([]byte{0x05, 0xff, 0xff, 0xff}, request(keyEcho, "the begin of 100 MB")[4:]...))
-	other := f.dial()
-	defer other.Close()
-	send(t, other, request(keyEcho, "meanwhile"))
-	expect(t, other, "meanwhile")
-	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > 16<<20 {
+		half := f.dial()
+		defer half.Close()
+		send(t, half, append([]byte{0x05, 0xff, 0xff, 0xff}, request(keyEcho, "the begin of 100 MB")[4:]...))
+		other := f.dial()
+		defer other.Close()
+		send(t, other, request(keyEcho, "meanwhile"))
+		expect(t, other, "meanwhile")
+	})
+	if n > 16<<20 {
 		t.Errorf("%d bytes were allocated for claims", n)
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"runtime"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -46,15 +46,14 @@ func TestATimeThatNoRecordHas(t *testing.T) {
 	if l.Segments() < 2 {
 		t.Fatal("one segment")
 	}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
 	began := time.Now()
-	found, err := l.OffsetForTime(at + 1)
-	if want := (TimestampOffset{Offset: maxWasted, Timestamp: at + time.Hour.Milliseconds()}); err != nil || found != want {
-		t.Errorf("%+v, %v, want %+v", found, err, want)
-	}
-	runtime.ReadMemStats(&after)
-	if made := after.TotalAlloc - before.TotalAlloc; made > 4*record.MaxDecompressed {
+	made := alloctest.Bytes(func() {
+		found, err := l.OffsetForTime(at + 1)
+		if want := (TimestampOffset{Offset: maxWasted, Timestamp: at + time.Hour.Milliseconds()}); err != nil || found != want {
+			t.Errorf("%+v, %v, want %+v", found, err, want)
+		}
+	})
+	if made > 4*record.MaxDecompressed {
 		t.Errorf("one search in a log of %d bytes took %v and %d MiB of memory", l.Size(), time.Since(began).Round(time.Millisecond), made>>20)
 	}
 }
