@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -20,6 +21,9 @@ type Entry struct {
 
 // Entries lists the certificates of a key store or trust store. Private keys are not opened, so their passwords are not needed.
 func Entries(store []byte, password string) ([]Entry, error) {
+	if len(store) > MaxStore {
+		return nil, fmt.Errorf("it has more than %d MiB, which is too much for a key store", MaxStore>>20)
+	}
 	var list []Entry
 	var err error
 	store = asWritten(store)

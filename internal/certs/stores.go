@@ -15,6 +15,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/text"
 )
 
+// MaxStore is the size of the largest key or trust store. That of a system, with all public authorities, has a tenth of it. Clients may name one
+// while a node runs, and reading takes many times the size, so that a large file could fill the memory.
+const MaxStore = 2 << 20
+
 // format is the format of a key store.
 type format int8
 

@@ -26,7 +26,7 @@ type securedPort struct {
 func (n *Node) secure(l config.Listener) (*certs.Keeper, error) {
 	keeper, err := certs.New(certs.Options{
 		Listener: l.Name, Settings: func() certs.Settings { return tlsSettings(n.live.Config(), &l) },
-		ReadFile: func(name string) ([]byte, error) { return vfs.ReadNamed(n.env.FS, name, maxStore) }, Clock: n.env.Clock, Logger: n.log,
+		ReadFile: func(name string) ([]byte, error) { return vfs.ReadNamed(n.env.FS, name, certs.MaxStore) }, Clock: n.env.Clock, Logger: n.log,
 	})
 	if err != nil {
 		return nil, blamed(n.cfg, &l, err)
@@ -106,10 +106,6 @@ func mappingRules(c *config.Config, l *config.Listener) (certs.Rules, error) {
 	}
 	return rules, nil
 }
-
-// maxStore is the size of the largest key or trust store. That of a system, with all public authorities, has a fraction of it. Clients may name one
-// while the node runs, so that a large file must not fill the memory.
-const maxStore = 16 << 20
 
 // tlsSettings returns the properties of a listener. With SASL_SSL, that of all listeners says nothing about certificates of clients, as in Kafka.
 func tlsSettings(c *config.Config, l *config.Listener) certs.Settings {

@@ -117,11 +117,11 @@ func TestTLS(t *testing.T) {
 			return err == nil && serial != after
 		})
 		large := write(t, filepath.Join(dir, "large"))
-		if err := os.Truncate(large, maxStore+1); err != nil {
+		if err := os.Truncate(large, certs.MaxStore+1); err != nil {
 			t.Fatal(err)
 		}
 		for value, want := range map[string]string{
-			large:                          "it has more than 16 MiB",
+			large:                          "it has more than 2 MiB",
 			os.DevNull:                     "it is no file but a pipe, a socket or a device",
 			filepath.Join(dir, "none.pem"): "the listener SSL could not go on: ssl.keystore.location: cannot be read: no such file or directory",
 			write(t, filepath.Join(dir, "other.pem"), stranger.Server("other").Key): "holds no private key",

@@ -55,6 +55,9 @@ func (p *Properties) File(from, name string, environ []string) error {
 			p.set(of, value{text: found, given: key, place: place})
 			continue
 		}
+		if key == revocationList {
+			return noRevocationLists(place, key)
+		}
 		if hint := meant(key); hint != "" && concerns(key) && !elsewhere(key) {
 			return &config.Error{Place: place, Name: key, Why: "there is no such property of a client", Hint: hint}
 		}

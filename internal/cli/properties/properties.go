@@ -76,9 +76,16 @@ func find(name string) *property {
 
 // others are names that clients have for the security of connections, that nodes do not have, and that have no effect here.
 var others = []string{
-	"ssl.curves.list", "ssl.sigalgs.list", "ssl.ca.certificate.stores", "ssl.crl.location", "ssl.engine.location", "ssl.engine.id", "ssl.providers",
+	"ssl.curves.list", "ssl.sigalgs.list", "ssl.ca.certificate.stores", "ssl.engine.location", "ssl.engine.id", "ssl.providers",
 	"sasl.kerberos.principal", "sasl.kerberos.keytab", "sasl.oauthbearer.method", "sasl.oauthbearer.config", "sasl.oauthbearer.grant.type",
 	"sasl.oauthbearer.header.urlencode",
+}
+
+// revocationList is librdkafka's property for a list of revoked certificates. It is refused, for who sets it relies on a check that there is not.
+const revocationList = "ssl.crl.location"
+
+func noRevocationLists(place, name string) error {
+	return &config.Error{Place: place, Name: name, Why: "lists of revoked certificates are not checked", Hint: "leave it out"}
 }
 
 // concerns reports whether a name is, or was meant to be, about the security of connections.
@@ -139,6 +146,9 @@ func (p *Properties) Options(flag string, options []string) error {
 		name, text, ok := strings.Cut(option, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
 			return &config.Error{Why: flag + " needs key=value", Hint: "as in " + flag + " security.protocol=SSL"}
+		}
+		if name == revocationList {
+			return noRevocationLists("", flag+" "+name)
 		}
 		of := find(name)
 		if of == nil && elsewhere(name) {

@@ -149,10 +149,20 @@ func TestNamesOfOthers(t *testing.T) {
 		ssl.secure.random.implementation ssl.engine.factory.class security.providers sasl.kerberos.service.name sasl.kerberos.kinit.cmd sasl.login.class
 		sasl.login.callback.handler.class sasl.client.callback.handler.class sasl.login.refresh.min.period.seconds sasl.login.connect.timeout.ms
 		sasl.login.retry.backoff.ms sasl.oauthbearer.scope.claim.name sasl.oauthbearer.sub.claim.name sasl.oauthbearer.header.urlencode
-		ssl.crl.location ssl.curves.list ssl.sigalgs.list ssl.providers sasl.kerberos.keytab sasl.oauthbearer.method sasl.oauthbearer.config`) {
+		ssl.curves.list ssl.sigalgs.list ssl.providers sasl.kerberos.keytab sasl.oauthbearer.method sasl.oauthbearer.config`) {
 		p := &Properties{}
 		if err := errors.Join(p.File("--command-config", file(t, name+"=x"), nil), p.Options("-X", []string{name + "=x"})); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestRevocationListsAreRefused(t *testing.T) {
+	const line = "ssl.crl.location=revoked.pem"
+	p := &Properties{}
+	for _, err := range []error{p.File("--command-config", file(t, line), nil), p.Options("-X", []string{line})} {
+		if err == nil || !strings.Contains(err.Error(), "lists of revoked certificates are not checked") {
+			t.Errorf("got %v", err)
 		}
 	}
 }

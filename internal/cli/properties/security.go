@@ -197,7 +197,7 @@ func (p *Properties) TLS() (*tls.Config, error) {
 	if s.Chain != "" && s.Key == "" && s.KeyStore == "" {
 		s.Key = s.Chain // one file has both
 	}
-	c, err := certs.Client(s, func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) })
+	c, err := certs.Client(s, func(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) })
 	var e *certs.Error
 	if errors.As(err, &e) {
 		return nil, p.wrong(e.Property, e.Why, e.Hint)
