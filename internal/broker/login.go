@@ -33,6 +33,7 @@ type login struct {
 	bare    bool          // frames are tokens, as after SaslHandshake 0
 	renewed time.Time     // when the client began to log in again
 	ends    atomic.Int64  // when the login ends, in nanoseconds after the broker began; 0: never
+	named   atomic.Bool   // its password is in the node's own settings, and can be deleted only there
 	failed  error         // why the connection is closed once the answer is written
 	noted   bool          // the log has a line about the refusal
 	worked  time.Duration // how long the last token has occupied a processor
@@ -139,13 +140,14 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 		ends = max(int64(time.Since(s.b.began)+lifetime), 1)
 	}
 	l.ends.Store(ends)
-	if user := l.state.User(); s.user != user { // OnImage may read it while a login is renewed
+	if user := l.state.User(); s.user != user { // other goroutines may read it while a login is renewed
 		s.is(user)
 	}
 	s.b.m.logins.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
 	if l.state.Mechanism() != sasl.OAuthBearer { // the identity provider has the users of tokens
+		l.named.Store(l.state.Named())
 		s.b.loggedIn.add(s)
-		if !s.isNamed() && s.b.Users().Deleted(s.user, users) { // while the password was checked
+		if !l.state.Named() && s.b.Users().Deleted(s.user, users) { // while the password was checked
 			s.client.Close(errNoUser)
 		}
 	}
@@ -274,12 +276,6 @@ func (l *loggedIn) remove(s *session) {
 // errNoUser ends the connections of a user who was deleted.
 var errNoUser = errors.New("broker: the user was deleted")
 
-// isNamed reports whether the node's own settings name the user who has logged in, who can be deleted only there.
-func (s *session) isNamed() bool {
-	_, named := s.login.Server.Passwords[s.user]
-	return named
-}
-
 // of returns the connections of a user.
 func (l *loggedIn) of(user string) []*session {
 	l.mu.Lock()
@@ -296,7 +292,7 @@ func (b *Broker) OnImage(img *metadata.Image, d *metadata.Delta) {
 	b.users.Store(sasl.UsersOf(img, b.users.Load()))
 	for _, user := range d.DeletedUsers() {
 		for _, s := range b.loggedIn.of(user) {
-			if !s.isNamed() {
+			if !s.login.named.Load() {
 				s.client.Close(errNoUser)
 			}
 		}

@@ -343,12 +343,10 @@ func TestDeletedUsersAreGone(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		b.user("a", "b")
 		b.user("stays", "b")
-		b.user("root", "b")
 		topic := b.topicOf("t", 1)
-		c, stays, root := b.dial(), b.dial(), b.dial()
+		c, stays := b.dial(), b.dial()
 		c.plain("a", "b")
 		stays.plain("stays", "b")
-		root.plain("root", "b")
 		b.user("a", "new")
 		do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12)
 		req := fetchOf(topic, 0)
@@ -356,12 +354,65 @@ func TestDeletedUsersAreGone(t *testing.T) {
 		c.send(req, 12)
 		synctest.Wait()
 		b.user("a", "")
-		b.user("root", "")
 		wantEqual(t, "closed", c.closed(), true)
 		do[*kmsg.MetadataResponse](stays, kmsg.NewPtrMetadataRequest(), 12)
-		do[*kmsg.MetadataResponse](root, kmsg.NewPtrMetadataRequest(), 12) // the node's own settings name it too
 		synctest.Wait()
 		wantEqual(t, "connections that are remembered", len(b.broker.loggedIn.of("a")), 0)
+	}, withLogins)
+}
+
+// authenticate sends one message of a login.
+func (c *rawConn) authenticate(message []byte) *kmsg.SASLAuthenticateResponse {
+	c.t.Helper()
+	req := kmsg.NewPtrSASLAuthenticateRequest()
+	req.SASLAuthBytes = message
+	return do[*kmsg.SASLAuthenticateResponse](c, req, 2)
+}
+
+// logIn logs in as kgo does.
+func (c *rawConn) logIn(m kgosasl.Mechanism) {
+	c.t.Helper()
+	c.handshake(m.Name(), 1)
+	exchange, message, err := m.Authenticate(c.t.Context(), "b1")
+	for done := false; err == nil && !done; {
+		resp := c.authenticate(message)
+		if err = kerr.ErrorForCode(resp.ErrorCode); err == nil {
+			done, message, err = exchange.Challenge(resp.SASLAuthBytes)
+		}
+	}
+	if err != nil {
+		c.t.Fatalf("%s: %v", m.Name(), err)
+	}
+}
+
+// A user whom the node's own settings name too keeps the connections whose last login was with the password from there, and no others.
+func TestDeletedUsersWhomTheNodeNames(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		b.logins.Renewal = func(string) time.Duration { return time.Hour }
+		b.user("root", "b")
+		own, stored := as("root", "way in")["PLAIN"], as("root", "b")
+		cases := []struct {
+			what   string
+			logins []kgosasl.Mechanism
+			closed bool
+			c      *rawConn
+		}{
+			{what: "SCRAM", logins: []kgosasl.Mechanism{stored["SCRAM-SHA-256"]}, closed: true},
+			{what: "PLAIN with the cluster's password", logins: []kgosasl.Mechanism{stored["PLAIN"]}, closed: true},
+			{what: "renewed with the cluster's", logins: []kgosasl.Mechanism{own, stored["PLAIN"]}, closed: true},
+			{what: "PLAIN with the node's password", logins: []kgosasl.Mechanism{own}},
+			{what: "renewed with the node's", logins: []kgosasl.Mechanism{stored["PLAIN"], own}},
+		}
+		for i := range cases {
+			cases[i].c = b.dial()
+			for _, m := range cases[i].logins {
+				cases[i].c.logIn(m)
+			}
+		}
+		b.user("root", "")
+		for _, tt := range cases {
+			wantEqual(t, tt.what+": closed", tt.c.closed(), tt.closed)
+		}
 	}, withLogins)
 }
 
@@ -400,6 +451,7 @@ func TestUsersWhoAreMadeAgain(t *testing.T) {
 func TestUsersWhoAreMadeAgainDuringALogin(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		b.user("a", "b")
+		b.logins.Server.Passwords["a"] = "of the node" // which is not the one that is sent
 		wantEqual(t, "the first login", b.dial().plain("a", "b").ErrorCode, codeNone)
 		asked := 0
 		b.logins.Server.Users = func() *sasl.Users {

@@ -50,6 +50,7 @@ type Login struct {
 	mechanism string
 	user      string
 	ends      int64
+	named     bool
 	exchange  exchange // of the login under way; nil if there is none
 }
 
@@ -66,6 +67,9 @@ func (l *Login) User() string { return l.user }
 
 // Ends is when the token of the last login ends by the wall clock, in ms; 0 if there was none.
 func (l *Login) Ends() int64 { return l.ends }
+
+// Named reports whether the last login was with one of Server.Passwords, so that it owes nothing to the cluster's user of that name.
+func (l *Login) Named() bool { return l.named }
 
 // Failing is why the login under way will fail once the client has answered to that; nil if nothing speaks against it yet.
 func (l *Login) Failing() error {
@@ -96,7 +100,7 @@ func (l *Login) Handshake(mechanism string) error {
 	l.mechanism = mechanism
 	switch {
 	case mechanism == Plain:
-		l.exchange = &plain{l.s}
+		l.exchange = &plain{s: l.s}
 		return nil
 	case mechanism == OAuthBearer && l.s.Tokens != nil:
 		l.exchange = &oauthBearer{s: l.s, l: l}
@@ -134,7 +138,8 @@ func (l *Login) Next(token []byte) (reply []byte, done bool, err error) {
 	if user == "" {
 		return reply, false, nil
 	}
-	l.user, l.exchange = user, nil
+	p, isPlain := l.exchange.(*plain)
+	l.user, l.named, l.exchange = user, isPlain && p.named, nil
 	return reply, true, nil
 }
 

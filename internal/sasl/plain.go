@@ -8,7 +8,10 @@ import (
 )
 
 // plain is a login with PLAIN: one token, which has an authorization id, the user and the password, each ended by a zero byte but the last.
-type plain struct{ s *Server }
+type plain struct {
+	s     *Server
+	named bool // the password was right, and one of Server.Passwords
+}
 
 func (p *plain) next(token []byte) ([]byte, string, error) {
 	user, password, err := readPlain(token)
@@ -18,6 +21,7 @@ func (p *plain) next(token []byte) ([]byte, string, error) {
 	if !p.s.CheckPassword(user, password) {
 		return nil, "", &Refused{User: user, Why: wrongPassword}
 	}
+	p.named = p.s.named(user, password)
 	return []byte{}, user, nil
 }
 
