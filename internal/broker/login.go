@@ -45,6 +45,15 @@ const unauthenticatedFrame = 64 << 10
 // renewEvery is the shortest time between two renewals, as in Kafka.
 const renewEvery = time.Second
 
+// longestLogin is the longest time that logins reckon with. A Duration holds 292 years; the rest is room for what is added to it, here and in clients, which
+// count the lifetime that they are told in nanoseconds too.
+const longestLogin = 100 * 365 * 24 * time.Hour
+
+// LoginTime converts milliseconds that a token or a property gives, and that may be any number, to a time between none and a hundred years.
+func LoginTime(ms int64) time.Duration {
+	return time.Duration(min(max(ms, 0), longestLogin.Milliseconds())) * time.Millisecond
+}
+
 // frameLimit is FrameLimit before the login. A request that is not served then is read too if it is short, so that the log can name it.
 func (l *login) frameLimit(key int16) int {
 	if key == saslAuthenticateKey {
@@ -127,11 +136,11 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 	l.expectTokens(s, false)
 	s.client.LoggedIn()
 	if l.Renewal != nil {
-		lifetime = l.Renewal(l.state.Mechanism())
+		lifetime = min(l.Renewal(l.state.Mechanism()), longestLogin)
 	}
 	limited := lifetime > 0
 	if at := l.state.Ends(); at != 0 { // the token may have ended already, as far as clocks may differ
-		if left := time.Duration(max(at-s.b.o.Clock.NowMillis(), 0)) * time.Millisecond; !limited || left < lifetime {
+		if left := LoginTime(at - s.b.o.Clock.NowMillis()); !limited || left < lifetime {
 			lifetime, limited = left, true
 		}
 	}

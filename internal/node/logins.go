@@ -28,21 +28,26 @@ func (n *Node) logins(c *listener.Client) *broker.Logins {
 	if !at.SASL {
 		return nil
 	}
+	return n.loginsAt(at, n.checkToken(c))
+}
+
+// loginsAt makes the logins of a listener of its properties.
+func (n *Node) loginsAt(at *listener.Endpoint, tokens func(string) (user string, ends int64, err error)) *broker.Logins {
 	return &broker.Logins{
 		Server: &sasl.Server{
 			Mechanisms: func() []string { return config.Items(at.Setting("sasl.enabled.mechanisms")) },
 			Users:      n.broker.Users,
 			Passwords:  config.PlainPasswords(at.Setting("plain.sasl.jaas.config")),
-			Tokens:     n.checkToken(c),
+			Tokens:     tokens,
 		},
 		Receive: int(number(at.Setting("sasl.server.max.receive.size"))),
-		Delay:   time.Duration(number(at.Setting("connection.failed.authentication.delay.ms"))) * time.Millisecond,
+		Delay:   broker.LoginTime(number(at.Setting("connection.failed.authentication.delay.ms"))),
 		Renewal: func(mechanism string) time.Duration {
 			text := at.Setting(strings.ToLower(mechanism) + ".connections.max.reauth.ms")
 			if text == "" {
 				text = at.Setting("connections.max.reauth.ms")
 			}
-			return time.Duration(number(text)) * time.Millisecond
+			return broker.LoginTime(number(text))
 		},
 	}
 }
@@ -72,19 +77,25 @@ func (n *Node) checkToken(c *listener.Client) func(string) (user string, ends in
 // newTokens returns what checks the tokens at a listener, nil if that knows no identity provider.
 func (n *Node) newTokens(l *config.Listener) *oauth.Checker {
 	setting := func(property string) string { return n.cfg.ForTokens(l.Name, property).Text }
-	url := setting("sasl.oauthbearer.jwks.endpoint.url")
-	if !l.Protocol.SASL() || url == "" {
+	o := n.tokenOptions(setting)
+	if !l.Protocol.SASL() || o.URL == "" {
 		return nil
 	}
 	if setting("sasl.oauthbearer.allow.unverified.issuer") == "true" || setting("sasl.oauthbearer.allow.unverified.audience") == "true" {
 		n.log.Warn("tokens that were made by others or for others may let clients in", "listener", l.Name)
 	}
-	ms := func(text string) time.Duration { return time.Duration(number(text)) * time.Millisecond }
-	return oauth.New(oauth.Options{
-		URL: url, Allowed: config.CheckKeysURL, FS: n.env.FS, Clock: n.env.Clock, Logger: n.log.With("listener", l.Name),
+	o.Logger = n.log.With("listener", l.Name)
+	return oauth.New(o)
+}
+
+// tokenOptions says how tokens are checked, by the properties of a listener.
+func (n *Node) tokenOptions(setting func(property string) string) oauth.Options {
+	ms := func(text string) time.Duration { return broker.LoginTime(number(text)) }
+	return oauth.Options{
+		URL: setting("sasl.oauthbearer.jwks.endpoint.url"), Allowed: config.CheckKeysURL, FS: n.env.FS, Clock: n.env.Clock,
 		Issuer: setting("sasl.oauthbearer.expected.issuer"), Audience: config.Items(setting("sasl.oauthbearer.expected.audience")),
 		SubjectClaim: setting("sasl.oauthbearer.sub.claim.name"), Skew: time.Duration(number(setting("sasl.oauthbearer.clock.skew.seconds"))) * time.Second,
 		Refresh: ms(setting("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
 		Retry:   ms(setting("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms")), LongestWait: ms(setting("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")),
-	})
+	}
 }

@@ -121,7 +121,15 @@ func TestCheck(t *testing.T) {
 	p.publish("a")
 	c := p.fetched()
 	for _, valid := range []map[string]any{
-		{}, {"aud": []string{"x", "others"}}, {"exp": now - 29}, {"nbf": now + 30}, {"exp": now + 0.5},
+		{},
+		{"aud": []string{"x", "others"}},
+		{"exp": now - 29},
+		{"nbf": now + 30},
+		{"exp": now + 0.5},
+		{"exp": 253402300799},
+		{"exp": 1e300},
+		{"nbf": -1e300},
+		{"iat": 1e300},
 	} {
 		if got, err := c.Check(t.Context(), p.token("a", valid), nil); err != nil || got.User != "alice" || valid["exp"] == now+0.5 && got.Ends != now*1000+500 {
 			t.Errorf("%v: %+v, %v", valid, got, err)
@@ -136,6 +144,7 @@ func TestCheck(t *testing.T) {
 		"another audience": p.token("a", map[string]any{"aud": "you"}), "no audience": p.token("a", map[string]any{"aud": nil}),
 		"no user": p.token("a", map[string]any{"sub": nil}), "a user without a name": p.token("a", map[string]any{"sub": ""}), "a number": p.token("a", map[string]any{"sub": 5}),
 		"ended": p.token("a", map[string]any{"exp": now - 30}), "without an end": p.token("a", map[string]any{"exp": nil}), "not begun": p.token("a", map[string]any{"nbf": now + 31}),
+		"ended before all times": p.token("a", map[string]any{"exp": -1e300}), "begun after all times": p.token("a", map[string]any{"nbf": 1e300}),
 		"without a beginning": p.token("a", map[string]any{"iat": nil}), "an end that is no time": p.token("a", map[string]any{"exp": "never"}),
 		"an unknown key": p.token("b", nil), "another's key under a known name": sign(t, jose.ES256, jose.JSONWebKey{Key: p.keys["b"], KeyID: "a"}, claims),
 		"no signature": none, "the shared secret": sign(t, jose.HS256, jose.JSONWebKey{Key: []byte(strings.Repeat("a shared secret", 3)), KeyID: "shared"}, claims),
