@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -24,12 +25,8 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// initialUsers makes the credentials of the users that the cluster is to be founded with: those of initial.users, else those in initial.users.file. A node
-// that was registered before names none.
-func (n *Node) initialUsers() ([]*metadata.ScramCredential, error) {
-	if n.dir.registered.Epoch != 0 {
-		return nil, nil
-	}
+// namedUsers reads the users of initial.users, else those in initial.users.file.
+func (n *Node) namedUsers() ([]config.InitialUser, error) {
 	given := n.cfg.InitialUsers
 	mistake := &config.Error{Name: "initial.users.file", Value: n.cfg.InitialUsersFile, Hint: "write a line for each user: SCRAM-SHA-256=[name=admin,password=...]"}
 	if given == "" && mistake.Value != "" {
@@ -46,6 +43,18 @@ func (n *Node) initialUsers() ([]*metadata.ScramCredential, error) {
 	if err != nil {
 		mistake.Why = err.Error()
 		return nil, mistake
+	}
+	return users, nil
+}
+
+// initialUsers makes the credentials of the users that the cluster is to be founded with. A node that was registered before names none.
+func (n *Node) initialUsers() ([]*metadata.ScramCredential, error) {
+	if n.dir.registered.Epoch != 0 {
+		return nil, nil
+	}
+	users, err := n.namedUsers()
+	if err != nil {
+		return nil, err
 	}
 	var list []*metadata.ScramCredential
 	for _, u := range users {
@@ -64,23 +73,42 @@ func (n *Node) initialUsers() ([]*metadata.ScramCredential, error) {
 	return list, nil
 }
 
-// logInitialUsers says whether the cluster has the users that this node has named. Another founder may have been first.
+// logInitialUsers says whether the cluster has the users that this node has named, with their passwords. Another founder may have been first.
 func (n *Node) logInitialUsers() {
 	if len(n.users) == 0 {
 		return
 	}
 	img := n.cluster.Image()
+	named, _ := n.namedUsers() // the node keeps no passwords; if their file is gone by now, only equal keys count
 	for _, c := range n.users {
-		if img.ScramCredential(c.User, c.Mechanism) == nil {
-			var has []string
-			for _, c := range img.ScramCredentials() {
-				if len(has) < 5 && (len(has) == 0 || has[len(has)-1] != c.User) {
-					has = append(has, c.User)
-				}
+		because := "it has no such user with " + c.Mechanism.String()
+		if stored := img.ScramCredential(c.User, c.Mechanism); stored != nil {
+			if samePassword(c, stored, named) {
+				continue
 			}
-			n.log.Warn("the initial users that this node names do not count: the cluster has others, or was founded before", "named", c.User, "users", has)
-			return
+			because = "the user has another password there, as far as this node can tell"
 		}
+		var has []string
+		for _, c := range img.ScramCredentials() {
+			if len(has) < 5 && (len(has) == 0 || has[len(has)-1] != c.User) {
+				has = append(has, c.User)
+			}
+		}
+		n.log.Warn("the initial users that this node names do not count: the cluster has others, or was founded before", "named", c.User, "because", because, "users", has)
+		return
 	}
 	n.log.Info("the cluster has its initial users", "first", n.users[0].User, "credentials", len(n.users))
+}
+
+// samePassword reports whether two credentials of a user are known to be made of one password. Each founder draws its own salt, so that the keys differ also then.
+func samePassword(own, stored *metadata.ScramCredential, named []config.InitialUser) bool {
+	return bytes.Equal(own.StoredKey, stored.StoredKey) || slices.ContainsFunc(named, func(u config.InitialUser) bool {
+		return u.Name == own.User && u.Mechanism == own.Mechanism.String() && madeOf(stored, u.Password)
+	})
+}
+
+// madeOf reports whether a credential is that of a password.
+func madeOf(c *metadata.ScramCredential, password string) bool {
+	again, err := sasl.NewCredential(c.User, c.Mechanism, password, c.Salt, c.Iterations)
+	return err == nil && bytes.Equal(again.StoredKey, c.StoredKey)
 }
