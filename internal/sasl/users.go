@@ -18,6 +18,8 @@ type Users struct {
 	most int
 	// proven is the same for all images.
 	proven *proven
+	// hash is Salted, but where tests count the rounds.
+	hash func(m metadata.ScramMechanism, password string, salt []byte, iterations int) []byte
 }
 
 // shape is what can be seen of a credential without knowing the user's password.
@@ -41,10 +43,10 @@ func UsersOf(img *metadata.Image, earlier *Users) *Users {
 	if earlier != nil {
 		// Images share the list until a credential changes.
 		if then := earlier.img.ScramCredentials(); len(then) == len(now) && (len(now) == 0 || &then[0] == &now[0]) {
-			return &Users{img: img, usual: earlier.usual, most: earlier.most, proven: earlier.proven}
+			return &Users{img: img, usual: earlier.usual, most: earlier.most, proven: earlier.proven, hash: Salted}
 		}
 	}
-	u := &Users{img: img, usual: map[metadata.ScramMechanism]shape{}, most: DefaultIterations}
+	u := &Users{img: img, usual: map[metadata.ScramMechanism]shape{}, most: DefaultIterations, hash: Salted}
 	if earlier == nil {
 		u.proven = newProven()
 	} else {
@@ -134,13 +136,13 @@ func (u *Users) checkPassword(user string, password []byte) bool {
 	text := string(password)
 	for _, m := range metadata.ScramMechanisms {
 		c, known := u.credential(user, m)
-		stored, _ := Keys(m, Salted(m, text, c.Salt, int(c.Iterations)))
+		stored, _ := Keys(m, u.hash(m, text, c.Salt, int(c.Iterations)))
 		if hmac.Equal(stored, c.StoredKey) && known {
 			u.proven.add(password, c)
 			return true
 		}
 		if more := u.most - int(c.Iterations); more > 0 {
-			Salted(m, text, c.Salt, more)
+			u.hash(m, text, c.Salt, more)
 		}
 	}
 	return false
