@@ -84,23 +84,42 @@ type stranger struct {
 	id    int32
 }
 
+// dial connects to b as a stranger.
+func (s stranger) dial(ctx context.Context, from *vnet.Host) (net.Conn, error) {
+	c, err := from.DialContext(ctx, "tcp", "b:5001")
+	if err != nil || s.trust == nil {
+		return c, err
+	}
+	config := s.trust.Clone()
+	config.ServerName = "b"
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if len(config.Certificates) == 0 {
+			return new(tls.Certificate), nil
+		}
+		return &config.Certificates[0], nil // also if the other end does not ask for one of that authority
+	}
+	secure := tls.Client(c, config)
+	return secure, secure.HandshakeContext(ctx)
+}
+
+// stream asks for a stream as a stranger, and reports whether he gets it.
+func (s stranger) stream(t *testing.T, from *vnet.Host) bool {
+	c, err := s.dial(t.Context(), from)
+	if err != nil {
+		t.Fatal(err) // with TLS 1.3 a client's part of the handshake is over before its certificate is looked at
+	}
+	defer c.Close()
+	if err := writeStreamHead(c, identity(s.id).metadata(2, dir(2))); err != nil {
+		return false
+	}
+	_, answer, err := readStreamHead(c)
+	return err == nil && first(answer, keyRefusal) == ""
+}
+
 // call makes a call as a stranger, and returns its error.
 func (s stranger) call(t *testing.T, from *vnet.Host, do func(context.Context, *grpc.ClientConn) error) error {
 	cc, err := grpc.NewClient("passthrough:///b", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		c, err := from.DialContext(ctx, "tcp", "b:5001")
-		if err != nil || s.trust == nil {
-			return c, err
-		}
-		config := s.trust.Clone()
-		config.ServerName = "b"
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			if len(config.Certificates) == 0 {
-				return new(tls.Certificate), nil
-			}
-			return &config.Certificates[0], nil // also if the other end does not ask for one of that authority
-		}
-		secure := tls.Client(c, config)
-		return secure, secure.HandshakeContext(ctx)
+		return s.dial(ctx, from)
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +136,7 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 		v := new(voter)
 		raftv1.RegisterRaftServer(b.server, v)
 		clusterv1.RegisterClusterServer(b.server, clusterv1.UnimplementedClusterServer{})
-		served := make(chan Caller, 1)
+		served := make(chan Caller, 16) // room for all, so that a failure is no deadlock
 		b.server.HandleStreams(echo(served))
 		other := certstest.New(t, "other")
 		past := time.Now().Add(-time.Minute)
@@ -162,6 +181,9 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 			if b.log.count(tt.log) == 0 {
 				t.Errorf("%s: the log has no %q:\n%s", tt.name, tt.log, b.log.b.String())
 			}
+			if tt.who.stream(t, a.host) {
+				t.Errorf("%s: a stream is opened", tt.name)
+			}
 		}
 		if v.asked > 0 {
 			t.Errorf("%d messages of Raft were looked at", v.asked)
@@ -182,6 +204,9 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 		}
 		if len(served) > 0 {
 			t.Error("a stranger has got a stream")
+		}
+		if !(stranger{ca.Trust(ca.Node(1, "a")), 1}).stream(t, a.host) {
+			t.Error("the node itself gets no stream when it asks as they did")
 		}
 	}, both(t))
 }
