@@ -212,14 +212,15 @@ func (c *Config) advertise() *Error {
 		}
 		c.listeners[i].private, c.listeners[i].told = false, Endpoint{a.host, a.port, "given by " + v.Origin.String()}
 	}
+	c.tellLoopbackApart()
 	return nil
 }
 
 // tellLoopbackApart has clients told the loopback address of a listener, and not localhost, if another one has the same port there at another address.
 func (c *Config) tellLoopbackApart() {
 	for i, l := range c.listeners {
-		if isLoopback(l.Host) && l.Port != 0 && slices.ContainsFunc(c.listeners, func(o Listener) bool { return o.Name != l.Name && o.Port == l.Port && isLoopback(o.Host) }) {
-			c.listeners[i].told = Endpoint{Host: l.Host, Why: "the address the listener is bound to; another one has the port at another loopback address"}
+		if l.told.Host == "" && isLoopback(l.Host) && l.Port != 0 && slices.ContainsFunc(c.listeners, func(o Listener) bool { return o.Name != l.Name && o.Port == l.Port && isLoopback(o.Host) }) {
+			c.listeners[i].told = Endpoint{l.Host, l.told.Port, "the address the listener is bound to; another one has the port at another loopback address"}
 		}
 	}
 }
@@ -307,8 +308,12 @@ func (l *Listener) Advertised(ctx context.Context, m Machine, port int32) (e End
 	if l.told.Host != "" {
 		return Endpoint{l.told.Host, cmp.Or(l.told.Port, port), l.told.Why}, true
 	}
-	host, why := m.reachedBy(ctx, l.Host)
-	return Endpoint{host, port, why}, true
+	bound := l.Host
+	if l.told.Port != 0 && !isLoopback(bound) {
+		bound = "" // an item without a host stands for the machine's name, as in Kafka; that does not lead to loopback
+	}
+	host, why := m.reachedBy(ctx, bound)
+	return Endpoint{host, cmp.Or(l.told.Port, port), why}, true
 }
 
 // namedAddr is an item of listeners and advertised.listeners.
@@ -344,14 +349,14 @@ func checkListener(item string) error {
 	return err
 }
 
-// checkAdvertisedListener refuses an address to which no client can connect.
+// checkAdvertisedListener refuses an address to which no client can connect. The host may be left to the node.
 func checkAdvertisedListener(item string) error {
 	a, err := parseListener(item)
 	switch {
 	case err != nil:
 		return err
-	case isWildcard(a.host):
-		return fmt.Errorf("%q: clients cannot connect to %s: give the name or address by which they reach this node", item, hostText(a.host))
+	case a.host != "" && isWildcard(a.host):
+		return fmt.Errorf("%q: clients cannot connect to %s: give the name or address by which they reach this node", item, a.host)
 	case a.port == 0:
 		return fmt.Errorf("%q: clients cannot connect to port 0: give the port by which they reach this node", item)
 	}

@@ -40,6 +40,21 @@ func TestListeners(t *testing.T) {
 			[]string{"INSIDE:PLAINTEXT at 0.0.0.0:9092 for broker:9092 and nodes", "OUTSIDE:PLAINTEXT at :9093 for localhost:19093"},
 		},
 		{
+			"told without a host",
+			[]string{"listeners=PLAINTEXT://:1,SSL://10.0.0.1:2", "advertised.listeners=PLAINTEXT://:11,SSL://:12"},
+			[]string{"PLAINTEXT:PLAINTEXT at :1 for h:11 and nodes", "SSL:SSL at 10.0.0.1:2 for h:12"},
+		},
+		{
+			"told without a host, on loopback",
+			[]string{"listeners=PLAINTEXT://127.0.0.1:1,SSL://:2", "advertised.listeners=PLAINTEXT://:11,SSL://:12", "node.id=1", "peers=2@b:5001"},
+			[]string{"PLAINTEXT:PLAINTEXT at 127.0.0.1:1 for localhost:11", "SSL:SSL at :2 for h:12 and nodes"},
+		},
+		{
+			"told without a host, at both loopback addresses",
+			[]string{"listeners=PLAINTEXT://127.0.0.1:1,SSL://[::1]:1", "advertised.listeners=PLAINTEXT://a:1,SSL://:11"},
+			[]string{"PLAINTEXT:PLAINTEXT at 127.0.0.1:1 for a:1 and nodes", "SSL:SSL at [::1]:1 for [::1]:11"},
+		},
+		{
 			"one that nobody is told",
 			[]string{"listeners=A://:1,PLAINTEXT://:2", "advertised.listeners=PLAINTEXT://x:2", "listener.security.protocol.map=A:PLAINTEXT"},
 			[]string{"A:PLAINTEXT at :1", "PLAINTEXT:PLAINTEXT at :2 for x:2 and nodes"},

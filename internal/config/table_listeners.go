@@ -18,6 +18,7 @@ func listenerProperties() []Property {
 		{
 			Name: "advertised.listeners", Type: List, Unset: true, Limit: checked("NAME://host:port,...", checkAdvertisedListener),
 			Doc: "The address that the clients of each listener are told for this node: INTERNAL://10.0.0.7:9093,OUTSIDE://broker.example.com:19092. It must lead here from where they are. " +
+				"Without a host, as in PLAINTEXT://:9092, it is the machine's host name, or localhost if the listener is bound to that. " +
 				"The clients of a listener that is left out do not find this node. Without this property each listener has an address by the rule of advertised.addr.",
 			field: func(s *Settings) any { return &s.AdvertisedList },
 			derived: func(c *Config) string {
