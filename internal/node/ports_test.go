@@ -10,6 +10,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// The log at the start says for each listener where it listens, and which address its clients are told.
+func TestListenersInTheLog(t *testing.T) {
+	cfg := settings(t, "kafka.port", "", "listeners", "PLAINTEXT://127.0.0.1:0,OUTSIDE://127.0.0.1:0,PRIVATE://127.0.0.1:0",
+		"listener.security.protocol.map", "OUTSIDE:PLAINTEXT,PRIVATE:PLAINTEXT", "advertised.listeners", "PLAINTEXT://:1,OUTSIDE://broker.invalid:2")
+	var bound []string
+	log := logOf(t, cfg, func(n *Node) {
+		for _, p := range n.ports {
+			bound = append(bound, p.bound.Addr().String())
+		}
+	})
+	for i, want := range []string{
+		`level=INFO msg="clients will be told this address" kafka=localhost:1 because="the Kafka port is bound to loopback" listener=PLAINTEXT`,
+		`level=INFO msg="clients will be told this address" kafka=broker.invalid:2 because="given by -o" listener=OUTSIDE`,
+		`level=WARN msg="the clients of this listener will find no broker, because advertised.listeners leaves it out" listener=PRIVATE`,
+	} {
+		if want += " protocol=PLAINTEXT listening=" + bound[i] + "\n"; strings.Count(log, want) != 1 {
+			t.Errorf("want once %sin the log:\n%s", want, log)
+		}
+	}
+}
+
 // A node serves each of its listeners, and tells the clients of each its address.
 func TestListeners(t *testing.T) {
 	cfg := settings(t, "kafka.port", "", "listeners", "PLAINTEXT://127.0.0.1:0,INSIDE://127.0.0.1:0,PRIVATE://127.0.0.1:0",
