@@ -15,7 +15,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/certs"
 	"github.com/chronik-stream/chronik/internal/certs/certstest"
@@ -177,6 +179,56 @@ func TestNamesOfCertificates(t *testing.T) {
 		if got != tt.want || (err == nil) != (tt.want != "") {
 			t.Errorf("%s by %s is %q (%v), want %q", tt.subject, tt.rules, got, err, tt.want)
 		}
+	}
+}
+
+// ACLs count for the name that the rules make of a client's certificate.
+func TestRightsOfCertificates(t *testing.T) {
+	ca, dir := certstest.New(t, "ca"), t.TempDir()
+	keys := ca.Server("node")
+	cfg := settings(
+		t, "kafka.port", "", "listeners", "SSL://127.0.0.1:0", "ssl.client.auth", "required", "ssl.principal.mapping.rules", "RULE:^CN=([^,]+),O=Chronik$/$1/L,DEFAULT",
+		"ssl.keystore.location", write(t, filepath.Join(dir, "node.pem"), keys.Key, keys.Cert), "ssl.truststore.location", write(t, filepath.Join(dir, "ca.pem"), ca.PEM),
+		"authorizer.class.name", config.StandardAuthorizer, "super.users", "User:root",
+	)
+	if err := runUntilReady(t, cfg, func(n *Node) {
+		ask := func(own certstest.Issued, req kmsg.Request) kmsg.Response {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(n.ports[0].bound.Addr().String()), kgo.DialTLSConfig(ca.Trust(own)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cl.Close()
+			resp, err := cl.SeedBrokers()[0].Request(t.Context(), req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return resp
+		}
+		allow := kmsg.NewPtrCreateACLsRequest()
+		allow.Creations = []kmsg.CreateACLsRequestCreation{{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:ada", Host: "*", Operation: kmsg.ACLOperationCreate, PermissionType: kmsg.ACLPermissionTypeAllow,
+		}}
+		if err := kerr.ErrorForCode(ask(ca.Client("root"), allow).(*kmsg.CreateACLsResponse).Results[0].ErrorCode); err != nil {
+			t.Fatalf("the super user: %v", err)
+		}
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.ValidateOnly, create.Topics = true, []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}
+		for _, tt := range []struct {
+			subject string
+			own     certstest.Issued
+			want    error
+		}{
+			{"CN=Ada,O=Chronik", ca.Client("Ada"), nil},
+			{"CN=bob,O=Chronik", ca.Client("bob"), kerr.TopicAuthorizationFailed},
+			{"CN=ada", ca.Issue(&x509.Certificate{Subject: pkix.Name{CommonName: "ada"}}), kerr.TopicAuthorizationFailed},
+		} {
+			if err := kerr.ErrorForCode(ask(tt.own, create).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode); !errors.Is(err, tt.want) {
+				t.Errorf("%s: %v, want %v", tt.subject, err, tt.want)
+			}
+		}
+	}); err != nil {
+		t.Fatal(err)
 	}
 }
 
