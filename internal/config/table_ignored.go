@@ -23,7 +23,7 @@ const (
 	noMetrics      = "Metrics are read by a scraper, which keeps them" + shownOnly
 	noSocket       = "The listener has no such choice" + shownOnly
 	noJavaTLS      = "Go's TLS chooses, and files are recognized by their content" + shownOnly
-	noClasses      = "Classes are not loaded: the names of Kafka's own are accepted, and others are refused."
+	noClasses      = "Classes are not loaded: those of Kafka's own that do what a node does are accepted, and others are refused."
 	noSASL         = "There is no Kerberos, and nodes do not log in at each other" + shownOnly
 )
 
@@ -245,8 +245,8 @@ var ignoredGroups = []struct {
 	}},
 	{noJavaTLS, []Property{
 		{
-			Name: "ssl.engine.factory.class", NoEffect: "Classes are not loaded: one that is named is refused.", Type: Class, Unset: true, Change: PerBroker,
-			Limit: checked("none", func(string) error { return errors.New("classes are not loaded: leave it out") }), Doc: "The class that makes TLS connections.",
+			Name: "ssl.engine.factory.class", NoEffect: noClasses, Type: Class, Unset: true, Change: PerBroker,
+			Limit: classes("ssl.DefaultSslEngineFactory", "ssl.CommonNameLoggingSslEngineFactory"), Doc: "The class that makes TLS connections.",
 		},
 		{Name: "ssl.keymanager.algorithm", Type: String, Default: "SunX509", Change: PerBroker, Doc: "The algorithm that chooses keys."},
 		{Name: "ssl.keystore.type", Type: String, Default: "JKS", Change: PerBroker, Doc: "The format of the file of keys."},
@@ -299,7 +299,11 @@ var ignoredGroups = []struct {
 		{Name: "sasl.oauthbearer.token.endpoint.url", Type: String, Unset: true, Doc: "Where tokens are got."},
 		{
 			Name: "sasl.server.callback.handler.class", NoEffect: noClasses, Type: Class, Unset: true,
-			Limit: classes("oauthbearer.OAuthBearerValidatorCallbackHandler", "oauthbearer.secured.OAuthBearerValidatorCallbackHandler"), Doc: "The class that a server asks about credentials.",
+			Limit: classes( // not that for tokens without a signature, which are refused
+				"oauthbearer.OAuthBearerValidatorCallbackHandler", "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+				"plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler", "authenticator.SaslServerCallbackHandler",
+			),
+			Doc: "The class that a server asks about credentials.",
 		},
 	}},
 }
