@@ -46,8 +46,6 @@ type (
 var (
 	oidPBES2  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
 	oidPBKDF2 = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
-
-	oidSHA1With3DES = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 3}
 )
 
 // hashes are the hash functions of PBKDF2, by their OID; SHA-1 is the default.
@@ -56,13 +54,22 @@ var hashes = map[string]func() hash.Hash{
 	"1.2.840.113549.2.10": sha512.New384, "1.2.840.113549.2.11": sha512.New,
 }
 
-// ciphers are those of PBES2, by their OID.
-var ciphers = map[string]struct {
+// blockCipher is a cipher with the length of its keys.
+type blockCipher struct {
 	keyLength int
 	make      func(key []byte) (cipher.Block, error)
-}{
+}
+
+// ciphers are those of PBES2, by their OID.
+var ciphers = map[string]blockCipher{
 	"2.16.840.1.101.3.4.1.2": {16, aes.NewCipher}, "2.16.840.1.101.3.4.1.22": {24, aes.NewCipher}, "2.16.840.1.101.3.4.1.42": {32, aes.NewCipher},
 	"1.2.840.113549.3.7": {24, des.NewTripleDESCipher},
+}
+
+// olderCiphers are those of PKCS12 itself (RFC 7292, appendix C), by their OID. Most versions of Java need 3DES for keys in PEM. Java 8, and openssl
+// before 3.0, encrypt the certificates of a store with RC2.
+var olderCiphers = map[string]blockCipher{
+	"1.2.840.113549.1.12.1.3": {24, des.NewTripleDESCipher}, "1.2.840.113549.1.12.1.5": {16, newRC2}, "1.2.840.113549.1.12.1.6": {5, newRC2},
 }
 
 // decryptKey reads an encrypted private key in PKCS8.
@@ -82,13 +89,12 @@ func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 	return key, nil
 }
 
-// decrypt decrypts what was encrypted with PBES2, or with the older way that most versions of Java need for keys in PEM.
+// decrypt decrypts what was encrypted with PBES2, or with one of olderCiphers.
 func decrypt(a pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
 	open := openPBES2
-	switch {
-	case a.Algorithm.Equal(oidSHA1With3DES):
-		open = openSHA1With3DES
-	case !a.Algorithm.Equal(oidPBES2):
+	if c, older := olderCiphers[a.Algorithm.String()]; older {
+		open = c.openWithSHA1
+	} else if !a.Algorithm.Equal(oidPBES2) {
 		return nil, fmt.Errorf("it is encrypted with %v, which is not supported: use PBES2 with AES", a.Algorithm)
 	}
 	block, iv, err := open(a.Parameters.FullBytes, password)
@@ -146,7 +152,7 @@ func checkRounds(n int) error {
 	return nil
 }
 
-func openSHA1With3DES(params []byte, password string) (block cipher.Block, iv []byte, err error) {
+func (c blockCipher) openWithSHA1(params []byte, password string) (block cipher.Block, iv []byte, err error) {
 	var p struct {
 		Salt   []byte
 		Rounds int
@@ -161,8 +167,10 @@ func openSHA1With3DES(params []byte, password string) (block cipher.Block, iv []
 	for _, u := range utf16.Encode([]rune(password + "\x00")) {
 		wide = append(wide, byte(u>>8), byte(u))
 	}
-	block, err = des.NewTripleDESCipher(derivePKCS12(1, wide, p.Salt, p.Rounds, 24))
-	return block, derivePKCS12(2, wide, p.Salt, p.Rounds, des.BlockSize), err
+	if block, err = c.make(derivePKCS12(1, wide, p.Salt, p.Rounds, c.keyLength)); err != nil {
+		return nil, nil, err
+	}
+	return block, derivePKCS12(2, wide, p.Salt, p.Rounds, block.BlockSize()), nil
 }
 
 // derivePKCS12 makes size bytes of a password with SHA-1, as RFC 7292 says in appendix B.2: those of a key with the purpose 1, of an initialization vector with 2.

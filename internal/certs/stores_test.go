@@ -168,6 +168,40 @@ func TestTwoKeysInOnePKCS12(t *testing.T) {
 	}
 }
 
+// The keytool of Java 8 encrypts certificates with RC2. Its stores may hold several keys and what is trusted, too.
+func TestPKCS12OfJava8(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts Java three times")
+	}
+	w := newWorkshop(t, "keytool")
+	w.write("ca.pem", certstest.New(t, "ca").PEM)
+	const keytool = "keytool -J-Dkeystore.pkcs12.legacy -keystore keys -storepass changeit -storetype PKCS12 -noprompt "
+	w.run(keytool + "-genkeypair -alias one -dname CN=one -keyalg EC -groupname secp256r1")
+	w.run(keytool + "-importcert -alias authority -file ca.pem")
+	s := Settings{KeyStore: w.path("keys"), KeyStorePassword: "changeit", TrustStore: w.path("keys"), TrustStorePassword: "changeit"}
+	if got, want := names(t, s), "one ECDSA + trusts one trusts ca"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	w.run(keytool + "-genkeypair -alias two -dname CN=two -keyalg EC -groupname secp256r1")
+	if got, want := names(t, Settings{KeyStore: w.path("keys"), KeyStorePassword: "changeit"}), "one ECDSA +two ECDSA +"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestJKSWithAPasswordForItsKey(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts Java")
+	}
+	w := newWorkshop(t, "keytool")
+	w.run("keytool -genkeypair -alias node -dname CN=node -keystore keys -storepass changeit -keypass another -storetype JKS -keyalg EC -groupname secp256r1")
+	const refused = "ssl.key.password: does not open the private key node; give the password of the key; without this property it is that of the key store"
+	for password, want := range map[string]string{"another": "node ECDSA +", "changeit": refused, "": refused} {
+		if got := names(t, Settings{KeyStore: w.path("keys"), KeyStorePassword: "changeit", KeyPassword: password}); got != want {
+			t.Errorf("with %q: %s, want %s", password, got, want)
+		}
+	}
+}
+
 func TestJKSWithAnUmlautInItsPassword(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts Java")
@@ -180,14 +214,34 @@ func TestJKSWithAnUmlautInItsPassword(t *testing.T) {
 	}
 }
 
-// Stores of openssl are read: PKCS12 of today and of before 3.0, and PEM with an encrypted key.
+// Stores of openssl are read, with keys of both kinds: PKCS12 of today and of before 3.0, and PEM with a key in each form.
 func TestStoresOfOpenssl(t *testing.T) {
+	for kind, algorithm := range map[string]string{"RSA": "rsa:2048", "ECDSA": "ec -pkeyopt ec_paramgen_curve:P-256"} {
+		t.Run(kind, func(t *testing.T) { storesOfOpenssl(t, kind, algorithm) })
+	}
+}
+
+// issue has openssl write ca.pem, and node.pem and node.key for a new key.
+func (w *workshop) issue(algorithm string) {
+	w.t.Helper()
+	w.run("openssl req -x509 -nodes -subj /CN=ca -keyout ca.key -out ca.pem -newkey ec -pkeyopt ec_paramgen_curve:P-256")
+	w.run("openssl req -nodes -subj /CN=node -keyout node.key -out node.csr -newkey " + algorithm)
+	w.run("openssl x509 -req -in node.csr -CA ca.pem -CAkey ca.key -set_serial 2 -out node.pem")
+}
+
+func (w *workshop) read(name string) []byte {
+	w.t.Helper()
+	content, err := os.ReadFile(w.path(name))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return content
+}
+
+func storesOfOpenssl(t *testing.T, kind, algorithm string) {
 	w := newWorkshop(t, "openssl")
-	ca := certstest.New(t, "ca")
-	node := ca.Server("node")
-	w.write("node.pem", node.Cert)
-	w.write("node.key", node.Key)
-	w.write("ca.pem", ca.PEM)
+	w.issue(algorithm)
+	certificate, node := w.read("node.pem"), "node "+kind+" +"
 	w.run("openssl x509 -in ca.pem -addtrust clientAuth -out trusted.pem")
 	if got := w.held("trusted.pem", ""); got != "ca" {
 		t.Errorf("a trusted certificate: %s", got)
@@ -195,30 +249,40 @@ func TestStoresOfOpenssl(t *testing.T) {
 	const export = "openssl pkcs12 -export -passout pass:changeit -in node.pem -inkey node.key -certfile ca.pem -out "
 	w.run(export + "modern.p12")
 	w.run(export + "legacy.p12 -legacy")
-	for name, want := range map[string]string{"modern.p12": "node ECDSA ++", "legacy.p12": "node ECDSA ++"} {
+	w.run(export + "rc2-128.p12 -legacy -certpbe PBE-SHA1-RC2-128")
+	for _, name := range []string{"modern.p12", "legacy.p12", "rc2-128.p12"} {
 		if got := w.held(name, "changeit"); got != "ca node+" {
 			t.Errorf("%s: listed as %s", name, got)
 		}
-		if got := names(t, Settings{KeyStore: w.path(name), KeyStorePassword: "changeit"}); got != want {
+		// One file for both: Java trusts the certificate of the key, and not those behind it.
+		s := Settings{KeyStore: w.path(name), KeyStorePassword: "changeit", TrustStore: w.path(name), TrustStorePassword: "changeit"}
+		if got, want := names(t, s), node+"+ trusts node"; got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+	w.run("openssl pkey -traditional -in node.key -out traditional.key")
+	for name, form := range map[string]string{"node.key": "PRIVATE KEY", "traditional.key": strings.TrimSuffix(kind, "DSA") + " PRIVATE KEY"} {
+		key := w.read(name)
+		if !strings.HasPrefix(string(key), "-----BEGIN "+form) {
+			t.Fatalf("%s is no %s", name, form)
+		}
+		if got := names(t, Settings{KeyStore: w.write("both.pem", append(key, certificate...))}); got != node {
+			t.Errorf("%s: %s, want %s", form, got, node)
 		}
 	}
 	for name, cipher := range map[string]string{"aes256": "-v2 aes-256-cbc", "aes128": "-v2 aes-128-cbc -v2prf hmacWithSHA512", "des3": "-v2 des3 -v2prf hmacWithSHA1", "forJava": "-v1 PBE-SHA1-3DES"} {
 		w.run("openssl pkcs8 -topk8 -passout pass:changeit -in node.key -out " + name + " " + cipher)
-		key, err := os.ReadFile(w.path(name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := Settings{KeyStore: w.write("both.pem", append(key, node.Cert...)), KeyPassword: "changeit", TrustStore: w.path("ca.pem")}
-		if got, want := names(t, s), "node ECDSA + trusts ca"; got != want {
+		key := w.read(name)
+		s := Settings{KeyStore: w.write("both.pem", append(key, certificate...)), KeyPassword: "changeit", TrustStore: w.path("ca.pem")}
+		if got, want := names(t, s), node+" trusts ca"; got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 		if got := w.held("both.pem", ""); got != "node+" {
 			t.Errorf("%s: listed as %s", name, got)
 		}
 		joined := strings.ReplaceAll(string(key), "\n", " ") // as in a file of properties
-		if got, want := names(t, Settings{Key: joined, Chain: string(node.Cert), KeyPassword: "changeit"}), "node ECDSA +"; got != want {
-			t.Errorf("%s in a property: %s, want %s", name, got, want)
+		if got := names(t, Settings{Key: joined, Chain: string(certificate), KeyPassword: "changeit"}); got != node {
+			t.Errorf("%s in a property: %s, want %s", name, got, node)
 		}
 		s.KeyPassword = "wrong"
 		if got, want := names(t, s), "ssl.key.password: does not open the private key; give the password that the key was encrypted with"; got != want {
