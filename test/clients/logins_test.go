@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/sha512"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -177,9 +178,10 @@ func TestLogins(t *testing.T) {
 	provider := startIdentityProvider(t)
 	known, shown := newKeys(t, ca, ""), newKeys(t, ca, "alice")
 	cl := proctest.Run(t, proctest.Config{
-		Nodes: 3, Listeners: []string{"SASL_PLAINTEXT", "SASL_SSL", "SSL"},
+		Nodes: 3, Listeners: []string{"SASL_PLAINTEXT", "SASL_SSL", "SSL", "MUTUAL"},
 		Args: append(
 			append(serverKeys(t, ca), provider.server()...), "-o", "listener.name.ssl.ssl.client.auth=requested",
+			"-o", "listener.security.protocol.map=MUTUAL:SSL", "-o", "listener.name.mutual.ssl.client.auth=required",
 			"-o", "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "-o", "group.initial.rebalance.delay.ms=0",
 		),
 	})
@@ -201,10 +203,14 @@ func TestLogins(t *testing.T) {
 		return strings.Replace(strings.Replace(f.name, "java-4.3.1", javaKafka, 1), "java-", "clients-", 1)
 	}
 	open := func(f family, l login) client { // closed when the whole test ends
-		if strings.HasPrefix(f.name, "java") {
-			return startJava(t, profile(f), cl.BootstrapOf(l.protocol()), javaLogin(l)...)
+		bootstrap := cl.BootstrapOf(l.protocol())
+		if l.keys == shown {
+			bootstrap = cl.BootstrapOf("MUTUAL") // a client that keeps its certificate to itself does not get in there
 		}
-		c := f.new(t, cl.BootstrapOf(l.protocol()))
+		if strings.HasPrefix(f.name, "java") {
+			return startJava(t, profile(f), bootstrap, javaLogin(l)...)
+		}
+		c := f.new(t, bootstrap)
 		c.(secured).as(l)
 		return c
 	}
@@ -283,5 +289,14 @@ func TestLogins(t *testing.T) {
 	defer cancel()
 	if err := f.createTopic(short, "nobody", 1); err == nil {
 		t.Error("a certificate of a stranger is accepted")
+	}
+	conn, err := tls.Dial("tcp", cl.BootstrapOf("MUTUAL")[0], known.config)
+	if err == nil { // a client of TLS 1.3 learns of a refusal when it reads
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(proctest.Patience))
+		_, err = conn.Read(make([]byte, 1))
+	}
+	if !strings.Contains(fmt.Sprint(err), "certificate required") {
+		t.Errorf("no certificate where one is required: %v", err)
 	}
 }
