@@ -62,6 +62,7 @@ type typed struct {
 	line      string // {b} stands for the bootstrap servers, {dir} for the test's directory, {level} for the cluster's metadata.version
 	stdin     string
 	want      []string // regular expressions that the output matches
+	says      string   // what its errors contain
 	complains bool     // it prints an error, as it should, and its exit code is 0
 	fails     bool     // the exit code is not 0
 	again     bool     // it is typed again until the output is as wanted
@@ -175,6 +176,9 @@ func runTyped(ctx context.Context, t *testing.T, fill *strings.Replacer, s typed
 		if !regexp.MustCompile(`(?m)` + want).MatchString(stdout) {
 			t.Errorf("the output does not match %s", want)
 		}
+	}
+	if !strings.Contains(stderr, s.says) {
+		t.Errorf("it does not say %q", s.says)
 	}
 	if s.save != "" {
 		assignment := regexp.MustCompile(`(?m)^\{"version":1,.*\}$`).FindString(stdout)
@@ -432,7 +436,10 @@ var toolSession = []typed{
 	{line: "kafka-configs --bootstrap-server {b} --entity-type users --entity-name bob --alter --add-config SCRAM-SHA-256=[iterations=8192,password=b0b]", want: []string{
 		`^Completed updating config for user bob\.$`,
 	}},
-	{line: "kafka-configs --bootstrap-server {b} --entity-type users --entity-name bob --alter --add-config producer_byte_rate=5,SCRAM-SHA-256=[password=b0b]", fails: true},
+	{
+		line:  "kafka-configs --bootstrap-server {b} --entity-type users --entity-name bob --alter --add-config producer_byte_rate=5,SCRAM-SHA-256=[password=b0b]",
+		fails: true, says: "Cannot alter both quota and SCRAM credential configs simultaneously",
+	},
 	{line: "kafka-configs --bootstrap-server {b} --entity-type users --entity-name bob --alter --delete-config SCRAM-SHA-512", fails: true},
 	{line: "kafka-configs --bootstrap-server {b} --entity-type users --describe", again: true, want: []string{
 		`^SCRAM credential configs for user-principal 'bob' are SCRAM-SHA-256=iterations=8192$`,
