@@ -70,7 +70,7 @@ func apis() []row {
 		blocking(1, 6, controller, (*Broker).deleteTopics).needs(acl.Delete, acl.Topic).or(acl.Delete, acl.Cluster),
 		blocking(0, 2, leader, (*Broker).deleteRecords).needs(acl.Delete, acl.Topic),
 		blocking(0, 5, anyBroker, (*Broker).initProducerID).needs(acl.Write, acl.Topic).or(acl.IdempotentWrite, acl.Cluster).except("transactional ids are INVALID_REQUEST"),
-		immediate(2, 4, leader, (*Broker).offsetForLeaderEpoch).needs(acl.Describe, acl.Topic),
+		immediate(2, 4, leader, (*Broker).offsetForLeaderEpoch).needs(acl.Describe, acl.Topic).or(acl.ClusterAction, acl.Cluster),
 		immediate(1, 2, anyBroker, (*Broker).alterReplicaLogDirs).needs(acl.Alter, acl.Cluster).except("a node has one directory, so that no replica moves"),
 		immediate(1, 5, anyBroker, (*Broker).describeLogDirs).needs(acl.Describe, acl.Cluster).except("moving replicas between directories; no directory is ever cordoned"),
 		raw(saslAuthenticateKey, 0, 2, anyBroker, (*session).saslAuthenticate).free(),

@@ -98,6 +98,9 @@ func (s *session) keptTopic(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTop
 		return &kept
 	}
 	err := s.authorize(acl.Delete, acl.Topic, name)
+	if err == nil && !byID { // or the answer would tell whether a name is taken
+		err = s.authorize(acl.Describe, acl.Topic, name)
+	}
 	if err == nil {
 		return nil
 	}

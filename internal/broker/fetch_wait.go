@@ -368,7 +368,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 			f := &set.arena[j]
 			*f = fetchPart{id: t.ID, index: q.Partitions[j].Index, want: q.Partitions[j], decided: decided, forbidden: forbidden}
 			f.find(set.b, t, q.Version >= 13, &name)
-			if before := set.named(f.partition, named); before != nil {
+			if before := set.named(f.partition, named); before != nil && !forbidden { // or the number of answers would tell which partitions exist
 				before.want = f.want
 				continue
 			}

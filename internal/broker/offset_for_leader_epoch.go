@@ -20,10 +20,14 @@ import (
 // and the consumer would take those records for truncated ones.
 func (b *Broker) offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	all := c.session.allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		rt.Topic = t.Topic
-		refused := c.session.authorize(acl.Describe, acl.Topic, t.Topic)
+		var refused error
+		if !all {
+			refused = c.session.authorize(acl.Describe, acl.Topic, t.Topic)
+		}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition = p.Partition

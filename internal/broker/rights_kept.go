@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"errors"
+
 	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -84,7 +86,7 @@ func (f *fetchPart) decide(a *acl.Authorizer, s *session, before *fetchPart) {
 	topic := f.topic
 	if f.partition != nil {
 		topic = f.partition.Topic
-	} else if f.id != (metadata.ID{}) {
+	} else if f.id != (metadata.ID{}) || errors.Is(f.err, replica.ErrUnknownTopicID) { // an id may be all zeros
 		t := s.b.ctl.Image().TopicByID(f.id)
 		if t == nil {
 			return // there is nothing to read

@@ -40,6 +40,12 @@ var questions = map[int16][]question{
 			req.Topics[i].Partitions[0].PartitionMaxBytes = 1 << 20
 		}
 		return req
+	}}, {about: "a topic without an id", from: 13, ask: func(w *rightsWorld, _ int16) kmsg.Request {
+		req := kmsg.NewPtrFetchRequest()
+		req.MaxBytes, req.SessionEpoch = 1<<20, -1
+		w.nameTopics(req, seen)
+		req.Topics[0].TopicID = metadata.ID{}
+		return req
 	}}},
 	2: {{ask: func(w *rightsWorld, _ int16) kmsg.Request {
 		req := kmsg.NewPtrListOffsetsRequest()

@@ -205,3 +205,18 @@ func TestAllTopicsForWhoSeesTheSame(t *testing.T) {
 		wantEqual(t, "without the right", len(names(metadataOf(w.as("user0"), 12))), 0)
 	}, withRights)
 }
+
+// Who may not read a topic does not learn whether it exists by naming a partition twice.
+func TestRepeatedPartitionsTellNothing(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		w := newRightsWorld(t, func(bool) *rawConn { return b.dial() })
+		for _, epoch := range []int32{-1, 0} { // without a session, and with one
+			answers := func(name string) int {
+				req := fetchOf(topicRef{name: name}, 0, func(q *kmsg.FetchRequest) { q.SessionEpoch = epoch })
+				req.Topics[0].Partitions = append(req.Topics[0].Partitions, req.Topics[0].Partitions[0])
+				return len(fetchFrom(w.as("user0"), 12, req))
+			}
+			wantEqual(t, "answers about a topic that exists", answers(hidden), answers(gone))
+		}
+	}, withRights)
+}

@@ -245,6 +245,17 @@ func (q *question) holders(r *row) []holder {
 			denied.acls = append(denied.acls, b)
 		}
 		all = append(all, denied)
+		blind := holder{what: "DESCRIBE denied", acls: slices.Clone(everything.acls)}
+		for _, b := range everything.acls {
+			deny := b
+			deny.Operation, deny.Permission = acl.Describe, acl.Deny
+			if b.Operation != acl.Describe && !slices.Contains(blind.acls, deny) {
+				blind.acls = append(blind.acls, deny)
+			}
+		}
+		if len(blind.acls) > len(everything.acls) {
+			all = append(all, blind)
+		}
 	}
 	for i, n := range rights {
 		text := n.op.String() + " " + strings.ToLower(n.on.String())
