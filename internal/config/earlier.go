@@ -1,6 +1,9 @@
 package config
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // gainedEffect has the properties that the version without replication and logins accepted and ignored, and that count now. A configuration that was written
 // for it, or copied from Kafka's, may have them with values that nobody has thought about.
@@ -71,9 +74,16 @@ func (c *Config) GainedEffect() []string {
 	})
 }
 
-// stillIgnored reports whether a property is one of logins that an earlier version ignored, in a configuration without a listener for logins. Its value
-// is then not held to the limits that came with its effect.
+// stillIgnored reports whether a property is one of TLS or logins that an earlier version ignored, in a configuration in which no port has these. Its value
+// is then taken as that version took it: without the limits that came with its effect, and whether or not what it refers to is there.
 func (l *loader) stillIgnored(p *Property) bool {
+	if !slices.Contains(gainedEffect[KindBroker], p.Name) || !isOfLogins(p.Name) && !strings.HasPrefix(p.Name, "ssl.") {
+		return false
+	}
 	_, listeners := l.found["listeners"]
-	return !listeners && isOfLogins(p.Name) && slices.Contains(gainedEffect[KindBroker], p.Name)
+	ownTLS := slices.ContainsFunc(splitList(l.found["listener.security.protocol.map"].text), func(item string) bool {
+		name, _, _ := parseMapping(item)
+		return slices.Contains(ownPorts, name)
+	})
+	return !listeners && !ownTLS && l.found[authorizerClass].text == "" // with an authorizer the admin port may have logins
 }

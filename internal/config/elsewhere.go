@@ -113,7 +113,7 @@ func (l *loader) fromFile(p *Property, variable, path string) {
 		l.fail(&Error{Why: path + " is empty", Hint: "write the value into it, or leave it out"}, variable)
 	case ok && before.origin.Kind > o.Kind: // a flag
 	default:
-		l.found[p.Name] = raw{value, o}
+		l.found[p.Name] = raw{text: value, origin: o}
 	}
 }
 

@@ -76,7 +76,7 @@ func TestMistakesWithValuesFromElsewhere(t *testing.T) {
 		t.Skip(err)
 	}
 	const password, variable = "ssl.keystore.password", "CHRONIK_SSL_KEYSTORE_PASSWORD"
-	option := func(value string) Sources { return Sources{Flags: set(password + "=" + value)} }
+	option := func(value string) Sources { return Sources{Flags: set(password+"="+value, "listeners=SSL://:9093")} }
 	environ := func(entries ...string) Sources { return Sources{Environ: entries} }
 	for _, tt := range []struct {
 		src  Sources

@@ -25,6 +25,9 @@ const (
 
 // ParseJAAS reads a JAAS configuration. Its errors name no value, because values are secrets.
 func ParseJAAS(text string) ([]LoginModule, error) {
+	if len(text) > maxValue {
+		return nil, fmt.Errorf("it has more than %d MiB", maxValue>>20)
+	}
 	words, err := jaasWords(text)
 	if err != nil {
 		return nil, err

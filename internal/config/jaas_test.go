@@ -49,10 +49,11 @@ func FuzzParseJAAS(f *testing.F) {
 	f.Add(plainModule + ` required user_a="b\"" c='d';`)
 	f.Add(strings.Repeat("=", 10_000))
 	f.Add(strings.Repeat("a b;", 2000))
+	f.Add(strings.Repeat("=", 2*maxValue))
 	f.Fuzz(func(t *testing.T, text string) {
 		var modules []LoginModule
 		var err error
-		if used := alloctest.Bytes(func() { modules, err = ParseJAAS(text) }); used > uint64(160*len(text)+64<<10) { // files have maxValue at most
+		if used := alloctest.Bytes(func() { modules, err = ParseJAAS(text) }); used > uint64(160*min(len(text), maxValue)+64<<10) {
 			t.Errorf("%d bytes of memory for %d", used, len(text))
 		}
 		if err != nil {

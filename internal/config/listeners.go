@@ -408,6 +408,9 @@ func (c *Config) unused(p *Property) bool {
 			return l.Protocol.SASL() && (p.listener == "" || p.listener == l.Name) && slices.Contains(Items(c.ForListener(l.Name, "sasl.enabled.mechanisms").Text), "PLAIN")
 		})
 	}
+	if p.Name == "connection.failed.authentication.delay.ms" && c.adminWantsLogins() {
+		return false
+	}
 	if isOfLogins(p.bareName()) {
 		return !slices.ContainsFunc(c.listeners, func(l Listener) bool { return l.Protocol.SASL() && (p.listener == "" || p.listener == l.Name) })
 	}

@@ -102,8 +102,9 @@ func (l *loader) assemble(mode Mode) (*Config, error) {
 
 // raw is a value as it was found.
 type raw struct {
-	text   string
-	origin Origin
+	text    string
+	origin  Origin
+	missing error // why what the text refers to cannot be read
 }
 
 type loader struct {
@@ -129,12 +130,11 @@ func (l *loader) set(name, text string, o Origin) {
 		l.fail(unknownBroker(name), o.Place)
 		return
 	}
-	text, err := LookUp(text, l.variables)
+	whole, err := LookUp(text, l.variables)
 	if err != nil {
-		l.fail(&Error{Name: p.Name, Why: err.Error()}, o.Place)
-		return
+		whole = text
 	}
-	l.found[p.Name] = raw{text, o}
+	l.found[p.Name] = raw{text: whole, origin: o, missing: err}
 }
 
 // value sets the property's value in the settings: the one that was found, or its default.
@@ -143,19 +143,24 @@ func (l *loader) value(c *Config, p *Property) Value {
 	if !ok {
 		r = raw{text: p.Default}
 	}
+	ignored := ok && l.stillIgnored(p)
+	if r.missing != nil && !ignored {
+		l.fail(&Error{Name: p.Name, Why: r.missing.Error()}, r.origin.Place)
+		return Value{Property: p, Origin: r.origin}
+	}
 	var v any
 	var err error
 	if ok || p.Default != "" {
 		r.text = p.spelled(r.text)
 		reader := *p
-		if l.stillIgnored(p) {
+		if ignored && p.Limit.choices == nil { // that version knew the choices too
 			reader.Limit = Limit{}
 		}
 		if v, err = reader.parse(r.text); err == nil {
 			err = p.keep(c, v)
 		}
 	}
-	if err == nil && ok {
+	if err == nil && ok && !ignored {
 		err = p.unexpanded(r.text)
 	}
 	if err != nil {
