@@ -25,8 +25,8 @@ const (
 	sumEvery = time.Minute
 	// maxKinds bounds how many different refusals are told apart in that time, and how many changes without an answer.
 	maxKinds = 200
-	// maxKindsOfAddress is the share of one address in the refusals, so that a stranger cannot hide those of all others.
-	maxKindsOfAddress = 20
+	// maxKindsOfSource is the share of one source in the refusals, so that nobody can hide those of all others.
+	maxKindsOfSource = 20
 	// maxText is how many bytes of a text a line has, maxChange how many if it is about a change: who could make one has rights.
 	maxText   = 256
 	maxChange = 1024
@@ -46,7 +46,7 @@ type Log struct {
 	mu      sync.Mutex
 	counted map[event]int  // how many are not written yet, beside the first
 	kinds   map[string]int // how many of counted have each result
-	from    map[string]int // how many refusals of counted each address has
+	from    map[source]int // how many refusals of counted each has
 	others  map[string]int // that were not told apart, by their results
 }
 
@@ -64,6 +64,19 @@ type event struct {
 	action, on, rule string
 }
 
+// LogIn is the action of a client that says who it is.
+const LogIn = "log in"
+
+// source is who causes refusals: a user at an address. All who fail to log in from an address are one, for they choose their names.
+type source struct{ address, user string }
+
+func (e *event) source() source {
+	if e.action == LogIn {
+		return source{address: e.who.Address}
+	}
+	return source{e.who.Address, e.who.User}
+}
+
 func (e *event) level() slog.Level {
 	if strings.HasPrefix(e.result, accepted) {
 		return slog.LevelInfo
@@ -73,7 +86,7 @@ func (e *event) level() slog.Level {
 
 // New returns a Log. Nothing is counted for good before Run.
 func New(out *slog.Logger) *Log {
-	return &Log{out: out, counted: map[event]int{}, kinds: map[string]int{}, from: map[string]int{}, others: map[string]int{}}
+	return &Log{out: out, counted: map[event]int{}, kinds: map[string]int{}, from: map[source]int{}, others: map[string]int{}}
 }
 
 // Changed writes that a client has changed something. rule says by what it was allowed to.
@@ -132,7 +145,7 @@ func (l *Log) count(e event) {
 
 // hasRoom reports whether one more event like e can be told apart.
 func (l *Log) hasRoom(e event) bool {
-	if e.result == refused && l.from[e.who.Address] >= maxKindsOfAddress {
+	if e.result == refused && l.from[e.source()] >= maxKindsOfSource {
 		return false
 	}
 	return e.result == accepted || l.kinds[e.result] < maxKinds
@@ -144,8 +157,9 @@ func (l *Log) tally(e event, by int) {
 	if e.result != refused {
 		return
 	}
-	if l.from[e.who.Address] += by; l.from[e.who.Address] == 0 {
-		delete(l.from, e.who.Address)
+	from := e.source()
+	if l.from[from] += by; l.from[from] == 0 {
+		delete(l.from, from)
 	}
 }
 

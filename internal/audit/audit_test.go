@@ -102,13 +102,15 @@ func TestFloodsAreCounted(t *testing.T) {
 		for i := range 5000 {
 			l.Refused(Who{fmt.Sprint("guess", i), "10.0.0.2", "SASL_SSL"}, "log in", "", "wrong password")
 		}
-		if got := lines(); len(got) != maxKindsOfAddress {
+		if got := lines(); len(got) != maxKindsOfSource {
 			t.Errorf("%d lines of a flood with many names", len(got))
 		}
 		l.Refused(Who{"eve", "10.0.0.3", "SASL_SSL"}, "log in", "", "wrong password") // the flood hides nobody else
 		want(t, lines(), `level=WARN msg=refused action="log in" user=eve address=10.0.0.3 listener=SASL_SSL rule="wrong password"`)
+		l.Refused(Who{"bob", "10.0.0.2", "SASL_SSL"}, "READ", "topic t", "no ACL allows it") // nor users at its address
+		want(t, lines(), `level=WARN msg=refused action=READ on="topic t" user=bob address=10.0.0.2 listener=SASL_SSL rule="no ACL allows it"`)
 		time.Sleep(sumEvery)
-		want(t, lines(), fmt.Sprintf(`level=WARN msg="refused: others, too many to name" times=%d`, 5000-maxKindsOfAddress))
+		want(t, lines(), fmt.Sprintf(`level=WARN msg="refused: others, too many to name" times=%d`, 5000-maxKindsOfSource))
 		for i := range 5000 {
 			l.Refused(Who{"eve", fmt.Sprint("10.1.", i/250, ".", i%250), "SASL_SSL"}, "log in", "", "wrong password")
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -236,7 +237,7 @@ func (s *session) noteRefusal(why error) {
 	s.b.m.logins.WithLabelValues(s.client.Endpoint().Name, s.login.state.Mechanism(), "refused").Inc()
 	who := s.who()
 	who.User = user
-	s.b.o.Audit.Refused(who, "log in", s.login.state.Mechanism(), why.Error())
+	s.b.o.Audit.Refused(who, audit.LogIn, s.login.state.Mechanism(), why.Error())
 }
 
 // token serves a SASL token that has no request around it.

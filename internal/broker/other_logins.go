@@ -29,7 +29,7 @@ func (b *Broker) LogIn(ctx context.Context, l *Logins, who audit.Who, password s
 		return nil
 	}
 	b.m.logins.WithLabelValues(who.Listener, basic, "refused").Inc()
-	b.o.Audit.Refused(who, "log in", basic, ErrWrongPassword.Error())
+	b.o.Audit.Refused(who, audit.LogIn, basic, ErrWrongPassword.Error())
 	select {
 	case <-time.After(l.Delay):
 	case <-ctx.Done():
