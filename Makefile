@@ -91,7 +91,7 @@ chaos: build ## three nodes on machines of their own, and everything that can ha
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags chaos -run TestChaos -v ./test/chaos
 
 REPEATS ?= 30
-failover: build ## how long partitions take no writes when something happens to their leader, in half an hour; the table of docs/BENCHMARKS.md (root)
+failover: build ## how long partitions take no writes when something happens to their leader, in 45 minutes; the table of docs/BENCHMARKS.md (root)
 	cd test/bench && $(GO) run ./failover -bin ../../$(BIN) -repeats $(REPEATS) -write ../../docs/BENCHMARKS.md
 
 upgrade: build ## three nodes of an earlier version, upgraded one by one under load, then replicated and killed in turn (the history of this clone)

@@ -44,7 +44,7 @@ var (
 // always are the bars of a row in which it does not matter who is Raft leader.
 func always(median, worst int64) bars { return bars{{median, worst}, {median, worst}} }
 
-var rows = []row{
+var rows = alsoWithTLS([]row{
 	{name: "kill -9", fault: kill, lasts: 1500 * time.Millisecond, bars: killed},
 	{name: "SIGSTOP", fault: pause, lasts: 3 * time.Second, bars: silent},
 	{name: "cut cable", fault: cut, lasts: 3 * time.Second, bars: silent},
@@ -54,8 +54,15 @@ var rows = []row{
 	{name: "after a rolling restart, until each node leads its share", measured: sharesReturn, fewer: 10, bars: always(30_000, 30_000)},
 	{name: "kill -9 with 2000 partitions led by the node, until all are writable", fault: kill, measured: manyPartitions, fewer: 3, bars: always(1000, 1000)},
 	{name: "kill -9 of a group's coordinator, until a commit", fault: kill, measured: groupCommits, bars: always(1000, 1000)},
-	{name: "kill -9, mutual TLS between the nodes", fault: kill, lasts: 1500 * time.Millisecond, fewer: 3, tls: true, bars: killed},
-	{name: "SIGSTOP, mutual TLS between the nodes", fault: pause, lasts: 3 * time.Second, fewer: 3, tls: true, bars: silent},
+})
+
+// alsoWithTLS adds to rows the same with mutual TLS between the nodes, for the same bars and with a third of the repeats.
+func alsoWithTLS(rows []row) []row {
+	for _, r := range rows {
+		r.name, r.tls, r.fewer = r.name+", mutual TLS between the nodes", true, 3*max(1, r.fewer)
+		rows = append(rows, r)
+	}
+	return rows
 }
 
 func (r *row) repeats(n int) int { return max(1, n/max(1, r.fewer)) }
