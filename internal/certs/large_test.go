@@ -46,8 +46,8 @@ func TestLargestStores(t *testing.T) {
 		{"PEM, keys", filled(ca.Server("node").Key), false},
 		{"PKCS12", many, true},
 		{nothingButBags, emptyBags(t), false},
-		{"JKS", fullJKS(cert.Raw), true},
-		{"JKS, empty certificates", fullJKS(nil), false},
+		{"JKS", jksOf(MaxStore/(len(cert.Raw)+40), cert.Raw), true},
+		{"JKS, empty certificates", jksOf(MaxStore/32, nil), false},
 	} {
 		most := uint64(mostMemory)
 		if c.name == nothingButBags {
@@ -68,13 +68,12 @@ func TestLargestStores(t *testing.T) {
 	}
 }
 
-// fullJKS returns a JKS store of nearly MaxStore bytes that has a certificate again and again.
-func fullJKS(cert []byte) []byte {
+// jksOf returns a JKS store that has a certificate n times, with 31 bytes beside each.
+func jksOf(n int, cert []byte) []byte {
 	entry := func(i int) []byte {
 		b := fmt.Appendf(nil, "\x00\x00\x00\x02\x00\x06%06x\x00\x00\x00\x00\x00\x00\x00\x00\x00\x05X.509", i) // trusted, an alias, a time, the type
 		return append(binary.BigEndian.AppendUint32(b, uint32(len(cert))), cert...)
 	}
-	n := MaxStore/len(entry(0)) - 2
 	store := binary.BigEndian.AppendUint32([]byte("\xfe\xed\xfe\xed\x00\x00\x00\x02"), uint32(n))
 	for i := range n {
 		store = append(store, entry(i)...)

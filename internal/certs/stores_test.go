@@ -13,6 +13,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"software.sslmate.com/src/go-pkcs12"
+
 	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/certs/certstest"
 )
@@ -357,6 +359,17 @@ func FuzzStores(f *testing.F) {
 	const keyOfJKS = "\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x01a\x00\x00\x00\x00\x00\x00\x00\x00"
 	f.Add([]byte(keyOfJKS + "\xff\xff\xff\xff"))                 // it claims to have 4 GiB
 	f.Add([]byte(keyOfJKS + "\x00\x00\x00\x00\xff\xff\xff\xff")) // and as many certificates
+	node := certstest.New(f, "ca").Server("node")
+	pair := node.Pair(f)
+	f.Add(slices.Concat(node.Key, node.Cert))
+	for _, e := range []*pkcs12.Encoder{pkcs12.LegacyRC2, pkcs12.LegacyDES, pkcs12.Modern} { // whole ones, so that changes reach what decrypts
+		store, err := e.WithIterations(1).Encode(pair.PrivateKey, pair.Leaf, []*x509.Certificate{pair.Leaf}, "x")
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(store)
+	}
+	f.Add(jksOf(1, pair.Leaf.Raw))
 	f.Fuzz(func(t *testing.T, store []byte) {
 		s := Settings{KeyStorePassword: "x", TrustStorePassword: "x"}
 		used := alloctest.Bytes(func() {

@@ -9,6 +9,21 @@ import (
 
 var grant = regexp.MustCompile(`'chronik-server (acl create [^']+)' gives the right`)
 
+// acl test decides as the nodes do, also where they allow what no ACL names.
+func TestACLTestKnowsWhatIsOpen(t *testing.T) {
+	s := &secured{t: t, dir: t.TempDir()}
+	s.start("listeners", "PLAINTEXT://127.0.0.1:0", "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true")
+	for _, c := range []struct{ line, want string }{
+		{"acl test alice read --topic orders", "yes"},
+		{"acl create --allow bob --operation read --topic orders", ""},
+		{"acl test alice read --topic orders", "no"},
+	} {
+		if _, out, errs := s.run("", nil, append(strings.Fields(c.line), "-b", s.at["PLAINTEXT"])...); !strings.HasPrefix(out, c.want) {
+			t.Errorf("%s: %s%s; want %s", c.line, out, errs, c.want)
+		}
+	}
+}
+
 // Who lacks a right is told which one, and the command that gives it. With the rights that are named in turn the command succeeds.
 func TestMissingRights(t *testing.T) {
 	s := &secured{t: t, dir: t.TempDir()}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/tls"
+	"encoding/base64"
 	"io"
 	"net"
 	"net/http"
@@ -27,12 +28,12 @@ func TestAdminPortAsksWho(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cfg := settings(t, "admin.addr", "0.0.0.0:0", "kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "PLAIN",
+	cfg := settings(t, "admin.addr", "0.0.0.0:0", "log.level", "debug", "kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "PLAIN",
 		"connection.failed.authentication.delay.ms", "10", "listener.security.protocol.map", "ADMIN:SSL", "listener.name.admin.ssl.keystore.location", filepath.Join(dir, "node.pem"),
 		"listener.name.admin.ssl.truststore.location", trusted, "listener.name.admin.ssl.client.auth", "required", "listener.name.admin.ssl.principal.mapping.rules", "RULE:^CN=([^,]*).*$/$1/",
 		"authorizer.class.name", config.StandardAuthorizer, "super.users", "User:root",
 		"plain.sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="way in" user_ada="b" user_prometheus="c";`)
-	if err := runUntilReady(t, cfg, func(n *Node) {
+	log := logOf(t, cfg, func(n *Node) {
 		_, port, _ := net.SplitHostPort(n.admin.Addr())
 		get := func(path, user, password string, own ...certstest.Issued) (int, string) {
 			t.Helper()
@@ -94,8 +95,11 @@ func TestAdminPortAsksWho(t *testing.T) {
 			c.Close()
 			t.Error("TLS 1.1 is served")
 		}
-	}); err != nil {
-		t.Fatal(err)
+	})
+	for _, secret := range []string{"way in", "guess", base64.StdEncoding.EncodeToString([]byte("root:way in"))} {
+		if strings.Contains(log, secret) {
+			t.Errorf("the log has %q:\n%s", secret, log)
+		}
 	}
 }
 

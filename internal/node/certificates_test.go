@@ -289,7 +289,7 @@ func logOf(t *testing.T, cfg *config.Config, then func(*Node)) string {
 	var log bytes.Buffer
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	if err := Run(ctx, cfg, Env{Registry: prometheus.NewRegistry(), Logger: slog.New(slog.NewTextHandler(&log, nil)), Ready: func(n *Node) {
+	if err := Run(ctx, cfg, Env{Registry: prometheus.NewRegistry(), Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), Ready: func(n *Node) {
 		if then != nil {
 			then(n)
 		}

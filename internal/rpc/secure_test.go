@@ -166,6 +166,13 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 					_, err := raftv1.NewRaftClient(cc).RequestVote(ctx, &raftv1.RequestVoteRequest{Term: 9})
 					return err
 				},
+				"a command of a super user": func(ctx context.Context, cc *grpc.ClientConn) error {
+					_, err := clusterv1.NewClusterClient(cc).Submit(ctx, &clusterv1.Command{Client: &clusterv1.Client{User: "admin"}})
+					if strings.Contains(err.Error(), "not implemented") {
+						t.Errorf("%s: the command is looked at", tt.name)
+					}
+					return err
+				},
 				"a handshake": func(ctx context.Context, cc *grpc.ClientConn) error {
 					_, err := clusterv1.NewClusterClient(cc).Handshake(ctx, &clusterv1.Hello{NodeId: tt.who.id})
 					if strings.Contains(err.Error(), "not implemented") {

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -88,7 +89,10 @@ type franzMember struct {
 	k      *kgo.Client
 	cancel context.CancelFunc
 	done   chan struct{}
+	first  error // of polls and commits
 }
+
+func (m *franzMember) trouble() error { return m.first }
 
 func (f *franz) join(ctx context.Context, group, topic string, got func(record)) (member, error) {
 	k, err := f.open(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
@@ -97,15 +101,18 @@ func (f *franz) join(ctx context.Context, group, topic string, got func(record))
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	m := &franzMember{k, cancel, make(chan struct{})}
+	m := &franzMember{k: k, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(m.done)
 		for ctx.Err() == nil {
 			fs := k.PollFetches(ctx)
 			fs.EachRecord(func(r *kgo.Record) { got(record{string(r.Key), string(r.Value)}) })
-			if fs.NumRecords() > 0 {
-				// Errors are retried with the next commit, or when leaving.
-				_ = k.CommitUncommittedOffsets(ctx)
+			err := fs.Err()
+			if fs.NumRecords() > 0 { // a commit that fails is made up for by the next, or when leaving
+				err = errors.Join(err, k.CommitUncommittedOffsets(ctx))
+			}
+			if m.first == nil && ctx.Err() == nil {
+				m.first = err
 			}
 			k.AllowRebalance()
 		}

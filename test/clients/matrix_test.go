@@ -46,6 +46,12 @@ type member interface {
 	leave() error
 }
 
+// troubled is a member that goes on after errors, and keeps the first that an application would have had to deal with.
+type troubled interface {
+	// trouble may be called after leave.
+	trouble() error
+}
+
 // family is a client and what it can do.
 type family struct {
 	name   string

@@ -165,6 +165,24 @@ type rdkafkaMember struct {
 	c      *rdkafka.Consumer
 	cancel context.CancelFunc
 	done   chan struct{}
+	first  error // of polls and commits
+}
+
+func (m *rdkafkaMember) trouble() error { return m.first }
+
+// note keeps an error, unless it only says that a connection has ended or a coordinator has moved: librdkafka tells of that, and mends it by itself.
+func (m *rdkafkaMember) note(err error) {
+	var e rdkafka.Error
+	if m.first != nil || !errors.As(err, &e) {
+		return
+	}
+	switch e.Code() {
+	case rdkafka.ErrTransport, rdkafka.ErrAllBrokersDown, rdkafka.ErrWaitCoord, rdkafka.ErrNotCoordinator, rdkafka.ErrCoordinatorNotAvailable, rdkafka.ErrCoordinatorLoadInProgress:
+	default:
+		if !strings.Contains(e.Error(), rdkafka.ErrTransport.String()) { // as in the middle of a login
+			m.first = err
+		}
+	}
 }
 
 func (r *rdkafkaClient) join(ctx context.Context, group, topic string, got func(record)) (member, error) {
@@ -180,17 +198,25 @@ func (r *rdkafkaClient) join(ctx context.Context, group, topic string, got func(
 		return nil, errors.Join(err, c.Close())
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	m := &rdkafkaMember{c, cancel, make(chan struct{})}
+	m := &rdkafkaMember{c: c, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(m.done)
 		var committed time.Time
 		for ctx.Err() == nil {
-			if msg, ok := c.Poll(100).(*rdkafka.Message); ok && msg.TopicPartition.Error == nil {
+			switch msg := c.Poll(100).(type) {
+			case rdkafka.Error:
+				m.note(msg)
+			case *rdkafka.Message:
+				if msg.TopicPartition.Error != nil {
+					m.note(msg.TopicPartition.Error)
+					continue
+				}
 				got(record{string(msg.Key), string(msg.Value)})
 				// Not each record, or reading is slower than writing on a busy machine. After a rebalance the commit of a lost
 				// partition fails; its new owner reads it again. leave commits the rest.
 				if time.Since(committed) > 100*time.Millisecond {
-					_, _ = c.CommitMessage(msg)
+					_, err := c.CommitMessage(msg)
+					m.note(err)
 					committed = time.Now()
 				}
 			}

@@ -3,7 +3,6 @@ package clients
 import (
 	"context"
 	"errors"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -35,12 +34,12 @@ func sum(ctx context.Context, t *testing.T, cl *proctest.Cluster, name, label st
 	return n
 }
 
-// TestReauthentication: logins end every two seconds, and clients that log in again on the same connection have no error and lose none. TEST_LOGINS is
-// how often each client logs in.
+// TestReauthentication: logins end every two seconds, and clients that log in again on the same connection have no error and lose none. They work for
+// a minute, but for the quick run without Java, and in any case until each has logged in ten times after it has begun to work.
 func TestReauthentication(t *testing.T) {
-	logins, err := strconv.Atoi(os.Getenv("TEST_LOGINS"))
-	if err != nil {
-		logins = 10
+	lasts := time.Minute
+	if withoutJava() {
+		lasts = 0
 	}
 	ctx := patient(t)
 	ca := certstest.New(t, "ca")
@@ -83,8 +82,17 @@ func TestReauthentication(t *testing.T) {
 		}
 		all[mechanism] = a
 	}
+	logins := func(mechanism string) int {
+		return sum(ctx, t, cl, "chronik_logins_total", `mechanism="`+mechanism+`",result="accepted"`)
+	}
+	first := map[string]int{}
 	for mechanism, a := range all {
-		for sum(ctx, t, cl, "chronik_logins_total", `mechanism="`+mechanism+`",result="accepted"`) < logins {
+		a.more(ctx, t, 1)
+		first[mechanism] = logins(mechanism)
+	}
+	time.Sleep(lasts)
+	for mechanism, a := range all {
+		for logins(mechanism) < first[mechanism]+10 {
 			if time.Sleep(50 * time.Millisecond); ctx.Err() != nil {
 				t.Fatalf("%s does not log in again", a.name)
 			}

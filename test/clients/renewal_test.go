@@ -3,8 +3,10 @@ package clients
 import (
 	"bytes"
 	"crypto/tls"
+	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,7 +43,9 @@ func TestRenewal(t *testing.T) {
 	link(generation("1"))
 	cl := proctest.Run(t, proctest.Config{Nodes: 1, Listeners: []string{"SSL"}, Args: []string{"-o", "ssl.keystore.location=" + filepath.Join(data, "tls.pem")}})
 	ctx := patient(t)
-	producer, err := kgo.NewClient(kgo.SeedBrokers(cl.BootstrapOf("SSL")...), kgo.DialTLSConfig(ca.Trust()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0))
+	var broken disconnects
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cl.BootstrapOf("SSL")...), kgo.DialTLSConfig(ca.Trust()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0),
+		kgo.WithHooks(&broken), kgo.ConnIdleTimeout(15*time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,4 +82,12 @@ func TestRenewal(t *testing.T) {
 		}
 		before = now
 	}
+	if n := broken.Load(); n > 0 {
+		t.Errorf("%d connections of the producer have ended", n)
+	}
 }
+
+// disconnects counts the connections of a client that have ended.
+type disconnects struct{ atomic.Int32 }
+
+func (d *disconnects) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { d.Add(1) }

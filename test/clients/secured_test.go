@@ -74,7 +74,11 @@ func (a *application) end(ctx context.Context, i int) error {
 			err = fmt.Errorf("%d of %d records are read", a.seen[i].distinct(), a.acked[i].Load())
 		}
 	}
-	if err = errors.Join(err, a.reads.leave()); err != nil {
+	err = errors.Join(err, a.reads.leave())
+	if m, ok := a.reads.(troubled); ok {
+		err = errors.Join(err, m.trouble())
+	}
+	if err != nil {
 		err = fmt.Errorf("%s: %w", a.topic(i), err)
 	}
 	return err

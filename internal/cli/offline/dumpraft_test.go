@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -8,6 +9,20 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
+
+// Nothing is shown with which a password could be guessed, or a login made up.
+func TestCredentialsAreNotDumped(t *testing.T) {
+	secret := []byte("secret")
+	credential := &metadatav1.ScramCredential{User: "ada", Mechanism: 1, Iterations: 4096, Salt: secret, StoredKey: secret, ServerKey: secret}
+	for want, r := range map[string]*metadata.Record{
+		"[{user ada} {mechanism SCRAM-SHA-256} {iterations 4096}]": {Kind: &metadatav1.Record_ScramCredential{ScramCredential: credential}},
+		"[]": {Kind: &metadatav1.Record_LoginSecret{LoginSecret: &metadatav1.LoginSecret{Secret: secret}}},
+	} {
+		if got := fmt.Sprint(metadataRecord(r).fields); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
 
 // Earlier versions have kept passwords of key stores among the settings of brokers.
 func TestSecretsAreNotDumped(t *testing.T) {
