@@ -96,6 +96,7 @@ func (a *application) more(ctx context.Context, t *testing.T, i int) {
 
 // TestAnOpenClusterIsSecured takes the steps of docs/SECURITY.md with three open nodes, while idempotent producers and groups work. None of them has an error.
 func TestAnOpenClusterIsSecured(t *testing.T) {
+	t.Parallel() // it mostly waits
 	ctx := patient(t)
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	ca := certstest.New(t, "ca")
