@@ -10,8 +10,11 @@ import (
 
 // secure makes keys for the nodes of a cluster, and adds the flags by which they have mutual TLS between them.
 func (c *Config) secure(nodes []*Node) error {
-	keys := filepath.Join(c.Dir, "keys")
-	if err := os.MkdirAll(keys, 0o755); err != nil {
+	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
+		return err
+	}
+	keys, err := os.MkdirTemp(c.Dir, "keys-") // an earlier cluster may have left its own
+	if err != nil {
 		return err
 	}
 	cert := func(args ...string) error {
