@@ -26,6 +26,15 @@ func TestGainedEffect(t *testing.T) {
 	}
 }
 
+// What a property without effect refers to need not be there.
+func TestReferencesOfPropertiesWithoutEffect(t *testing.T) {
+	for _, given := range []string{"delegation.token.secret.key=${vault:secret/kafka:key}", "sasl.oauthbearer.client.credentials.client.secret=${env:NONE}"} {
+		if _, err := Load(Sources{Flags: set("node.id=1", given)}); err != nil {
+			t.Errorf("%s: %v", given, err)
+		}
+	}
+}
+
 // A value that an earlier version ignored does not end a start at which it still changes nothing.
 func TestIgnoredValuesAreStillAccepted(t *testing.T) {
 	for _, given := range []string{

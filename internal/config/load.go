@@ -144,7 +144,8 @@ func (l *loader) value(c *Config, p *Property) Value {
 		r = raw{text: p.Default}
 	}
 	ignored := ok && l.stillIgnored(p)
-	if r.missing != nil && !ignored {
+	needed := !ignored && p.NoEffect == "" // what the value refers to must be there
+	if r.missing != nil && needed {
 		l.fail(&Error{Name: p.Name, Why: r.missing.Error()}, r.origin.Place)
 		return Value{Property: p, Origin: r.origin}
 	}
@@ -160,7 +161,7 @@ func (l *loader) value(c *Config, p *Property) Value {
 			err = p.keep(c, v)
 		}
 	}
-	if err == nil && ok && !ignored {
+	if err == nil && ok && needed {
 		err = p.unexpanded(r.text)
 	}
 	if err != nil {
