@@ -220,6 +220,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.reconfigurer)
 	n.cluster.Subscribe(n.quotas)
 	n.cluster.Subscribe(n.replicas)
+	n.cluster.Subscribe(n.fetchers)
 	n.cluster.Subscribe(n.groups)
 	n.cluster.Subscribe(n.unclean)
 	return nil

@@ -14,6 +14,8 @@
 // latter is throttled, and new replicas leave the disk to clients most of the time (joining.go). A partition that cannot be fetched leaves the others alone: it is
 // tried again after a pause that grows. A follower that hears nothing for a while opens another stream.
 //
+// The first kind of stream is open between all active brokers, with partitions or without: when a leader changes, writes wait for the followers.
+//
 // Records go from the leader's files to the follower without a look at their checksums, which the follower compares. It tells the leader of records that
 // came damaged. If they are so in the leader's log, another replica takes its place.
 //

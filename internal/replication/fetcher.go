@@ -39,8 +39,8 @@ type fetcher struct {
 	source
 	o    *Options
 	all  *Fetchers
-	wake chan struct{} // of capacity 1: changed is not empty, or parts is
-	news chan struct{} // of capacity 1: a partition was added, which may mean that the leader is back
+	wake chan struct{} // of capacity 1: changed is not empty, or whether a stream is wanted may have changed
+	news chan struct{} // of capacity 1: a partition was added or standby was set, which may mean that the leader is back
 
 	mu      sync.Mutex
 	parts   map[*replica.Partition]*followed
@@ -49,6 +49,7 @@ type fetcher struct {
 	next    uint32      // number of the next partition
 	taking  bool        // an answer is being taken, and the next message follows it: tell need not be woken
 	settled int         // how many of parts are not joining
+	standby bool        // the stream stays open without partitions
 
 	asking  chan struct{} // a mutex, locked by sending, for a message to the leader
 	message []byte        // the last one, to be used again
@@ -106,6 +107,9 @@ func (f *fetcher) add(p *replica.Partition, epoch int32, early bool) {
 		f.next++
 		part = &followed{Partition: p, number: f.next, joining: true}
 		f.parts[p], f.numbers[part.number] = part, part
+		if len(f.parts) == 1 {
+			f.all.streams.Add(1)
+		}
 	}
 	f.joinLocked(part, p.Joining())
 	if part.since.IsZero() || part.epoch != epoch {
@@ -125,8 +129,25 @@ func (f *fetcher) drop(p *replica.Partition) {
 		part.dropped = true
 		delete(f.parts, p)
 		delete(f.numbers, part.number)
+		if len(f.parts) == 0 {
+			f.all.streams.Add(-1)
+		}
 		f.listLocked(part)
 		signal(f.wake)
+	}
+}
+
+// standBy sets whether the stream stays open without partitions.
+func (f *fetcher) standBy(on bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.standby == on {
+		return
+	}
+	f.standby = on
+	signal(f.wake)
+	if on {
+		signal(f.news)
 	}
 }
 
@@ -143,7 +164,7 @@ func (f *fetcher) early(p *replica.Partition) bool {
 	return f.parts[p] != nil && f.parts[p].early
 }
 
-// run keeps a stream open while there is something to fetch.
+// run keeps a stream open while one is wanted.
 func (f *fetcher) run(ctx context.Context) {
 	defer f.cutting.Wait() // not when a stream ends: the next one has to fetch other partitions meanwhile
 	pause := firstPause
@@ -178,18 +199,22 @@ func (f *fetcher) lastPause() time.Duration { return max(f.o.Backoff, firstPause
 func (f *fetcher) wanted() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.parts) > 0
+	return len(f.parts) > 0 || f.standby
 }
 
-// stream fetches on one stream until it breaks, ctx ends, or there is nothing more to fetch, which is no error.
+func (f *fetcher) idle() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.parts) == 0
+}
+
+// stream fetches on one stream until it breaks, ctx ends, or it is not wanted any more, which is no error.
 func (f *fetcher) stream(ctx context.Context) error {
 	c, err := f.o.Open(ctx, f.leader)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // a leader that takes nothing must not hold up a stop
-	f.all.streams.Add(1)
-	defer f.all.streams.Add(-1)
 	f.begin()
 	f.pace = newPace(f.o.MaxBytes, time.Now())
 	telling, cancel := context.WithCancel(ctx)
@@ -199,7 +224,7 @@ func (f *fetcher) stream(ctx context.Context) error {
 	defer c.Close() // first: the other goroutine may be writing
 	running.Go(func() { f.tell(telling, c) })
 
-	r := newReader(c, f.all.buffers, func() { f.greet(c) })
+	r := newReader(c, f.all.buffers, func(quiet time.Duration) { f.greet(c, quiet) })
 	for err = f.ask(c, true); err == nil; err = f.ask(c, true) {
 		var a *answer
 		if a, err = r.next(ctx, f.all.share()); err != nil {
@@ -249,7 +274,7 @@ func (f *fetcher) joinLocked(p *followed, joining bool) {
 	p.joining = joining
 }
 
-// tell tells the leader what changes while the stream waits for an answer, until ctx ends. It closes the stream when there is nothing more to fetch.
+// tell tells the leader what changes while the stream waits for an answer, until ctx ends. It closes the stream when it is not wanted any more.
 func (f *fetcher) tell(ctx context.Context, c net.Conn) {
 	for {
 		select {
@@ -319,8 +344,13 @@ func (f *fetcher) share() int {
 	return f.all.share()
 }
 
-// greet sends a message without content, unless another one is on its way.
-func (f *fetcher) greet(c net.Conn) {
+// greet sends a quiet leader a message without content, unless another one is on its way. A stream without partitions is given up soon: nothing is
+// lost with it, and partitions that come would wait for the next retransmission.
+func (f *fetcher) greet(c net.Conn, quiet time.Duration) {
+	if quiet > greetAfter && f.idle() {
+		_ = c.Close()
+		return
+	}
 	select {
 	case f.asking <- struct{}{}:
 	default:

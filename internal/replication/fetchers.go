@@ -43,7 +43,7 @@ type Fetchers struct {
 	o        Options
 	buffers  *buffers
 	joining  joining
-	streams  atomic.Int64  // that are open
+	streams  atomic.Int64  // that have partitions
 	followed atomic.Uint64 // bytes received for replicas that are in sync
 	received prometheus.Counter
 	cut      sync.Map // *replica.Partition, whose logs are being cut and take nothing meanwhile, from no leader
@@ -51,22 +51,22 @@ type Fetchers struct {
 	mu      sync.Mutex
 	sources map[source]*fetcher
 	of      map[*replica.Partition]source
-	started chan *fetcher // for Run
-	ended   chan struct{} // closed by Run
+	waiting []*fetcher    // for Run to start them
+	start   chan struct{} // of capacity 1: waiting is not empty
 }
 
 // NewFetchers returns the fetchers of a node. They fetch when Run runs.
 func NewFetchers(o Options) *Fetchers {
 	f := &Fetchers{
 		o: o, buffers: newBuffers(o.Memory), sources: map[source]*fetcher{}, of: map[*replica.Partition]source{},
-		started: make(chan *fetcher), ended: make(chan struct{}),
+		start: make(chan struct{}, 1),
 	}
 	f.received = newMetrics(o.Registerer, f)
 	return f
 }
 
 // Follow sets from which broker a partition is fetched, and in which leader epoch; from none if leader is -1. It is called again when the replica has
-// entered or left the in-sync set. It does not block once Run has ended or runs.
+// entered or left the in-sync set.
 func (f *Fetchers) Follow(p *replica.Partition, leader, epoch int32) {
 	if leader == metadata.NoLeader {
 		p.OnReader(nil)
@@ -76,27 +76,41 @@ func (f *Fetchers) Follow(p *replica.Partition, leader, epoch int32) {
 	}
 	inSync := p.InISR(f.o.NodeID)
 	f.mu.Lock()
-	started := f.openLocked(leader)
+	defer f.mu.Unlock()
+	f.openLocked(leader)
 	early := !inSync && f.of[p] == source{leader: leader} && f.sources[f.of[p]].early(p)
 	f.followLocked(p, source{leader, !inSync && !early}, epoch, early)
-	f.mu.Unlock()
-	for _, fetch := range started {
-		select {
-		case f.started <- fetch:
-		case <-f.ended:
+}
+
+// OnImage implements metadata.Subscriber. It keeps a stream open to each broker that may become a leader, so that writes do not wait for a connection and
+// its handshake when one does.
+func (f *Fetchers) OnImage(img *metadata.Image, d *metadata.Delta) {
+	if !d.Cluster && len(d.Brokers()) == 0 {
+		return
+	}
+	active := func(id int32) bool { return img.Broker(id) != nil && img.Broker(id).Active() }
+	standBy := func(id int32) bool { return img.Replicates() && id != f.o.NodeID && active(id) && active(f.o.NodeID) }
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, b := range img.Brokers() {
+		if standBy(b.ID) {
+			f.openLocked(b.ID)
 		}
+	}
+	for from, fetch := range f.sources {
+		fetch.standBy(!from.catchUp && standBy(from.leader))
 	}
 }
 
-// openLocked returns the fetchers of a leader that are to be started: both, if it is a new one.
-func (f *Fetchers) openLocked(leader int32) (started []*fetcher) {
+// openLocked has both fetchers of a leader started, if it is a new one.
+func (f *Fetchers) openLocked(leader int32) {
 	for _, from := range []source{{leader, false}, {leader, true}} {
 		if leader != metadata.NoLeader && f.sources[from] == nil {
 			f.sources[from] = newFetcher(f, from)
-			started = append(started, f.sources[from])
+			f.waiting = append(f.waiting, f.sources[from])
+			signal(f.start)
 		}
 	}
-	return started
 }
 
 // followLocked has a partition fetched from one source, and from no other. early is that of followed.
@@ -160,7 +174,6 @@ func (f *Fetchers) written() uint64 { return f.o.Replicas.Appended() + f.followe
 
 // Run fetches until ctx ends.
 func (f *Fetchers) Run(ctx context.Context) error {
-	defer close(f.ended)
 	var all sync.WaitGroup
 	defer all.Wait()
 	trim := time.NewTicker(trimEvery)
@@ -169,8 +182,13 @@ func (f *Fetchers) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case fetch := <-f.started:
-			all.Go(func() { fetch.run(ctx) })
+		case <-f.start:
+			f.mu.Lock()
+			for _, fetch := range f.waiting {
+				all.Go(func() { fetch.run(ctx) })
+			}
+			f.waiting = nil
+			f.mu.Unlock()
 		case <-trim.C:
 			f.buffers.trim()
 		}

@@ -35,7 +35,7 @@ const (
 	// silence is how long a follower waits for a message before it opens another stream: a connection may be broken without a sign of it. It is
 	// longer than a busy leader takes, and shorter than the lag after which a replica is out of sync.
 	silence = 5 * time.Second
-	// greetAfter is how long it waits before it says something to find out: twice what a leader leaves between two messages.
+	// greetAfter is how long it waits before it says something to find out: the most that a leader leaves between two messages.
 	greetAfter = 2 * watermarkEvery
 	// writeTimeout is how long a follower may take none of what is sent to it.
 	writeTimeout = 10 * time.Second

@@ -23,14 +23,14 @@ const (
 // reader reads the answers of a stream, one after the other.
 type reader struct {
 	conn    net.Conn
-	greet   func() // says something to the leader
+	greet   func(quiet time.Duration) // says something to a leader that has been quiet for so long
 	in      *bufio.Reader
 	buffers *buffers
 	buf     []byte // of the last message
 	answer  answer
 }
 
-func newReader(c net.Conn, b *buffers, greet func()) *reader {
+func newReader(c net.Conn, b *buffers, greet func(time.Duration)) *reader {
 	r := &reader{conn: c, buffers: b, greet: greet}
 	r.in = bufio.NewReaderSize(r, streamBuffer)
 	return r
@@ -45,7 +45,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || waited >= silence {
 			return n, err
 		}
-		r.greet()
+		r.greet(waited)
 	}
 }
 

@@ -19,7 +19,7 @@ func TestAFollowerGreetsAQuietLeader(t *testing.T) {
 		c, leader := net.Pipe()
 		defer leader.Close()
 		began := time.Now()
-		r := newReader(c, nil, func() { c.Close() }) // as a reset does
+		r := newReader(c, nil, func(time.Duration) { c.Close() }) // as a reset does
 		_, err := r.Read(make([]byte, 1))
 		if took := time.Since(began); err == nil || took >= silence {
 			t.Errorf("after %v: %v", took, err)
@@ -61,7 +61,7 @@ func TestRecordsAreCheckedAsTheyCome(t *testing.T) {
 			_, _ = leader.Write(append(message, bytes.Join(records, nil)...))
 		}
 	}()
-	r := newReader(c, newBuffers(1<<30), func() {})
+	r := newReader(c, newBuffers(1<<30), func(time.Duration) {})
 	for range 2 {
 		a, err := r.next(t.Context(), leastShare)
 		if err != nil {

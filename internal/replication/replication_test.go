@@ -53,6 +53,8 @@ type brokers struct {
 	slow  bool           // all links take 400 KiB a second
 	late  time.Duration  // how long what a leader sends is on its way
 
+	opened map[[2]int32]int // how many streams a follower has opened to a leader
+
 	mends                    bool          // damaged records are reported
 	failsOnce                bool          // logs that are made anew do not fail again
 	memory                   int64         // of each broker for records from leaders
@@ -74,12 +76,17 @@ type node struct {
 	updates  chan func()       // images, in their order
 }
 
+func (n *node) onImage(img *metadata.Image, d *metadata.Delta) {
+	n.replicas.OnImage(img, d)
+	n.fetchers.OnImage(img, d)
+}
+
 func directory(id int32) metadata.ID { return metadata.ID{0: byte(id), 15: 200} }
 
 // threeBrokers runs a test in a bubble.
 func threeBrokers(t *testing.T, test func(t *testing.T, b *brokers), change ...func(*brokers)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &brokers{t: t, img: metadata.Empty(), rnd: rand.New(rand.NewPCG(1, 2)), nodes: map[int32]*node{}, cut: map[int32]bool{}, deaf: map[int32]bool{}, mute: map[int32]bool{}, memory: 64 << 20, leaderRate: math.MaxInt64, followerRate: math.MaxInt64}
+		b := &brokers{t: t, img: metadata.Empty(), rnd: rand.New(rand.NewPCG(1, 2)), nodes: map[int32]*node{}, cut: map[int32]bool{}, deaf: map[int32]bool{}, mute: map[int32]bool{}, opened: map[[2]int32]int{}, memory: 64 << 20, leaderRate: math.MaxInt64, followerRate: math.MaxInt64}
 		for _, c := range change {
 			c(b)
 		}
@@ -88,6 +95,7 @@ func threeBrokers(t *testing.T, test func(t *testing.T, b *brokers), change ...f
 		for id := int32(1); id <= 3; id++ {
 			b.start(id, vfs.NewMem())
 		}
+		synctest.Wait()
 		test(t, b)
 		for _, n := range b.nodes {
 			n.stop()
@@ -130,7 +138,7 @@ func (b *brokers) commitLocked(recs []*metadatav1.Record) {
 	img, delta := b.img.Apply(b.index, recs)
 	b.img = img
 	for _, n := range b.nodes {
-		n.updates <- func() { n.replicas.OnImage(img, delta) }
+		n.updates <- func() { n.onImage(img, delta) }
 	}
 }
 
@@ -200,7 +208,7 @@ func (b *brokers) start(id int32, fsys *vfs.Mem) {
 	b.mu.Lock()
 	b.nodes[id] = n
 	img := b.img
-	n.updates <- func() { n.replicas.OnImage(img, metadata.Diff(metadata.Empty(), img)) }
+	n.updates <- func() { n.onImage(img, metadata.Diff(metadata.Empty(), img)) }
 	b.mu.Unlock()
 	synctest.Wait()
 	b.do(&clusterv1.Command{Kind: &clusterv1.Command_UnfenceBroker{UnfenceBroker: &clusterv1.UnfenceBroker{BrokerId: id, BrokerEpoch: b.image().Broker(id).Epoch}}})
@@ -272,6 +280,7 @@ func (b *brokers) open(_ context.Context, from, to int32) (net.Conn, error) {
 	if n == nil || b.cut[from] || b.cut[to] {
 		return nil, errors.New("unreachable")
 	}
+	b.opened[[2]int32{from, to}]++
 	near, far := net.Pipe()
 	switch {
 	case b.deaf[to]:
@@ -292,6 +301,20 @@ func (b *brokers) open(_ context.Context, from, to int32) (net.Conn, error) {
 		return lateConn{near, b.late}, nil
 	}
 	return near, nil
+}
+
+func (b *brokers) streamsOpened(from, to int32) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.opened[[2]int32{from, to}]
+}
+
+// impair puts a broker into deaf or mute, and breaks the streams that were open to it.
+func (b *brokers) impair(id int32, set map[int32]bool) {
+	b.mu.Lock()
+	set[id] = true
+	b.mu.Unlock()
+	b.disconnect(id)
 }
 
 // lead makes a broker the leader of a topic's first partition, in a new leader epoch.
@@ -492,7 +515,7 @@ func TestAFollowerThatIsCutOffLeavesTheISR(t *testing.T) {
 // A connection to the leader may be broken without a sign of it.
 func TestAFollowerLeavesASilentStream(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, b *brokers) {
-		b.mute[1] = true
+		b.impair(1, b.mute)
 		b.topic("orders", nil)
 		b.mu.Lock()
 		b.mute[1] = false
@@ -722,7 +745,7 @@ func TestMetricsOfReplicas(t *testing.T) {
 
 func TestAStopDoesNotWaitForTheLeader(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, b *brokers) {
-		b.deaf[1] = true
+		b.impair(1, b.deaf)
 		b.topic("orders", nil)
 		began := time.Now()
 		b.nodes[2].stop()
@@ -911,8 +934,9 @@ func TestRecordsAreNotSentToALogThatIsToBeCutTwice(t *testing.T) {
 			b.write(2, "orders", large)
 			time.Sleep(time.Second)
 			cut := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "orders-0/*.log", Stall: true})
+			before := b.streamsOpened(1, 2)
 			b.rejoin(1)
-			for b.nodes[1].fetchers.streams.Load() == 0 {
+			for b.streamsOpened(1, 2) == before {
 				time.Sleep(time.Millisecond)
 			}
 			time.Sleep(10 * time.Millisecond) // the leader is asked, and its answer is on its way
