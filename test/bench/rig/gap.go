@@ -2,6 +2,8 @@ package rig
 
 import (
 	"context"
+	"errors"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -122,7 +124,13 @@ func (p *probe) run(ctx context.Context) {
 func (p *probe) write(ctx context.Context, at int32) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	resp, err := p.client.Broker(int(at)).Request(ctx, ProduceRequest(p.topic.Topic, p.topic.ID, []int32{p.partition}, p.batch))
+	send := func() (kmsg.Response, error) {
+		return p.client.Broker(int(at)).Request(ctx, ProduceRequest(p.topic.Topic, p.topic.ID, []int32{p.partition}, p.batch))
+	}
+	resp, err := send()
+	if errors.Is(err, io.EOF) { // kgo notices only now that the connection was one to an earlier process: the node has not been asked yet
+		resp, err = send()
+	}
 	if err != nil {
 		return
 	}
