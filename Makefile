@@ -31,8 +31,9 @@ sim: ## whole clusters in fake time under faults, by seeds: TEST_SEEDS=N or A-B 
 	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 # With one processor for each test binary: on two, the timers of a synctest bubble can crash the race detector (https://go.dev/issue/78156).
+# Each would also sleep for a second at its end. lint runs vet.
 race: ## the tests under the race detector, short (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -short -cpu 1 -timeout 30m -tags $(TAGS) ./...
+	GORACE="atexit_sleep_ms=0 $$GORACE" CGO_ENABLED=1 $(GO) test -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) ./...
 
 clients: ## seven Kafka clients, and Kafka's own tools, against a cluster of the binary
 	cd test/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
