@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
@@ -18,7 +19,7 @@ const busyBytes = 32 << 10
 
 // write answers when the follower is ready and there is something to tell.
 func (s *stream) write(ctx context.Context) error {
-	tick := time.NewTicker(watermarkEvery)
+	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
 	defer tick.Stop()
 	defer s.watermarks.Stop()
 	for ticks := 1; ; {
@@ -33,6 +34,7 @@ func (s *stream) write(ctx context.Context) error {
 		case <-s.watermarks.C:
 			s.listWatermarks()
 		case <-tick.C:
+			tick.Reset(clock.UntilTick(watermarkEvery))
 			if ticks++; ticks%startsEvery == 0 {
 				s.lookAtStarts()
 			}

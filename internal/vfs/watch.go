@@ -19,7 +19,7 @@ var ErrHung = errors.New("the disk hangs")
 //
 // A slow or busy disk does not hang, and the removal of a large file or a sync of the whole volume may take long. So the age of
 // a call does not count, but that no sync has returned since it began. If no other caller syncs, Watch writes a few bytes to a
-// file of its own.
+// file of its own. While no call is under way it does not look: an idle node pays for how often it wakes up.
 //
 // Reads are not watched, because most are answered from memory, and neither are writes to the descriptors of SyscallConn.
 type Watch struct {
@@ -29,6 +29,8 @@ type Watch struct {
 	now     atomic.Int64          // number of looks, from 1 on; a process that was stopped has not looked, and so does not blame the disk
 	flushed atomic.Int64          // the number of the look before the end of the last sync
 	err     atomic.Pointer[error] // what Err returns
+	resting atomic.Bool           // Run waits for a call
+	called  chan struct{}         // of capacity 1: one has begun while it did
 	calls   [256]place
 	ticks   int64 // looks in the time that the disk has to answer
 	pace    pace
@@ -106,7 +108,8 @@ var callNames = [...]string{
 
 // NewWatch watches fs. timeout is the time that the disk has to answer, and dir a directory where Watch may write.
 func NewWatch(fs FS, dir string, timeout time.Duration) *Watch {
-	w := &Watch{fs: fs, probe: filepath.Join(dir, "disk-probe.tmp"), tick: max(min(timeout/watchTicks, longestTick), time.Millisecond)}
+	w := &Watch{fs: fs, probe: filepath.Join(dir, "disk-probe.tmp"), called: make(chan struct{}, 1)}
+	w.tick = max(min(timeout/watchTicks, longestTick), time.Millisecond)
 	w.ticks = max(int64(timeout/w.tick), watchTicks)
 	w.now.Store(1)
 	return w
@@ -128,6 +131,9 @@ func (w *Watch) Run(ctx context.Context) error {
 				return nil
 			}
 		case <-t.C:
+			if probing == nil && w.Err() == nil && w.rest(done) {
+				t.Reset(w.tick)
+			}
 			silent, hung := w.look()
 			if hung {
 				return w.Err()
@@ -142,6 +148,22 @@ func (w *Watch) Run(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// rest waits until a call begins or done is closed. It returns false, at once, if a call is under way.
+func (w *Watch) rest(done <-chan struct{}) bool {
+	w.resting.Store(true) // first: a call that is not found below sees it
+	defer w.resting.Store(false)
+	for i := range w.calls {
+		if w.calls[i].packed.Load() != 0 {
+			return false
+		}
+	}
+	select {
+	case <-w.called:
+	case <-done:
+	}
+	return true
 }
 
 // look returns for how many looks the disk has not answered.
@@ -203,10 +225,21 @@ func (w *Watch) begin(kind callKind, name *string) *place {
 		p := &w.calls[(at+i)%uint32(len(w.calls))]
 		if p.packed.Load() == 0 && p.packed.CompareAndSwap(0, packed) {
 			p.name.Store(name)
+			w.rouse()
 			return p
 		}
 	}
 	return nil
+}
+
+// rouse ends the rest of Run.
+func (w *Watch) rouse() {
+	if w.resting.Load() {
+		select {
+		case w.called <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // flush runs a call that makes data or names durable.
