@@ -145,7 +145,8 @@ type Timing struct {
 	Election time.Duration
 	// Lease is how long a leader without a majority stays one; at most Heartbeat, 160 ms.
 	Lease time.Duration
-	// Commit is how late followers learn of a commit when no entry follows it, 50 ms.
+	// Commit is how late followers learn of a commit that was not announced when no entry follows it, 100 ms. Twice this and a Beat
+	// must be less than Session, or a broker whose connection broke is out of touch for a moment.
 	Commit time.Duration
 	// SnapshotInterval is how often the snapshot threshold is checked, 30 s.
 	SnapshotInterval time.Duration
@@ -237,7 +238,7 @@ func (o *Options) setDefaults() {
 		{&t.Heartbeat, 200 * time.Millisecond},
 		{&t.Election, max(200*time.Millisecond, t.Heartbeat)},
 		{&t.Lease, 160 * time.Millisecond},
-		{&t.Commit, 50 * time.Millisecond},
+		{&t.Commit, 100 * time.Millisecond},
 		{&t.SnapshotInterval, 30 * time.Second},
 		{&t.Beat, 100 * time.Millisecond},
 		{&t.Session, 450 * time.Millisecond},

@@ -106,8 +106,9 @@ func clusterProperties() []Property {
 			field: func(s *Settings) any { return &s.RaftLeaderLeaseTimeout },
 		},
 		{
-			Name: "raft.commit.timeout.ms", Type: Int, Default: "50", Limit: between(1, 60_000), Own: true,
-			Doc:   "How late, at most, a follower learns in a lull that an entry is committed. Lower costs idle CPU; the controller hurries commits along anyway.",
+			Name: "raft.commit.timeout.ms", Type: Int, Default: "100", Limit: between(1, 60_000), Own: true,
+			Doc: "How late, once to twice this long, a follower learns in a lull what it has missed, as when its connection broke. " +
+				"Lower costs idle CPU; the controller tells of each commit at once anyway.",
 			field: func(s *Settings) any { return &s.RaftCommitTimeout },
 		},
 		{

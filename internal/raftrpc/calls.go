@@ -133,16 +133,21 @@ func (i *Instance) sendBeat(node int32, c raftv1.RaftClient, in leaderTerm, req 
 	return decodeAppendResponse(m), nil
 }
 
-// AnnounceCommit tells the other nodes that the entry at index is committed, which this node has proposed as the leader
-// of term. Raft itself would tell them with the next entries, or after its commit timeout. AnnounceCommit does not wait
-// for answers.
-func (i *Instance) AnnounceCommit(term, index uint64) { i.broadcast(i.commitOf(term, index)) }
-
-// commitOf is the message that the entry at index is committed, which stands in the log in term.
-func (i *Instance) commitOf(term, index uint64) *raftv1.AppendEntriesRequest {
-	return encodeAppendRequest(&raft.AppendEntriesRequest{
-		RPCHeader: i.header(), Term: term, Leader: []byte(i.address), PrevLogEntry: index, PrevLogTerm: term, LeaderCommitIndex: index,
-	})
+// otherMembers returns stubs for all nodes of raft's configuration but this one.
+func (i *Instance) otherMembers() (others []raftv1.RaftClient) {
+	r := i.raft.Load()
+	if r == nil {
+		return nil
+	}
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if s.ID == i.o.ID {
+			continue
+		}
+		if _, c, err := i.client(s.Address, i.t.o.Peers.Conn); err == nil {
+			others = append(others, c)
+		}
+	}
+	return others
 }
 
 // leads reports whether this node leads in a term.

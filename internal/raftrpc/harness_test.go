@@ -377,7 +377,7 @@ func (n *node) boot() {
 	conf.LocalID = ServerID(n.id)
 	conf.Logger = raftstore.NewLogger(slog.New(slog.NewTextHandler(n.logs, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: noTime})))
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 200*time.Millisecond, 200*time.Millisecond, 160*time.Millisecond
-	conf.CommitTimeout = 50 * time.Millisecond
+	conf.CommitTimeout = 100 * time.Millisecond
 	conf.NoLegacyTelemetry = true
 	if n.c.tune != nil {
 		n.c.tune(conf)

@@ -61,7 +61,8 @@ type Instance struct {
 	contacts  contacts
 	elections elections
 	ballots   ballots
-	conflict  atomic.Bool // OnConflict was called
+	conflict  atomic.Bool                                 // OnConflict was called
+	announced atomic.Pointer[raftv1.AppendEntriesRequest] // the latest commit
 
 	mu         sync.Mutex
 	leading    context.Context // ends when raft stops leading

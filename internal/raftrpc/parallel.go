@@ -59,18 +59,7 @@ func (l parallelLog) send(entries []*raft.Log) {
 
 // broadcast sends an append to all other nodes and does not wait for the answers. Raft itself repeats whatever a node has missed.
 func (i *Instance) broadcast(req *raftv1.AppendEntriesRequest) {
-	r := i.raft.Load()
-	if r == nil {
-		return
-	}
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.ID == i.o.ID {
-			continue
-		}
-		_, c, err := i.client(s.Address, i.t.o.Peers.Conn)
-		if err != nil {
-			continue
-		}
+	for _, c := range i.otherMembers() {
 		go func() { // ends with the call
 			ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
 			defer cancel()
