@@ -14,8 +14,8 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/chronik-stream/chronik/internal/certs/authority"
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // A mistake with the settings for security ends the start with one line, which has the place, the reason and the remedy, and with the exit status of a

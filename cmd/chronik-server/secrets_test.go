@@ -30,8 +30,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // hiding has secrets, and all that people and programs can see of a node that has them.

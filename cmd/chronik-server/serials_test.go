@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // Trust stores of systems and of companies have authorities with a negative serial number. One of them must not make the others useless.

@@ -1,5 +1,5 @@
 # /etc/chronik/chronik.yaml: what is the same on every node. All properties:
-# chronik-server config reference, or docs/CONFIGURATION.md.
+# chronik-server config reference, or docs/reference/CONFIGURATION.md.
 
 log.format: json
 

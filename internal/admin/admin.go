@@ -25,8 +25,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/chronik-stream/chronik/internal/accept"
-	"github.com/chronik-stream/chronik/internal/turns"
+	"github.com/chronik-stream/chronik/internal/platform/accept"
+	"github.com/chronik-stream/chronik/internal/platform/turns"
 )
 
 const (

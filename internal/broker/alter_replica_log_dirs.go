@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker about itself: says of each replica whether it is in the directory that is named for it.

@@ -3,8 +3,8 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -20,18 +20,18 @@ const (
 	controller             // any broker; it forwards the request to the active controller
 )
 
-// String returns the name that docs/PROTOCOL.md gives it.
+// String returns the name that docs/reference/PROTOCOL.md gives it.
 func (w where) String() string {
 	return [...]string{"any broker", "partition leader", "group coordinator", "controller, forwarded"}[w]
 }
 
-// row is one API in the table. Dispatch, ApiVersions, metrics and docs/PROTOCOL.md are made from it.
+// row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/PROTOCOL.md are made from it.
 type row struct {
 	key      int16
 	name     string
 	min, max int16 // versions
 	where    where
-	note     string  // the parts of the API that are not served, for docs/PROTOCOL.md
+	note     string  // the parts of the API that are not served, for docs/reference/PROTOCOL.md
 	level    int32   // of metadata.version, from which on ApiVersions lists the API; 0: always
 	rights   []right // what the client must be allowed to do; none for an API that is free
 	isFree   bool

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/acl"
-	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

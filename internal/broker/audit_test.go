@@ -14,11 +14,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
-	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

@@ -32,18 +32,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/acl"
-	"github.com/chronik-stream/chronik/internal/audit"
-	"github.com/chronik-stream/chronik/internal/clock"
+	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/listener"
-	"github.com/chronik-stream/chronik/internal/logging"
-	"github.com/chronik-stream/chronik/internal/memory"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/sasl"
-	"github.com/chronik-stream/chronik/internal/turns"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

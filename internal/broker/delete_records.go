@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 var errCompactOnly = errors.New("the topic has cleanup.policy=compact, without delete: its records go when newer ones have their keys; to delete by offset set cleanup.policy=compact,delete")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 

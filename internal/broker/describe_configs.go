@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/config"
 	decisions "github.com/chronik-stream/chronik/internal/controller"
-	"github.com/chronik-stream/chronik/internal/logging"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // Configs is this node's configuration as requests show and change it. config.Live is one.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // DescribeGroups (key 15), versions 0 to 6, at the groups' coordinator: state, protocol and members.

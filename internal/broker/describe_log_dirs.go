@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // DescribeLogDirs (key 35), versions 1 to 5, at any broker about itself: its data directory, with the size

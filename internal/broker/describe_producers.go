@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // DescribeProducers (key 61), version 0, at the leader of each partition: the producer ids that the

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 )
 
 func deleteGroups(c *rawConn, version int16, groups ...string) (codes []int16) {

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

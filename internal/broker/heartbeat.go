@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // Heartbeat (key 12), versions 0 to 4, at the group's coordinator: extends the member's session. During a rebalance the result

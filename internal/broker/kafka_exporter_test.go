@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 )
 
 // dialOutside is dial by the listener OUTSIDE.

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/sasl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 

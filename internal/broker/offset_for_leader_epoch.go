@@ -3,8 +3,8 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // OffsetForLeaderEpoch (23), versions 2 to 4: where the records of a leader epoch end, so that a consumer finds out whether the

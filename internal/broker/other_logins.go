@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/security/audit"
 )
 
 // ErrWrongPassword is how LogIn refuses.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/wire"
 )

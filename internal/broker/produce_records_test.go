@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/record"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )

@@ -3,9 +3,9 @@ package broker
 import (
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // Each row of apis() says which operations a client must be allowed, and its handler asks for them. Who may not describe a resource gets the same answer
@@ -148,7 +148,7 @@ func (r row) to(do string) row {
 // free says that everybody may use the API.
 func (r row) free() row { r.isFree = true; return r }
 
-// rightsText is what docs/PROTOCOL.md says of the rights.
+// rightsText is what docs/reference/PROTOCOL.md says of the rights.
 func (r *row) rightsText() string {
 	if r.isFree {
 		return "none"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
-	"github.com/chronik-stream/chronik/internal/cputime"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/testutil/cputime"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

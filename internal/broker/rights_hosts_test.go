@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // The host of an ACL is compared with the address that a client comes from.

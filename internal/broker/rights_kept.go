@@ -3,10 +3,10 @@ package broker
 import (
 	"errors"
 
-	"github.com/chronik-stream/chronik/internal/acl"
-	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // Produce and Fetch keep what the authorizer has decided for as long as it is the same one. So they ask it once for each topic, and a right that is taken away

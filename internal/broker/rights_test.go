@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // testdata/rights.txt has what Kafka 4.3.1 with its StandardAuthorizer answers to each API that we serve, in each version that both have, with and without

@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // SyncGroup (key 14), versions 0 to 5, at the group's coordinator. The leader's request has the assignments of all members, and

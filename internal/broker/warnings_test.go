@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/listener"
-	"github.com/chronik-stream/chronik/internal/logging"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 )
 
 // A producer that asks again and again with its transactional id does not fill the log.

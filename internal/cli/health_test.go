@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/admin"
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // The command follows the node's own settings: an admin port with TLS needs no more for the check of a container, and users for how the cluster is.

@@ -14,7 +14,7 @@ import (
 
 //go:generate go test -count=1 -run TestReferenceIsUpToDate . -update
 
-// WriteReference writes docs/CLI.md: every command with its flags, as Markdown.
+// WriteReference writes docs/reference/CLI.md: every command with its flags, as Markdown.
 func WriteReference(w io.Writer) error {
 	root := (&Program{}).root()
 	var b bytes.Buffer
@@ -24,7 +24,7 @@ func WriteReference(w io.Writer) error {
 		"`--yes`. Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not healthy, not found, or refused by `acl test`, 78 a node cannot start as it is called or configured.\n\n" +
 		"Commands that talk to a cluster take `-b host:port,...`, or `CHRONIK_BOOTSTRAP_SERVER` from the environment. A node's `--kafka-port`, `--bind-addr`,\n" +
 		"`--advertised-addr` and `--config` name the node to begin with, too, and go before the environment. Without any of them it is the port of\n" +
-		"`CHRONIK_KAFKA_PORT` or `CHRONIK_CONFIG` on this machine, else localhost:9092. How they connect and log in where that is needed, [SECURITY.md](SECURITY.md#commands) says.\n" +
+		"`CHRONIK_KAFKA_PORT` or `CHRONIK_CONFIG` on this machine, else localhost:9092. How they connect and log in where that is needed, [SECURITY.md](../SECURITY.md#commands) says.\n" +
 		"Shell completion, with the names of\n" +
 		"topics, groups and configurations: `source <(chronik-server completion bash)`; also for `zsh`, `fish` and `powershell`.\n")
 	for _, group := range root.Groups() {

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var update = flag.Bool("update", false, "write docs/CLI.md anew")
+var update = flag.Bool("update", false, "write docs/reference/CLI.md anew")
 
-const referencePath = "../../docs/CLI.md"
+const referencePath = "../../docs/reference/CLI.md"
 
 func TestReferenceIsUpToDate(t *testing.T) {
 	var b bytes.Buffer
@@ -33,7 +33,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(have), b.String()); diff != "" {
-		t.Errorf("docs/CLI.md is out of date: go generate ./internal/cli\n%s", diff)
+		t.Errorf("docs/reference/CLI.md is out of date: go generate ./internal/cli\n%s", diff)
 	}
 }
 

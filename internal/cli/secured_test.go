@@ -26,10 +26,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // secured is a node with listeners of all kinds.

@@ -5,7 +5,7 @@ package cli
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // closeSockets closes every connection and port of the process. Only the end of the process may follow. Each descriptor is replaced by a

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/logging"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/rpc"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // A leader never lacks an entry that was committed, unless the disk of a voter was replaced by an older copy of itself: with that voter, nodes that have

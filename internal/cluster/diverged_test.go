@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
-	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 

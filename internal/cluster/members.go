@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/raftstore"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

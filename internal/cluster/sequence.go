@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // resultRing is how many results of one node's commands the image keeps. A retry is

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/clock"
-	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )

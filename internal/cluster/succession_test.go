@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/raftstore"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // follows reports whether n knows another leader than old.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/clock"
-	"github.com/chronik-stream/chronik/internal/datadir"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 

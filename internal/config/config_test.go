@@ -18,7 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write docs/CONFIGURATION.md anew")
+var update = flag.Bool("update", false, "write docs/reference/CONFIGURATION.md anew")
 
 func load(t *testing.T, src Sources) *Config {
 	t.Helper()
@@ -177,7 +177,7 @@ func TestEveryTopicConfigOfKafkaIsKnown(t *testing.T) {
 }
 
 func TestReferenceIsUpToDate(t *testing.T) {
-	const path = "../../docs/CONFIGURATION.md"
+	const path = "../../docs/reference/CONFIGURATION.md"
 	var b strings.Builder
 	if err := WriteReference(&b); err != nil {
 		t.Fatal(err)
@@ -192,7 +192,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != b.String() {
-		t.Errorf("docs/CONFIGURATION.md differs from the table: make generate")
+		t.Errorf("docs/reference/CONFIGURATION.md differs from the table: make generate")
 	}
 }
 

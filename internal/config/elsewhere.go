@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/text"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // fileSuffix ends the name of a variable that names a file with the value: CHRONIK_SSL_KEYSTORE_PASSWORD_FILE.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/alloctest"
+	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
 
 func TestParseJAAS(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/chronik-stream/chronik/internal/text"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 const envPrefix = "CHRONIK_"

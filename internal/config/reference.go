@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// WriteReference writes the reference of every property as Markdown: docs/CONFIGURATION.md. Properties without effect are in one table
+// WriteReference writes the reference of every property as Markdown: docs/reference/CONFIGURATION.md. Properties without effect are in one table
 // at its end.
 func WriteReference(w io.Writer) error {
 	var b strings.Builder
@@ -226,7 +226,7 @@ const referenceGained = `
 ## Ignored by earlier versions
 
 The version without replication and logins accepted these properties, and they changed nothing. Now they do what this page says;
-[OPERATIONS.md](OPERATIONS.md#properties-that-count-now) has what that means for an upgrade.
+[OPERATIONS.md](../OPERATIONS.md#properties-that-count-now) has what that means for an upgrade.
 
 | of a | properties |
 |---|---|

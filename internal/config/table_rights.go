@@ -3,7 +3,7 @@ package config
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/acl"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // StandardAuthorizer is Kafka's name of the class for authorizer.class.name by which ACLs decide who may do what.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -73,7 +74,13 @@ var (
 // selectors returns every name behind a dot in the product outside this package, and every property that a text there names.
 func selectors(t *testing.T) map[string]bool {
 	t.Helper()
-	files, err := filepath.Glob("../*/*.go")
+	var files []string
+	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
+		if strings.HasSuffix(path, ".go") && !strings.HasPrefix(filepath.ToSlash(path), "../testutil/") {
+			files = append(files, path)
+		}
+		return err
+	})
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no sources: %v", err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 
-	"github.com/chronik-stream/chronik/internal/acl"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // createACLs reads ACLs separated by "|": on=2:orders (the number of the type, and the name), prefixed, to=User:alice, from=10.0.0.0/8, op=3.

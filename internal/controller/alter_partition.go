@@ -5,8 +5,8 @@ import (
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // alterPartition changes the ISRs of partitions as their leader asks. A refusal concerns only its own partition.

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"context"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // auditEvery is how many commits lie between two audits.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/clock"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // Options are the settings of a Runtime.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // shard is one partition of the internal topic on the broker that leads it. The fields below life belong to the goroutine of

@@ -8,9 +8,9 @@ import (
 	"net"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
-	"github.com/chronik-stream/chronik/internal/cputime"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/cputime"
 )
 
 // BenchmarkTLS compares the processor time of ways to send a file over TLS, that of the client included: as the listener does, through a Conn on any

@@ -13,8 +13,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/memory"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // TestClientsThatDoNotReadHoldLittle: the system takes some hundred kilobytes for a client that reads nothing, not megabytes.

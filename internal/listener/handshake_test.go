@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/memory"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // secureBubble starts a listener with TLS on a virtual network. dial connects from a host, without a handshake.

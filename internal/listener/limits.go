@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Limits bound the connections of clients. 0 is no limit, a negative value lets none in. In any case a fifth of the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // TestConnectionsWaitForAPlace: beyond max.connections a connection is not refused, it waits until another ends.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/accept"
-	"github.com/chronik-stream/chronik/internal/logging"
-	"github.com/chronik-stream/chronik/internal/memory"
-	"github.com/chronik-stream/chronik/internal/turns"
+	"github.com/chronik-stream/chronik/internal/platform/accept"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/turns"
 )
 
 // Handler makes a Session for each connection.

@@ -20,10 +20,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"github.com/chronik-stream/chronik/internal/alloctest"
-	"github.com/chronik-stream/chronik/internal/memory"
-	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -3,7 +3,7 @@ package listener
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 // metrics are a listener's counters.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 // TestMuteLosesNothing: requests of every size that were read ahead, in part or whole, are served when the mute is over.

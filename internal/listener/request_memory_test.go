@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 // A large request waits until others have given back their memory, and nobody closes it: it blocks nobody. However long that takes, it is not late afterwards.

@@ -3,8 +3,8 @@ package listener
 import (
 	"sync"
 
-	"github.com/chronik-stream/chronik/internal/memory"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // FileRange is N bytes of a file from Off on. They are sent without passing through the heap where the system can do that.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // shortGrace takes the place of frameGrace for large responses while memory is short.

@@ -3,7 +3,7 @@ package metadata
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 

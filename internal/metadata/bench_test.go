@@ -9,8 +9,8 @@ import (
 
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // bigImage has topics of ten partitions with three replicas each on six brokers.

@@ -3,7 +3,7 @@ package metadata
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // checkPartition checks the invariants of a changed partition; old is nil for a new one. It runs for each record, in

@@ -18,8 +18,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // sample is an image in which every field of every kind is set.
@@ -477,9 +477,9 @@ func testGolden(t *testing.T, n string, img *metadata.Image, recs []*metadatav1.
 	same(t, "golden snapshot", img, restored)
 }
 
-// The bytes in docs/formats/metadata-log.md are those that Encode and WriteSnapshot write.
+// The bytes in docs/reference/formats/metadata-log.md are those that Encode and WriteSnapshot write.
 func TestDocumentedBytes(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/formats/metadata-log.md")
+	doc, err := os.ReadFile("../../docs/reference/formats/metadata-log.md")
 	if err != nil {
 		t.Fatal(err)
 	}

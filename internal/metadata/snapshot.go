@@ -11,11 +11,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// A snapshot is a header, frames of records, and an end (docs/formats/metadata-log.md has the layout). Every part has
+// A snapshot is a header, frames of records, and an end (docs/reference/formats/metadata-log.md has the layout). Every part has
 // a CRC-32C, and the end has the number of records and the digest of the image. So missing or damaged bytes, and fields
 // that this codec forgets, are found before the image is used.
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // anonymous is the principal of clients that nothing identifies.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // With an authorizer and an address that others reach, /livez and /readyz answer everybody, metrics users who may describe the cluster, and profiles super users. They show a

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/admin"
-	"github.com/chronik-stream/chronik/internal/logging"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
 

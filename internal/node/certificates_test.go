@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/certs"
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 func write(t *testing.T, path string, parts ...[]byte) string {

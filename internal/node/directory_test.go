@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // A single node refuses the directory of a member of a cluster.

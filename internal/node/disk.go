@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/datadir"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

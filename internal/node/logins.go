@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
-	"github.com/chronik-stream/chronik/internal/oauth"
-	"github.com/chronik-stream/chronik/internal/sasl"
+	"github.com/chronik-stream/chronik/internal/security/oauth"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 // number reads a property that was checked.

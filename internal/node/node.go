@@ -35,24 +35,24 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/admin"
-	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/broker"
-	"github.com/chronik-stream/chronik/internal/certs"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/datadir"
 	"github.com/chronik-stream/chronik/internal/listener"
-	"github.com/chronik-stream/chronik/internal/logging"
-	"github.com/chronik-stream/chronik/internal/memory"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
 	"github.com/chronik-stream/chronik/internal/rpc"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // drainTimeout bounds how long a stop waits until the other brokers know of it, closeTimeout
@@ -250,7 +250,7 @@ func (n *Node) run(ctx context.Context) error {
 	}
 	n.warnOfAdminPort()
 	if list := n.cfg.WithoutEffect(); len(list) > 0 {
-		n.log.Warn("properties were set that have no effect; docs/CONFIGURATION.md says why", "properties", strings.Join(list, ", "))
+		n.log.Warn("properties were set that have no effect; docs/reference/CONFIGURATION.md says why", "properties", strings.Join(list, ", "))
 	}
 	n.parts.start("audit", n.audit.Run)
 	n.parts.start("admin", n.admin.Run)

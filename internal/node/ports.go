@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/oauth"
+	"github.com/chronik-stream/chronik/internal/security/oauth"
 )
 
 // clientPort is one of the listeners for clients, bound.

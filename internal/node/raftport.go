@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/chronik-stream/chronik/internal/certs"
-	"github.com/chronik-stream/chronik/internal/certs/authority"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/rpc"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 )
 
 // secureRaft gives the Raft port TLS if its protocol is SSL.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/datadir"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // registrationNotes keeps what the data directory knows of the broker's registrations up to date. A directory that knows less than the cluster is taken for an

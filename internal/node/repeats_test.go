@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/logging"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 )
 
 // TestRepeatedLinesAreLeftOut: the same warning every second, as from a disk that has become read-only, is logged once a minute with

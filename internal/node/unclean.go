@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // maxUnclean is how many unclean elections are remembered.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // Each leader that may lack records is told once: not again after a restart, and not while the partition has no leader.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/sasl"
-	"github.com/chronik-stream/chronik/internal/text"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 // maxUsers is the size of the largest file with initial users.

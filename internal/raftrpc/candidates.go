@@ -3,7 +3,7 @@ package raftrpc
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // A candidate asks the voters of the newest configuration in its own log. A node that is asked may have an older one, in which the candidate has no vote yet,

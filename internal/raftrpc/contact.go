@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // A leader and its followers hear each other every few milliseconds. On a busy machine, or over a crowded network, they do so later, and that is no

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // The log lines of a founding stand in this order, however raft's goroutines are scheduled.

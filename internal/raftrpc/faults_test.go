@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/raftstore"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 const boltFile = "raft.db"

@@ -1,5 +1,5 @@
 // Package raftstore stores what Raft must keep across restarts: its log, its term and
-// vote, and its snapshots. docs/formats/raft-store.md has the layout.
+// vote, and its snapshots. docs/reference/formats/raft-store.md has the layout.
 //
 // One wrapper gives raft its stores over two backends: raft-boltdb, and an in-memory one for
 // tests that can simulate a crash. The wrapper stores a vote as one record, puts a CRC on every

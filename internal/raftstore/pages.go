@@ -8,7 +8,7 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Layout of a bolt file, in the machine's byte order. The first two pages are meta pages. An element that is larger than a page continues in

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // A process that was stopped for longer than a write may take, and goes on, does not take its disk for lost.

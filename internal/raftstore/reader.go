@@ -12,7 +12,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Reader reads the store of a stopped node. It changes nothing.

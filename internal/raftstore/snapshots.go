@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // The layout is that of hashicorp/raft's FileSnapshotStore, which can read these snapshots.

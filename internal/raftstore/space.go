@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // writeMakingRoom runs a write of the backend, and repeats it once if the disk was full and MakeRoom

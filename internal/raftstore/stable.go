@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Keys that raft uses. keyVote is stored in place of the two keys of a vote.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // slowWrite is the duration from which on a write is logged.

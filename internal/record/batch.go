@@ -1,5 +1,5 @@
 // Package record reads, checks and makes record batches of format v2, in which records are sent and stored.
-// docs/formats/record-batch.md has the byte diagram.
+// docs/reference/formats/record-batch.md has the byte diagram.
 //
 // A Batch is a view of bytes in a network buffer or a segment file. The broker stores and serves a producer's batch as it is.
 // That needs only the header, so most batches are never opened: their records are neither decompressed nor read. Records and Walk

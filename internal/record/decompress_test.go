@@ -16,8 +16,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
 
 func compressed(t testing.TB, codec record.Codec, p []byte) []byte {

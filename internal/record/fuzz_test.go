@@ -11,8 +11,8 @@ import (
 
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/chronik-stream/chronik/internal/alloctest"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
 
 // fuzzLimit is small, so that a fuzzer's bombs are, too.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 

@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // OnImage implements metadata.Subscriber. It does what must not wait, under short locks: partitions appear (opening),

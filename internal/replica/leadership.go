@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // leadership is what the leader of a partition knows of the other replicas. From it follow the high watermark and the changes of the in-sync

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // An append during which the leadership was lost returns an error, but its records are in the log. In the next leadership

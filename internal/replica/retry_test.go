@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // If the disk refuses a new log, the log is made as soon as the disk takes it, after pauses that get longer.

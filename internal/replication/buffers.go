@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/chronik-stream/chronik/internal/memory"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // copied has new replicas copied until a time, by several streams and on a disk that took so long for each MiB, and returns how many MiB that were. clients is

@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/clock"
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )

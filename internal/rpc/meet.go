@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/chronik-stream/chronik/internal/certs/authority"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

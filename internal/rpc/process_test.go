@@ -7,7 +7,7 @@ import (
 
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // deaths collects what a node is told of ended processes.

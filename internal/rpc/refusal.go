@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/logging"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 

@@ -24,7 +24,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )

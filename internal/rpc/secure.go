@@ -17,8 +17,8 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/chronik-stream/chronik/internal/certs/authority"
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/accept"
-	"github.com/chronik-stream/chronik/internal/turns"
+	"github.com/chronik-stream/chronik/internal/platform/accept"
+	"github.com/chronik-stream/chronik/internal/platform/turns"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 

@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // Append is one batch to be appended, and the result.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/clock"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 const errNoSpace = syscall.ENOSPC

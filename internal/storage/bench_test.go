@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // osDirectory opens a data directory on the machine's file system.

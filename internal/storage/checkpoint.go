@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// checkpointName is the file with the recovery points of all logs; docs/formats/recovery-point.md.
+// checkpointName is the file with the recovery points of all logs; docs/reference/formats/recovery-point.md.
 const checkpointName = "recovery-point"
 
 const (

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // CleanerOptions are the properties log.cleaner.*. A zero value stands for the default.
@@ -49,7 +49,7 @@ type cleaner struct {
 	points   *offsetFile
 }
 
-// cleanPointsName is Kafka's file of clean points; docs/formats/compaction.md.
+// cleanPointsName is Kafka's file of clean points; docs/reference/formats/compaction.md.
 const cleanPointsName = "cleaner-offset-checkpoint"
 
 func newCleaner(d *Directory, o CleanerOptions) cleaner {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/cputime"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/cputime"
 )
 
 // BenchmarkCleaner compacts a log of random keys, each of which was written ten times, and reports the time for a GB.

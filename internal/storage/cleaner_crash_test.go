@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // TestCompaction runs random appends, cleanings, truncations, trims and restarts on compacted logs that

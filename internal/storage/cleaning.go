@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // running is a directory whose parts run.

@@ -5,7 +5,7 @@
 //
 // A Directory is a data directory with its logs. A Log is a directory of its own in Kafka's layout: segment files of record batches, as the
 // producers sent them, each with an offset index and a time index; the leader epochs; the topic id; snapshots of the producer state. The
-// pages in docs/formats describe every file. Indexes, epochs and snapshots repeat what the data says. They may be lost or wrong, and no
+// pages in docs/reference/formats describe every file. Indexes, epochs and snapshots repeat what the data says. They may be lost or wrong, and no
 // read relies on them without a check against the data.
 //
 // An append is one write under the log's lock: base offset and leader epoch are patched into the batches, the producers' sequences are

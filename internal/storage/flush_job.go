@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // flushJob is a log's part in a round: its unflushed data when the round began.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Pages that were not flushed are lost though the machine stays up: an unmount by force, a device that came back, a snapshot of the

@@ -7,10 +7,10 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// Sizes of the entries of the two indexes; docs/formats/indexes.md has the diagrams.
+// Sizes of the entries of the two indexes; docs/reference/formats/indexes.md has the diagrams.
 const (
 	offsetEntrySize = 8
 	timeEntrySize   = 12

@@ -3,7 +3,7 @@ package storage
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 func TestAppendAndReadBack(t *testing.T) {

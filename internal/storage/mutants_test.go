@@ -3,7 +3,7 @@ package storage
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/mutanttest"
+	"github.com/chronik-stream/chronik/internal/testutil/mutanttest"
 )
 
 var mutants = []mutanttest.Mutant{

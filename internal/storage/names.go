@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Names of files; docs/formats describes them.
+// Names of files; docs/reference/formats describes them.
 const (
 	logSuffix       = ".log"
 	indexSuffix     = ".index"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/chronik-stream/chronik/internal/datadir"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // offsetFile is a file of the data directory that has an offset for some of the logs, in the format of Kafka's checkpoints: a version, the number of

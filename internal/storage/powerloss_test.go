@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // TestPowerLoss runs random operations on the logs of a directory on the memory file system that

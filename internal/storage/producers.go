@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // An id costs its client nothing, and the log some 300 bytes until it has been silent for a day. So a log remembers no more than

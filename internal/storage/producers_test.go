@@ -7,9 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // TestForgottenProducerGoesOn: a producer that was silent for long, or whose records have gone, goes on where it stopped.

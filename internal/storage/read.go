@@ -9,8 +9,8 @@ import (
 	"sort"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // Slice is a range of a segment file that holds whole batches. It keeps the file open until Release. A roll, retention and the

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // filledLog returns a log with many batches and segments, and its model.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // recovery opens one log. It relies on the data and the side files below the recovery point. It reads and checks the data

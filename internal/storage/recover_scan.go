@@ -7,9 +7,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // errDropping: segments below the start of the log are missing or not whole. Retention was about to remove them, and flushes leave them out.

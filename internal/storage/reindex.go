@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // This file makes indexes fit the data: after a start, after a truncation, and when they are found wrong.

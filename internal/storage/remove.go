@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/datadir"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // remover unlinks files that were renamed to be deleted, one after the other and in a goroutine of its own: a file system takes

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/datadir"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // cutSuffix is the suffix of a file that holds what a repair has cut off: the bytes of a segment from the offset in the name

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // replace puts a cleaned segment in the place of those it was made from. Its file is complete and durable. If a crash interrupts replace, the

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // clockTolerance is how far the wall clock may move against the monotonic one between two looks, and how far in the future a timestamp may be.

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // sharing is a file system that treats open files as Windows does, if who opens them lets others rename and remove them: one may be

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // FuzzSideFiles gives arbitrary bytes to all that reads the small files beside the segments, as they stand and, where a file has a

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/alloctest"
-	"github.com/chronik-stream/chronik/internal/clock"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
 
 // claiming returns a batch with one record of n zeros at a time, whose header claims that a record is an hour younger.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/logging"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 

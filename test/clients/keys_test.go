@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // keys are what a client knows of certificates, for Go and as files.

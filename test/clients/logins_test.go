@@ -27,7 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	xdg "github.com/xdg-go/scram"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 

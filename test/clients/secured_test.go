@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 

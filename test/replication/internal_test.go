@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/group"
-	"github.com/chronik-stream/chronik/internal/testcluster"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // offsetsReplicas returns how many replicas in sync the partitions of __consumer_offsets have at least; 0 without the topic.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/testcluster"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // cluster is three nodes with a topic of three partitions, each on all of them.

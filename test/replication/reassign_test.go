@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 const reassigned = "orders"

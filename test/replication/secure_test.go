@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/rpc"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // TestANodeFollowsALeaderThatCameWhileItWasDown: with TLS a node takes entries only from nodes that it knows, and the entries say who is new.

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/node"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // asker asks one broker after the other where leader epochs end, and for records, with leader epochs and topic ids that are right or wrong. It compares the

@@ -9,9 +9,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node"
-	"github.com/chronik-stream/chronik/internal/testcluster"
-	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/test/history"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/chronik-stream/chronik/internal/testcluster"
-	"github.com/chronik-stream/chronik/internal/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // lags gathers a group's lag on a topic, by partition, from all nodes that run.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // setQuota sets a quota of one entity and waits until every running node knows it.

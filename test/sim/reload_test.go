@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // TestRenewalsUnderLoad: a certificate is replaced a hundred times, with -short ten, while one client produces on its connections and others come and go. No handshake fails,

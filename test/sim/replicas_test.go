@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // replicas compares the logs and the high watermarks of all replicas with each other, and with what they were before. Each sample may be taken while

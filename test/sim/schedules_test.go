@@ -15,9 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/cputime"
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/testcluster"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/testutil/cputime"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/test/history"
 )
 

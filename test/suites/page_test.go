@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-const pageFile = "../../COMPATIBILITY.md"
+const pageFile = "../../docs/reference/COMPATIBILITY.md"
 
 // TestCompatibilityPage holds COMPATIBILITY.md against what it is made of.
 func TestCompatibilityPage(t *testing.T) {
@@ -31,7 +31,7 @@ func compatibility(t *testing.T) string {
 
 What other people's programs do with Chronik, as its tests show it. The page is made by
 ` + "`go test -run TestCompatibilityPage -update`" + ` in test/suites. Which APIs are served, and what each leaves out, is in
-[docs/PROTOCOL.md](docs/PROTOCOL.md).
+[docs/reference/PROTOCOL.md](PROTOCOL.md).
 
 ## Clients
 
@@ -98,7 +98,7 @@ given our segments in place of its own serves every record, to a consumer with `
 with ours, and finds the same offsets at a timestamp.
 
 Kafka's MirrorMaker, and with it Kafka Connect, copies topics and the place of a group from a real Kafka to three nodes, and a topic back
-([how](docs/KAFKA.md#move-from-kafka)). An application of Kafka Streams with a state store and ` + "`processing.guarantee=at_least_once`" + ` has its whole result when one of its two
+([how](../KAFKA.md#move-from-kafka)). An application of Kafka Streams with a state store and ` + "`processing.guarantee=at_least_once`" + ` has its whole result when one of its two
 instances is killed.
 
 ## The clients' own tests

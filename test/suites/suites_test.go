@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 

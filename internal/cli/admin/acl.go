@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // ACLCommand makes the command for the rights of users.

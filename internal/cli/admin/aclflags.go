@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // aclFlags name ACLs: each user from each host may, or may not, do each operation on each resource.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/acl"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // aclAnswer says whether a user may do something, and by which rule.

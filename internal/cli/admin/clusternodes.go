@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // nodeVersions are the APIs that a node serves.

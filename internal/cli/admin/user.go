@@ -14,8 +14,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/sasl"
-	"github.com/chronik-stream/chronik/internal/text"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 // UserCommand makes the command for users who log in with a password.

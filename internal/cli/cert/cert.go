@@ -19,10 +19,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/certs"
-	"github.com/chronik-stream/chronik/internal/certs/authority"
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/text"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/chronik-stream/chronik/internal/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // An authority below another one, as a company has it for each department, signs certificates that who trusts the upper one accepts.

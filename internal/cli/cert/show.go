@@ -14,11 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/certs"
-	"github.com/chronik-stream/chronik/internal/certs/authority"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 )
 
 // shown is a certificate as cert show prints it.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 const defaultBootstrap = "localhost:9092"

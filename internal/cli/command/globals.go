@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/memory"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Globals holds the flags that every command takes, before or after its name.

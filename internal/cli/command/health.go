@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/admin"
-	"github.com/chronik-stream/chronik/internal/certs"
+	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
 // AdminPort is how to ask a node's admin port.

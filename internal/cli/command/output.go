@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/chronik-stream/chronik/internal/text"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // formats are the values of --format.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 

@@ -27,7 +27,7 @@ type batchPlace struct {
 	maxTimestamp int64
 }
 
-// Sizes of an index's entries; docs/formats/indexes.md has the diagrams.
+// Sizes of an index's entries; docs/reference/formats/indexes.md has the diagrams.
 const (
 	offsetEntryBytes = 8
 	timeEntryBytes   = 12

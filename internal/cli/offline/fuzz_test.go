@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // FuzzDump gives arbitrary files to dump-log. For machines every line it writes is an object; it shows the same places that cannot be

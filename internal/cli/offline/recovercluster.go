@@ -16,7 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/cluster"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // RecoverClusterCommand makes the command that lets one node go on alone after the loss of a majority.

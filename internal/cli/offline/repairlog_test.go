@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/datadir"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // orders opens a data directory with one log, which gets n batches, and returns where that ends and its error.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/text"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // ReadText returns the text of a small file in UTF-8, however it was saved, without the ends of its last lines.

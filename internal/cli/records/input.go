@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/text"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // nextRecord yields one record after the other, and io.EOF after the last.

@@ -1,12 +1,12 @@
 // Package compaction decides what is left of a compacted log: of the records of each key the last one. It works on batches in memory;
-// docs/formats/compaction.md has its rules.
+// docs/reference/formats/compaction.md has its rules.
 package compaction
 
 import (
 	"errors"
 	"math"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 

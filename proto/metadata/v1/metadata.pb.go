@@ -5,7 +5,7 @@
 // source: metadata/v1/metadata.proto
 
 // chronik.metadata.v1 is what stands in the entries of __raft_metadata and in
-// its snapshots. docs/formats/metadata-log.md shows the bytes.
+// its snapshots. docs/reference/formats/metadata-log.md shows the bytes.
 //
 // Rules of this file
 //   - Field numbers are never reused; what goes is `reserved`. No maps: their

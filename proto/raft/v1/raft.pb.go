@@ -1,5 +1,5 @@
 // What the voters of __raft_metadata say to each other: the messages of
-// hashicorp/raft, one to one, over one gRPC service. docs/formats/raft-store.md
+// hashicorp/raft, one to one, over one gRPC service. docs/reference/formats/raft-store.md
 // tells what of it is kept on disk.
 //
 // Every message names the replicated log it belongs to (topic and partition), so

@@ -1,0 +1,188 @@
+package vfs_test
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// watched is a Watch over a disk that can be made to hang, given ten seconds to answer.
+type watched struct {
+	*vfs.Watch
+	disk *vfs.Faults
+	file vfs.File
+	ran  chan error
+}
+
+const patience = 10 * time.Second
+
+// watch runs f in a bubble with a Watch that runs, and waits for its end.
+func watch(t *testing.T, f func(*testing.T, *watched)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &watched{disk: vfs.NewFaults(vfs.NewMem()), ran: make(chan error, 1)}
+		w.Watch = vfs.NewWatch(w.disk, "data", patience)
+		ok(t, w.Mkdir("data"))
+		w.file = must(w.Create("data/log"))(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer close(w.ran)
+			w.ran <- w.Run(ctx)
+		}()
+		f(t, w)
+		w.disk.Heal()
+		cancel()
+		for range w.ran { // until it has ended
+		}
+	})
+}
+
+// wantWell demands that the disk does not count as hung for so long.
+func (w *watched) wantWell(t *testing.T, lasts time.Duration) {
+	t.Helper()
+	select {
+	case err := <-w.ran:
+		t.Fatalf("the disk counts as hung: %v", err)
+	case <-time.After(lasts):
+	}
+}
+
+// Whatever call hangs, it is told of while there is time, and the watch ends before the time is over.
+func TestWatchTellsOfAnyCall(t *testing.T) {
+	for name, c := range map[string]struct {
+		op   vfs.Op
+		call func(w *watched)
+	}{
+		"a write to":                {vfs.OpWrite, func(w *watched) { w.file.WriteAt([]byte("x"), 0) }},
+		"a write to ":               {vfs.OpWrite, func(w *watched) { w.file.WritevAt([][]byte{[]byte("x")}, 0) }},
+		"a flush of":                {vfs.OpSync, func(w *watched) { w.file.Datasync() }},
+		"a flush of ":               {vfs.OpSync, func(w *watched) { w.file.Sync() }},
+		"a flush of  ":              {vfs.OpAny, func(w *watched) { vfs.Flushing(w, "data/log", w.file.Sync) }},
+		"a change of the length of": {vfs.OpTruncate, func(w *watched) { w.file.Truncate(0) }},
+		"the creation of":           {vfs.OpCreate, func(w *watched) { w.Create("data/new") }},
+		"the removal of":            {vfs.OpRemove, func(w *watched) { w.Remove("data/log") }},
+		"the renaming of":           {vfs.OpRename, func(w *watched) { w.Rename("data/log", "data/old") }},
+		"a flush of the directory":  {vfs.OpSyncDir, func(w *watched) { w.SyncDir("data") }},
+		"the opening of":            {vfs.OpOpen, func(w *watched) { w.Open("data/log") }},
+		"a look into":               {vfs.OpReadDir, func(w *watched) { w.ReadDir("data") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			watch(t, func(t *testing.T, w *watched) {
+				time.Sleep(time.Hour)
+				// A disk that hangs makes nothing durable.
+				w.disk.Inject(vfs.Rule{Ops: c.op | vfs.OpSync, Stall: true})
+				go c.call(w)
+				w.wantWell(t, patience/4)
+				ok(t, w.Err())
+				w.wantWell(t, patience/2)
+				for _, want := range []string{strings.TrimSpace(name) + " data", "has not returned for"} {
+					if err := w.Err(); !errors.Is(err, vfs.ErrHung) || !strings.Contains(err.Error(), want) {
+						t.Errorf("%v, want %q", err, want)
+					}
+				}
+				select {
+				case err := <-w.ran:
+					wantErr(t, err, vfs.ErrHung)
+				case <-time.After(patience / 4):
+					t.Error("the time is over, and nobody has noticed")
+				}
+			})
+		})
+	}
+}
+
+// A disk does not hang while it makes something durable: not when each call takes long, nor when one of them takes very long.
+func TestSlowIsNotHung(t *testing.T) {
+	t.Run("flushes of five seconds", func(t *testing.T) {
+		watch(t, func(t *testing.T, w *watched) {
+			w.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: patience / 2})
+			for range 100 {
+				ok(t, w.file.Datasync())
+			}
+			w.wantWell(t, 0)
+		})
+	})
+	for name, c := range map[string]struct {
+		op   vfs.Op
+		call func(w *watched) error
+	}{
+		"a removal": {vfs.OpRemove, func(w *watched) error { return w.Remove("data/log") }},
+		"a sync of the file system": {vfs.OpSyncVolume, func(w *watched) error {
+			v, err := w.Volume("data")
+			if err != nil {
+				return err
+			}
+			return v.Sync()
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			watch(t, func(t *testing.T, w *watched) {
+				w.disk.Inject(vfs.Rule{Ops: c.op, Path: "[!d]*", Delay: 100 * patience})
+				w.disk.Inject(vfs.Rule{Ops: c.op, Path: "data", Delay: 100 * patience})
+				ok(t, c.call(w))
+				ok(t, w.Err())
+				w.wantWell(t, 0)
+			})
+		})
+	}
+}
+
+// A single file that hangs while others do not is noticed too, if late.
+func TestOneFileHangs(t *testing.T) {
+	watch(t, func(t *testing.T, w *watched) {
+		w.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "log", Stall: true})
+		go w.file.Datasync()
+		w.wantWell(t, 10*patience)
+		select {
+		case err := <-w.ran:
+			if !errors.Is(err, vfs.ErrHung) || !strings.Contains(err.Error(), "a flush of data/log has not returned") {
+				t.Error(err)
+			}
+		case <-time.After(time.Hour):
+			t.Error("nobody has noticed")
+		}
+	})
+}
+
+// The probe file of Watch is gone when the disk has answered.
+func TestWatchLeavesNothing(t *testing.T) {
+	watch(t, func(t *testing.T, w *watched) {
+		removal := w.disk.Inject(vfs.Rule{Ops: vfs.OpRemove, Path: "log", Stall: true})
+		asked := w.disk.Inject(vfs.Rule{Ops: vfs.OpCreate})
+		done := make(chan error)
+		go func() { done <- w.Remove("data/log") }()
+		<-asked.First()
+		removal.Heal()
+		ok(t, <-done)
+		synctest.Wait()
+		if got := names(t, w, "data"); len(got) != 0 {
+			t.Errorf("left: %v", got)
+		}
+	})
+}
+
+func TestWatchedCallsDoNotAllocate(t *testing.T) {
+	var allocated [2]float64
+	dir := t.TempDir()
+	for i, f := range []vfs.FS{vfs.OS{}, vfs.NewWatch(vfs.OS{}, dir, time.Minute)} {
+		file := must(f.Create(filepath.Join(dir, "file")))(t)
+		bufs := [][]byte{make([]byte, 100)}
+		allocated[i] = testing.AllocsPerRun(100, func() {
+			if _, err := file.WritevAt(bufs, 0); err != nil {
+				t.Fatal(err)
+			}
+			if err := file.Datasync(); err != nil {
+				t.Fatal(err)
+			}
+		})
+		ok(t, file.Close())
+	}
+	if allocated[1] > allocated[0]+0.5 { // a collection may empty a pool
+		t.Errorf("%v allocations, and %v without a watch", allocated[1], allocated[0])
+	}
+}

@@ -1,0 +1,268 @@
+package certs
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+)
+
+const (
+	// checkInterval is how often the files are read again.
+	checkInterval = 10 * time.Second
+	// warnBefore is how long before the end of a certificate a warning is logged, and warnEvery how often.
+	warnBefore = 14 * 24 * time.Hour
+	warnEvery  = 24 * time.Hour
+)
+
+// Options are what a Keeper needs.
+type Options struct {
+	Listener string          // for the log
+	Settings func() Settings // those in force
+	ReadFile func(name string) ([]byte, error)
+	Clock    clock.Clock
+	Logger   *slog.Logger
+}
+
+// Keeper has the TLS configuration of a listener. Its methods may be called by any goroutine.
+type Keeper struct {
+	o   Options
+	now atomic.Pointer[state]
+
+	mu     sync.Mutex
+	wrong  string            // why what is there now cannot be used, "" if it can
+	unfit  [sha256.Size]byte // the digest of that, if it could be read
+	early  [sha256.Size]byte // the digest of what is not valid yet, and is told
+	warned time.Time         // when the last warning was logged that a certificate ends
+	broken atomic.Bool       // wrong is not ""
+}
+
+// New reads the key and trust stores. The error is an *Error if a property is to blame.
+func New(o Options) (*Keeper, error) {
+	k := &Keeper{o: o}
+	next, err := k.load(o.Settings())
+	if err != nil {
+		return nil, err
+	}
+	k.now.Store(next)
+	return k, nil
+}
+
+func (k *Keeper) load(s Settings) (*state, error) {
+	from, err := s.fetch(k.o.ReadFile)
+	if err != nil {
+		return nil, err
+	}
+	return s.state(from)
+}
+
+// Server returns the configuration for the next connection of a client. It is another one after each change, so that no session outlives one.
+func (k *Keeper) Server() *tls.Config { return k.now.Load().server }
+
+// Client returns the configuration for a connection to a node at host, which has a certificate of the same kind.
+func (k *Keeper) Client(host string) *tls.Config {
+	s, now := k.o.Settings(), k.now.Load()
+	c := &tls.Config{ServerName: host, Certificates: now.pairs, MinVersion: now.server.MinVersion, MaxVersion: now.server.MaxVersion, CipherSuites: now.server.CipherSuites}
+	s.checkServer(c, now.trusted)
+	return c
+}
+
+// Expires returns when the first of the certificates ends.
+func (k *Keeper) Expires() time.Time {
+	var first time.Time
+	for _, pair := range k.now.Load().pairs {
+		if first.IsZero() || pair.Leaf.NotAfter.Before(first) {
+			first = pair.Leaf.NotAfter
+		}
+	}
+	return first
+}
+
+// TrustExpires returns when the first of the certificates ends by which clients are known; it is zero if there are none.
+func (k *Keeper) TrustExpires() time.Time {
+	var first time.Time
+	for _, c := range k.now.Load().admitting() {
+		if first.IsZero() || c.NotAfter.Before(first) {
+			first = c.NotAfter
+		}
+	}
+	return first
+}
+
+// Broken reports whether the files or properties are such that the configuration before is still in force.
+func (k *Keeper) Broken() bool { return k.broken.Load() }
+
+// Fits returns an error if settings could not take the place of those in force.
+func (k *Keeper) Fits(s Settings) error {
+	next, err := k.load(s)
+	if err != nil {
+		return err
+	}
+	return s.continues(k.now.Load(), next, k.time())
+}
+
+// Check reads the files, and puts a change in force.
+func (k *Keeper) Check() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	defer k.warn() // also of a certificate whose successor cannot be used
+	s, now := k.o.Settings(), k.now.Load()
+	from, err := s.fetch(k.o.ReadFile)
+	if err == nil && from.digest != now.digest {
+		if from.digest == k.unfit {
+			return // it was looked at before
+		}
+		var next *state
+		if next, err = s.state(from); err == nil {
+			err = s.continues(now, next, k.time())
+		}
+		if err == nil && k.tooEarly(next) {
+			k.trust(&s, from)
+			if k.early != from.digest {
+				k.early = from.digest
+				k.o.Logger.Info("a new certificate is not valid yet; the listener goes on with the old one until it is", "listener", k.o.Listener, "begins", next.begins().UTC().Format(time.DateTime))
+			}
+		} else if err == nil {
+			k.now.Store(next)
+			k.warned = time.Time{}
+			k.o.Logger.Info("new connections get other keys or certificates", "listener", k.o.Listener, "expires", k.Expires().UTC().Format(time.DateTime))
+		}
+	}
+	k.unfit = [sha256.Size]byte{}
+	if err != nil {
+		k.unfit = from.digest
+		k.trust(&s, from)
+		k.broken.Store(true)
+		if err.Error() != k.wrong {
+			k.wrong = err.Error()
+			k.o.Logger.Error("new keys or certificates cannot be used; the listener goes on with those that it has", "listener", k.o.Listener, "error", err)
+		}
+		return
+	}
+	k.wrong = ""
+	k.broken.Store(false)
+}
+
+// trust has clients show certificates as the new settings say, beside the keys before, because the new ones cannot be used: an authority that was removed lets
+// nobody in.
+func (k *Keeper) trust(s *Settings, from stores) {
+	now := k.now.Load()
+	next := &state{pairs: now.pairs} // without a digest: it is not what any files make, also if those before come back
+	var err error
+	if next.trusted, err = s.anchors(from.trusted); err != nil {
+		return
+	}
+	if next.server, err = s.configure(next); err != nil {
+		return
+	}
+	if next.server.ClientAuth == now.server.ClientAuth && slices.EqualFunc(next.trusted, now.trusted, (*x509.Certificate).Equal) {
+		return
+	}
+	k.now.Store(next)
+	k.warned = time.Time{}
+	k.o.Logger.Info("new connections get another trust store, and the keys before", "listener", k.o.Listener)
+}
+
+// tooEarly reports whether clients would refuse a certificate of next, and take those in force.
+func (k *Keeper) tooEarly(next *state) bool {
+	now := k.time()
+	return next.begins().After(now) && k.Expires().After(now)
+}
+
+// warn logs which certificates end soon, or have ended: the listener's own, and those by which it knows its clients.
+func (k *Keeper) warn() {
+	now := k.time()
+	if !k.warned.IsZero() && now.Sub(k.warned) < warnEvery {
+		return
+	}
+	log := func(ends time.Time, soon, over string, about ...any) {
+		if ends.Sub(now) > warnBefore {
+			return
+		}
+		k.warned = now
+		what := soon
+		if !ends.After(now) {
+			what = over
+		}
+		k.o.Logger.Warn(what, append([]any{"listener", k.o.Listener, "expires", ends.UTC().Format(time.DateTime)}, about...)...)
+	}
+	log(k.Expires(), "the certificate of a listener expires soon, and clients will refuse it then", "the certificate of a listener has expired, and clients refuse it",
+		"do", "replace the file: the node notices by itself")
+	for _, c := range k.now.Load().admitting() {
+		subject, _ := Subject(c)
+		log(c.NotAfter, "a trusted certificate expires soon, and clients whose certificates come from it will be refused then",
+			"a trusted certificate has expired, and clients whose certificates come from it are refused",
+			"subject", subject, "do", "add its successor to the trust store, and take it out when no client needs it")
+	}
+}
+
+// Run checks until ctx ends, every ten seconds and whenever there is a token in changed.
+func Run(ctx context.Context, keepers []*Keeper, changed <-chan struct{}) error {
+	t := time.NewTicker(checkInterval)
+	defer t.Stop()
+	for {
+		for _, k := range keepers {
+			k.Check()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-t.C:
+		case <-changed:
+		}
+	}
+}
+
+func (k *Keeper) time() time.Time { return time.UnixMilli(k.o.Clock.NowMillis()) }
+
+// continues returns an error if a certificate may not take the place of another one, because its names differ, or it has ended and the other has not:
+// somebody may have mixed up files.
+func (s *Settings) continues(before, after *state, at time.Time) error {
+	if before.digest == after.digest {
+		return nil
+	}
+	property := s.keyProperty()
+	if len(before.pairs) != len(after.pairs) {
+		return &Error{property, fmt.Sprintf("%d keys cannot take the place of %d", len(after.pairs), len(before.pairs)), "start the node again"}
+	}
+	for i := range after.pairs {
+		old, next := before.pairs[i].Leaf, after.pairs[i].Leaf
+		was, _ := Subject(old)
+		is, _ := Subject(next)
+		if !s.NewNames && !bytes.Equal(old.RawSubject, next.RawSubject) && !strings.EqualFold(was, is) {
+			return &Error{property, fmt.Sprintf("the new certificate is for %s and not for %s", is, was), "take the right file, or set ssl.allow.dn.changes=true"}
+		}
+		if next.NotAfter.Before(at) && old.NotAfter.After(at) {
+			return &Error{property, "the new certificate has ended on " + next.NotAfter.UTC().Format(time.DateTime), "take the newest one"}
+		}
+		names := alternatives(next)
+		for _, name := range alternatives(old) {
+			if !s.NewAlternatives && !slices.Contains(names, name) {
+				return &Error{property, "the new certificate lacks the alternative name " + name, "have one issued with it, or set ssl.allow.san.changes=true"}
+			}
+		}
+	}
+	return nil
+}
+
+// alternatives lists the alternative names of a certificate.
+func alternatives(c *x509.Certificate) []string {
+	names := slices.Concat(c.DNSNames, c.EmailAddresses)
+	for _, ip := range c.IPAddresses {
+		names = append(names, ip.String())
+	}
+	for _, u := range c.URIs {
+		names = append(names, u.String())
+	}
+	return names
+}

@@ -1,0 +1,245 @@
+// Package oauth checks the signed tokens of an identity provider (RFC 7519), with the keys that it publishes (RFC 7517).
+//
+// The keys are fetched when the Checker runs, again after a time, and when a token is signed with one that is not known, but not more often than every ten
+// seconds for that reason. While they cannot be fetched, the last ones serve. Only signatures of key pairs count: a token without one, or one that is signed
+// with a shared secret, is refused.
+//
+// A Checker has one goroutine, that of Run. Its keys are under a mutex, which is not held during a fetch.
+package oauth
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// Options say where the keys are and what a token must say.
+type Options struct {
+	URL          string                 // http:, https: or file:
+	Allowed      func(url string) error // whether keys may come from there; asked for redirections too
+	Issuer       string                 // "": any
+	Audience     []string               // one of them; none: any
+	SubjectClaim string                 // which claim names the user
+	Skew         time.Duration          // how far clocks may differ
+
+	Refresh            time.Duration // how often the keys are fetched
+	Retry, LongestWait time.Duration // pauses after a failure: the first, which doubles, and the longest
+
+	Clock  clock.Clock
+	FS     vfs.FS
+	Logger *slog.Logger
+}
+
+const (
+	fetchTimeout = 10 * time.Second
+	// askEvery is the shortest time between two fetches for the sake of unknown keys.
+	askEvery = 10 * time.Second
+	maxKeys  = 1 << 20 // bytes
+)
+
+// Checker checks tokens.
+type Checker struct {
+	o      Options
+	client http.Client
+	wake   chan struct{} // has a token when an unknown key is asked for
+
+	mu      sync.Mutex
+	keys    []jose.JSONWebKey
+	fetches int           // that have ended
+	running chan struct{} // closed when the fetch under way has ended; nil without one
+	next    chan struct{} // closed when the next fetch that begins has ended
+	asked   time.Time     // when an unknown key was last asked for
+	pending bool          // and no fetch has begun since
+	failed  bool          // the last fetch has failed, so that newer keys may not be known
+}
+
+// New returns a Checker without keys.
+func New(o Options) *Checker {
+	c := &Checker{o: o, wake: make(chan struct{}, 1), next: make(chan struct{})}
+	c.client = http.Client{Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+		if len(via) > 3 {
+			return errors.New("too many redirections")
+		}
+		return o.Allowed(r.URL.String())
+	}}
+	c.client.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	return c
+}
+
+// ErrUndecided: a token could not be checked, because this node has no keys yet, or no time. It may be good.
+var ErrUndecided = errors.New("oauth: a token cannot be checked now")
+
+// Check returns what a token says, or why it is refused. It may wait for keys. inTurn, if not nil, calls a function that occupies a processor.
+func (c *Checker) Check(ctx context.Context, token string, inTurn func(func()) error) (Token, error) {
+	var claims []byte
+	// Keys that came while the token was checked may have the missing one; then there is still a fetch to ask for.
+	for range 3 {
+		c.mu.Lock()
+		keys, fetches := c.keys, c.fetches
+		c.mu.Unlock()
+		var err error
+		look := func() { claims, err = verify(token, keys) }
+		if inTurn == nil {
+			look()
+		} else if err := inTurn(look); err != nil {
+			return Token{}, fmt.Errorf("%w: %w", ErrUndecided, err)
+		}
+		if err == nil {
+			return c.o.check(claims, c.o.Clock.NowMillis())
+		}
+		if !errors.Is(err, errNoKey) {
+			return Token{}, err
+		}
+		newer := c.newer(fetches)
+		if newer == nil {
+			return Token{}, c.unknownKey()
+		}
+		select {
+		case <-newer:
+		case <-ctx.Done():
+			return Token{}, fmt.Errorf("%w: %w", ErrUndecided, ctx.Err())
+		}
+	}
+	return Token{}, c.unknownKey()
+}
+
+// unknownKey is the error of a token whose key is not among those that this node has. The provider may have others, if they could not be fetched.
+func (c *Checker) unknownKey() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failed || len(c.keys) == 0 {
+		return fmt.Errorf("%w: the identity provider's keys have not come yet", ErrUndecided)
+	}
+	return errNoKey
+}
+
+var closed = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+// newer returns what is closed when there may be other keys than after that many fetches, and has them fetched for it. It is nil if they were a moment ago.
+func (c *Checker) newer(fetches int) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.fetches != fetches:
+		return closed
+	case c.pending:
+		return c.next
+	case !c.asked.IsZero() && time.Since(c.asked) < askEvery:
+		return c.running
+	}
+	c.asked, c.pending = time.Now(), true
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+	return c.next
+}
+
+// Run fetches the keys until ctx ends.
+func (c *Checker) Run(ctx context.Context) error {
+	pause := time.Duration(0)
+	for {
+		wait := max(c.o.Refresh, time.Second)
+		if err := c.fetch(ctx); err != nil && ctx.Err() == nil {
+			if pause == 0 {
+				from, _ := url.Parse(c.o.URL)
+				c.o.Logger.Warn("the keys of the identity provider cannot be fetched; the last ones serve", "url", from.Redacted(), "error", err)
+			}
+			pause = min(max(2*pause, c.o.Retry, time.Millisecond), max(c.o.LongestWait, time.Millisecond))
+			wait = pause
+		} else {
+			pause = 0
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-c.wake:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// fetch replaces the keys, and wakes who waits for them also after a failure.
+func (c *Checker) fetch(ctx context.Context) error {
+	c.mu.Lock()
+	ended := c.next
+	c.running, c.next, c.pending = ended, make(chan struct{}), false
+	c.mu.Unlock()
+	keys, err := c.read(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failed = err != nil; !c.failed {
+		c.keys = keys
+	}
+	c.fetches++
+	c.running = nil
+	close(ended)
+	return err
+}
+
+func (c *Checker) read(ctx context.Context) ([]jose.JSONWebKey, error) {
+	content, err := c.content(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Keys of a kind that is not known here are left out: a provider may have them for others.
+	var set struct{ Keys []json.RawMessage }
+	if err := json.Unmarshal(content, &set); err != nil {
+		return nil, fmt.Errorf("it is no list of keys: %w", err)
+	}
+	var keys []jose.JSONWebKey
+	for _, raw := range set.Keys {
+		var k jose.JSONWebKey
+		if json.Unmarshal(raw, &k) == nil && k.IsPublic() && k.Valid() && k.Use != "enc" {
+			keys = append(keys, k)
+		}
+	}
+	if len(keys) == 0 {
+		return nil, errors.New("it has no public key for signatures")
+	}
+	return slices.Clip(keys), nil
+}
+
+func (c *Checker) content(ctx context.Context) ([]byte, error) {
+	u, err := url.Parse(c.o.URL)
+	if err != nil {
+		return nil, errors.New("the URL cannot be read") // err has its text, and so perhaps a password
+	}
+	if u.Scheme == "file" {
+		return vfs.ReadNamed(c.o.FS, u.Path, maxKeys)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.o.URL, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the answer is %s", resp.Status)
+	}
+	content, err := io.ReadAll(io.LimitReader(resp.Body, maxKeys+1))
+	if err == nil && len(content) > maxKeys {
+		err = errors.New("the answer is too long")
+	}
+	return content, err
+}

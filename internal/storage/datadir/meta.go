@@ -1,0 +1,187 @@
+// Package datadir keeps the files that say something of a data directory as a whole: whose it is, that a process uses it, whether the last
+// stop was clean, and the space that is kept for a full disk. docs/reference/formats/data-directory.md describes them.
+package datadir
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// metaName is the file that tells whose the directory is.
+const metaName = "meta.properties"
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+var (
+	// ErrNoMeta: the directory has no meta.properties and no data.
+	ErrNoMeta = errors.New("storage: no meta.properties")
+	// ErrIdentity: the data directory is not the one that was meant.
+	ErrIdentity = errors.New("storage: wrong data directory")
+)
+
+// Founder is a node that founded the cluster, with the data directory it had.
+type Founder struct {
+	NodeID      int32
+	DirectoryID [16]byte
+}
+
+// Meta is the identity of a data directory: the content of meta.properties.
+type Meta struct {
+	NodeID      int32
+	ClusterID   string // empty until the cluster is founded
+	DirectoryID [16]byte
+	Founders    []Founder // empty until the cluster is founded
+	Joined      bool      // the node was added to the cluster with this directory, and did not found it
+	Generation  uint64    // of the cluster; it rises with each recovery; 0 and 1 stand for the one that it was founded in
+}
+
+// encode writes Kafka's properties, the founders, and a checksum of all lines above it.
+func (m *Meta) encode() []byte {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# whose data this is; do not edit\nversion=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n", m.NodeID, m.ClusterID, encodeID(m.DirectoryID))
+	founders := make([]string, len(m.Founders))
+	for i, f := range m.Founders {
+		founders[i] = fmt.Sprintf("%d@%s", f.NodeID, encodeID(f.DirectoryID))
+	}
+	fmt.Fprintf(&b, "founders=%s\n", strings.Join(founders, ","))
+	if m.Joined {
+		b.WriteString("joined=true\n")
+	}
+	if m.Generation > 1 {
+		fmt.Fprintf(&b, "generation=%d\n", m.Generation)
+	}
+	body := b.String()
+	return fmt.Appendf([]byte(body), "crc32c=%08x\n", crc32.Checksum([]byte(body), castagnoli))
+}
+
+func decodeMeta(p []byte) (*Meta, error) {
+	text := string(p)
+	body, sum, ok := strings.Cut(text, "crc32c=")
+	if want := fmt.Sprintf("%08x\n", crc32.Checksum([]byte(body), castagnoli)); !ok || sum != want {
+		return nil, errors.New("its checksum does not match: it was edited or damaged")
+	}
+	fields := map[string]string{}
+	for line := range strings.Lines(body) {
+		if name, value, ok := strings.Cut(strings.TrimSuffix(line, "\n"), "="); ok {
+			fields[name] = value
+		}
+	}
+	if v := fields["version"]; v != "1" {
+		return nil, fmt.Errorf("it has version %q, this program reads 1", v)
+	}
+	m := &Meta{ClusterID: fields["cluster.id"], Joined: fields["joined"] == "true"}
+	var err error
+	if m.NodeID, err = decodeNodeID(fields["node.id"]); err != nil {
+		return nil, err
+	}
+	if m.DirectoryID, err = decodeID(fields["directory.id"]); err != nil {
+		return nil, err
+	}
+	for founder := range strings.SplitSeq(fields["founders"], ",") {
+		if founder == "" {
+			continue
+		}
+		node, directory, _ := strings.Cut(founder, "@")
+		var f Founder
+		if f.NodeID, err = decodeNodeID(node); err != nil {
+			return nil, err
+		}
+		if f.DirectoryID, err = decodeID(directory); err != nil {
+			return nil, err
+		}
+		m.Founders = append(m.Founders, f)
+	}
+	if text, ok := fields["generation"]; ok {
+		if m.Generation, err = strconv.ParseUint(text, 10, 64); err != nil {
+			return nil, fmt.Errorf("%q is no generation", text)
+		}
+	}
+	return m, nil
+}
+
+func encodeID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+func decodeID(text string) (id [16]byte, err error) {
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(raw) != len(id) {
+		return id, fmt.Errorf("%q is no id", text)
+	}
+	copy(id[:], raw)
+	return id, nil
+}
+
+func decodeNodeID(text string) (int32, error) {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("%q is no node id", text)
+	}
+	return int32(n), nil
+}
+
+// LoadMeta reads meta.properties. The error wraps ErrNoMeta if the directory is fresh, or not there, and ErrIdentity if the file is
+// damaged, or missing where there is data.
+func LoadMeta(fsys vfs.FS, dir string) (*Meta, error) {
+	path := filepath.Join(dir, metaName)
+	p, err := vfs.ReadFile(fsys, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, noMeta(fsys, dir)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the identity of the data directory: %w", err)
+	}
+	m, err := decodeMeta(p)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s cannot be read: %w; restore it from a backup, or begin with an empty data directory", ErrIdentity, path, err)
+	}
+	return m, nil
+}
+
+// noMeta is the error of a directory without meta.properties.
+func noMeta(fsys vfs.FS, dir string) error {
+	infos, err := fsys.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read the data directory: %w", err)
+	}
+	i := slices.IndexFunc(infos, func(info vfs.FileInfo) bool {
+		if info.IsDir {
+			_, _, ok := ParseLogName(info.Name)
+			return ok
+		}
+		return info.Name == cleanName
+	})
+	if i >= 0 {
+		return fmt.Errorf("%w: %s has data (%s) but no %s, so it is not known whose it is; restore that file, or name another data directory (--data-dir)",
+			ErrIdentity, dir, infos[i].Name, metaName)
+	}
+	return fmt.Errorf("%w in %s", ErrNoMeta, dir)
+}
+
+// SaveMeta writes meta.properties, durably.
+func SaveMeta(fsys vfs.FS, dir string, m *Meta) error {
+	if err := vfs.ReplaceFileDurable(fsys, filepath.Join(dir, metaName), m.encode()); err != nil {
+		return fmt.Errorf("write the identity of the data directory: %w", err)
+	}
+	return nil
+}
+
+// ParseLogName returns the topic and the partition of a log's directory, which is named topic-partition.
+func ParseLogName(name string) (topic string, partition int32, ok bool) {
+	i := strings.LastIndexByte(name, '-')
+	if i <= 0 {
+		return "", 0, false
+	}
+	n, err := strconv.ParseUint(name[i+1:], 10, 31)
+	if err != nil || strconv.FormatUint(n, 10) != name[i+1:] {
+		return "", 0, false
+	}
+	return name[:i], int32(n), true
+}

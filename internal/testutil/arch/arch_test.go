@@ -1,0 +1,324 @@
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+)
+
+const module = "github.com/chronik-stream/chronik/"
+
+// levels holds the import level of every package: a package imports only packages of lower levels.
+var levels = map[string]int{
+	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0,
+	"internal/platform/accept": 0, "internal/security/acl": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
+
+	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1,
+
+	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2,
+	"internal/raftrpc": 2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
+
+	"internal/replica": 3, "internal/coordinator/group": 3,
+
+	"internal/cluster": 4, "internal/replication": 4,
+
+	"internal/admin": 5, "internal/broker": 5, "internal/cli/properties": 5,
+
+	"internal/node": 6, "internal/cli/command": 6,
+
+	"internal/testutil/testcluster": 7, "internal/cli/admin": 7, "internal/cli/cert": 7, "internal/cli/records": 7, "internal/cli/offline": 7,
+
+	"internal/cli/bench": 8, "internal/cli/demo": 8,
+
+	"internal/cli": 9,
+
+	"cmd/chronik-server": 10,
+}
+
+// testOnly packages may be imported by test files and by each other alone.
+var testOnly = []string{"internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
+
+// same lists the few imports within one level, each with its reason.
+var same = map[string]string{
+	"proto/cluster/v1 -> proto/metadata/v1": "an answer may carry a record",
+	"proto/metadata/v1 -> proto/cluster/v1": "a stored result of a command is the answer that was given",
+}
+
+// outside lists the packages that may import a library or standard package; no others may.
+var outside = []struct {
+	path string // import path, or its prefix with a trailing slash
+	in   []string
+}{
+	{"github.com/hashicorp/raft-boltdb/", []string{"internal/raftstore"}},
+	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
+	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
+	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster"}},
+	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/replication", "internal/metadata", "internal/cluster"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/cli/"}},
+	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/"}},
+	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/"}},
+	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/"}},
+	{"golang.org/x/oauth2", []string{"internal/cli/properties"}},
+	{"github.com/HdrHistogram/", []string{"internal/cli/bench"}},
+	{"github.com/spf13/", []string{"internal/cli", "internal/cli/", "cmd/"}},
+	{"go.yaml.in/yaml/", []string{"internal/config", "internal/cli/command"}},
+	{"software.sslmate.com/src/go-pkcs12", []string{"internal/security/certs"}},
+	{"github.com/go-jose/go-jose/", []string{"internal/security/oauth"}},
+	{"github.com/golang-jwt/jwt/", []string{"internal/security/oauth"}},
+	{"github.com/pavlo-v-chernykh/keystore-go/", []string{"internal/security/certs"}},
+	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/admin"}},
+	{"github.com/pierrec/lz4/", []string{"internal/record"}},
+	{"golang.org/x/text/", []string{"internal/platform/text"}},
+	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/listener", "internal/rpc", "internal/cli"}},
+	{"testing", []string{"internal/testutil/testcluster", "internal/security/certs/certstest", "internal/testutil/mutanttest"}},
+}
+
+// osFiles are the calls of package os that touch files; they belong to vfs.
+var osFiles = []string{
+	"Open", "OpenFile", "Create", "CreateTemp", "Mkdir", "MkdirAll", "MkdirTemp", "Remove", "RemoveAll", "Rename",
+	"ReadFile", "WriteFile", "ReadDir", "Stat", "Lstat", "Truncate", "Chmod", "Link", "Symlink", "DirFS",
+}
+
+// osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
+var osAllowed = []string{
+	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/cli/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
+}
+
+const (
+	maxFile = 600 // lines
+	maxFunc = 80  // lines
+	// reasonMark, in a comment in the first 20 lines of a file or in a function's doc, gives the reason for a longer one.
+	reasonMark = "long because: "
+)
+
+type source struct {
+	pkg  string // directory below the top, with slashes
+	name string
+	ast  *ast.File
+	fset *token.FileSet
+	text string
+}
+
+// parsed reads and parses everything once for all tests.
+var parsed = sync.OnceValues(func() ([]source, error) {
+	top, err := filepath.Abs("../../..")
+	if err != nil {
+		return nil, err
+	}
+	var all []source
+	for _, dir := range []string{"cmd", "internal", "proto"} {
+		err := filepath.WalkDir(filepath.Join(top, dir), func(p string, d fs.DirEntry, err error) error {
+			// The rules are for the product's files; what is generated is long by nature.
+			if err != nil || d.IsDir() || !strings.HasSuffix(p, ".go") || strings.HasSuffix(p, "_test.go") || strings.HasSuffix(p, ".pb.go") {
+				return err
+			}
+			text, err := os.ReadFile(p)
+			if err != nil {
+				return err
+			}
+			fset := token.NewFileSet()
+			f, err := parser.ParseFile(fset, p, text, parser.ParseComments)
+			if err != nil {
+				return err
+			}
+			rel, err := filepath.Rel(top, p)
+			if err != nil {
+				return err
+			}
+			all = append(all, source{pkg: filepath.ToSlash(filepath.Dir(rel)), name: filepath.ToSlash(rel), ast: f, fset: fset, text: string(text)})
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+})
+
+func sources(t *testing.T) []source {
+	t.Helper()
+	all, err := parsed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(all) == 0 {
+		t.Fatal("no sources found: the test looks in the wrong place")
+	}
+	return all
+}
+
+func in(pkg string, list []string) bool {
+	for _, p := range list {
+		if pkg == p || strings.HasSuffix(p, "/") && strings.HasPrefix(pkg, p) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestImportsPointDown(t *testing.T) {
+	for _, s := range sources(t) {
+		if s.pkg == "internal/testutil/arch" {
+			continue
+		}
+		from, ok := levels[s.pkg]
+		if !ok {
+			t.Errorf("%s: package %s has no import level: add it to levels, and a line in docs/ARCHITECTURE.md", s.name, s.pkg)
+			continue
+		}
+		for _, imp := range s.ast.Imports {
+			path, _ := strconv.Unquote(imp.Path.Value)
+			to, own := strings.CutPrefix(path, module)
+			if !own {
+				continue
+			}
+			level, ok := levels[to]
+			if !ok {
+				t.Errorf("%s imports %s, which has no import level", s.name, to)
+				continue
+			}
+			if slices.Contains(testOnly, to) && !slices.Contains(testOnly, s.pkg) {
+				t.Errorf("%s: product code imports %s, which is for tests", s.name, to)
+			}
+			if _, excused := same[s.pkg+" -> "+to]; level > from || level == from && !excused {
+				t.Errorf("%s: %s (level %d) imports %s (level %d)", s.name, s.pkg, from, to, level)
+			}
+		}
+	}
+}
+
+// TestThePageHasTheLevels compares the table of packages in docs/ARCHITECTURE.md with levels.
+func TestThePageHasTheLevels(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string]int{}
+	for line := range strings.Lines(string(page)) {
+		cells := strings.Split(line, "|")
+		if len(cells) < 4 {
+			continue
+		}
+		level, err := strconv.Atoi(strings.TrimSpace(cells[1]))
+		if err != nil {
+			continue
+		}
+		for name := range strings.SplitSeq(cells[2], ",") {
+			listed[strings.Trim(name, " `")] = level
+		}
+	}
+	if !maps.Equal(listed, levels) {
+		for name, level := range levels {
+			if at, ok := listed[name]; !ok || at != level {
+				t.Errorf("docs/ARCHITECTURE.md has no row for %s with the level %d", name, level)
+			}
+		}
+		for name := range listed {
+			if _, ok := levels[name]; !ok {
+				t.Errorf("docs/ARCHITECTURE.md has a row for %s, which has no import level", name)
+			}
+		}
+	}
+}
+
+// TestThePageNamesWhatIsThere looks for the files and functions that the steps in docs/ARCHITECTURE.md name: each is in a package of its row.
+func TestThePageNamesWhatIsThere(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	quoted := regexp.MustCompile("`([^`]+)`")
+	named := 0
+	for line := range strings.Lines(string(page)) {
+		cells := strings.Split(line, "|")
+		if len(cells) != 5 || !strings.Contains(cells[3], ".go") {
+			continue
+		}
+		for _, where := range quoted.FindAllStringSubmatch(cells[3], -1) {
+			named++
+			file, name, _ := strings.Cut(where[1], ": ")
+			found := false
+			for _, pkg := range quoted.FindAllStringSubmatch(cells[2], -1) {
+				source, err := os.ReadFile("../../../" + pkg[1] + "/" + file)
+				found = found || err == nil && strings.Contains(string(source), name[strings.LastIndex(name, ".")+1:]+"(")
+			}
+			if !found {
+				t.Errorf("docs/ARCHITECTURE.md names %s, which is in none of %s", where[1], strings.TrimSpace(cells[2]))
+			}
+		}
+	}
+	if named < 10 {
+		t.Errorf("%d files are named: the test looks in the wrong place", named)
+	}
+}
+
+func TestOutsideImports(t *testing.T) {
+	for _, s := range sources(t) {
+		for _, imp := range s.ast.Imports {
+			path, _ := strconv.Unquote(imp.Path.Value)
+			for _, r := range outside {
+				match := path == r.path || strings.HasSuffix(r.path, "/") && strings.HasPrefix(path, r.path)
+				if match && !in(s.pkg, r.in) {
+					t.Errorf("%s imports %s, which may be used in %v only", s.name, path, r.in)
+				}
+			}
+		}
+	}
+}
+
+func TestFilesAndClocksOnlyThroughVFSAndClock(t *testing.T) {
+	for _, s := range sources(t) {
+		ast.Inspect(s.ast, func(n ast.Node) bool {
+			sel, ok := n.(*ast.SelectorExpr)
+			if !ok {
+				return true
+			}
+			if x, ok := sel.X.(*ast.Ident); ok && x.Name == "os" && x.Obj == nil &&
+				slices.Contains(osFiles, sel.Sel.Name) && !in(s.pkg, osAllowed) {
+				t.Errorf("%s: os.%s: files are reached through vfs", s.fset.Position(n.Pos()), sel.Sel.Name)
+			}
+			if strings.HasPrefix(sel.Sel.Name, "Unix") && s.pkg != "internal/platform/clock" {
+				if call, ok := sel.X.(*ast.CallExpr); ok {
+					if f, ok := call.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Now" {
+						if x, ok := f.X.(*ast.Ident); ok && x.Name == "time" {
+							t.Errorf("%s: the wall clock is read through package clock", s.fset.Position(n.Pos()))
+						}
+					}
+				}
+			}
+			return true
+		})
+	}
+}
+
+func TestNothingGrowsWithoutAReason(t *testing.T) {
+	for _, s := range sources(t) {
+		lines := strings.Split(s.text, "\n")
+		if n := len(lines); n > maxFile && !strings.Contains(strings.Join(lines[:20], "\n"), reasonMark) {
+			t.Errorf("%s has %d lines, more than %d: split it, or give the reason after \"long because: \" at its top", s.name, n, maxFile)
+		}
+		for _, d := range s.ast.Decls {
+			f, ok := d.(*ast.FuncDecl)
+			if !ok {
+				continue
+			}
+			n := s.fset.Position(f.End()).Line - s.fset.Position(f.Pos()).Line + 1
+			if n > maxFunc && !strings.Contains(f.Doc.Text(), reasonMark) {
+				t.Errorf("%s: %s has %d lines, more than %d", s.fset.Position(f.Pos()), f.Name.Name, n, maxFunc)
+			}
+		}
+	}
+}
