@@ -45,7 +45,7 @@ java: ## fetches what test/clients/java/pom.xml names (needs a JDK and Maven)
 	cd test/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .
 
 mutants: ## deliberate bugs, each of which the tests must notice
-	CHRONIK_MUTANTS=$${CHRONIK_MUTANTS:-1} $(GO) test -count=1 -timeout 45m -tags '$(TAGS),mutant' -run 'TestMutant' -v ./internal/...
+	CHRONIK_MUTANTS=$${CHRONIK_MUTANTS:-1} $(GO) test -count=1 -timeout 45m -run 'TestMutantsAreCaught' -v ./test/mutants
 
 FUZZTIME ?= 10s
 FUZZDIRS ?= internal

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -332,7 +331,7 @@ func (set *fetchSet) settleSession() {
 	kept := set.scratch[:0]
 	for _, gave := range []bool{false, true} {
 		for _, f := range set.toRead {
-			if f.forgotten || (f.bytes > 0) != (gave != invariant.Mutant("broker-session-no-rotation")) {
+			if f.forgotten || (f.bytes > 0) != gave {
 				continue
 			}
 			if f.bytes > 0 || f.result.Code != codeNone || f.want.Offset < f.result.HighWatermark {

@@ -396,7 +396,7 @@ func (s *session) appendGroup(g *appendGroup) {
 		default:
 			res := &r.results[position]
 			res.BaseOffset, res.LogAppendTime, res.LogStart = a.BaseOffset, a.LogAppendTime, a.LogStart
-			if r.body.Acks != acksNone && !(a.Duplicate && invariant.Mutant("broker-duplicate-acked-at-once")) {
+			if r.body.Acks != acksNone {
 				r.targets = append(r.targets, target{g.partition, replica.NextOffset(a), position})
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
@@ -28,7 +27,7 @@ const (
 )
 
 func (g *granted) has(by *acl.Edition, byID bool, topic []byte) bool {
-	if g.by != by && !invariant.Mutant("broker-rights-outlive-acls") || g.byID != byID {
+	if g.by != by || g.byID != byID {
 		*g = granted{by: by, byID: byID}
 		return false
 	}

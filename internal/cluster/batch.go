@@ -7,7 +7,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/quota"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -112,7 +111,7 @@ func mutations(client *quota.Client, cmd *clusterv1.Command) *controller.Mutatio
 // registrations of other brokers may follow: the draft has no epoch for the new broker yet,
 // and a command that copies the epoch must not see that.
 func (b *batch) admits(cmd *clusterv1.Command) bool {
-	if len(b.registered) == 0 || invariant.Mutant("cluster-two-registrations-at-once") {
+	if len(b.registered) == 0 {
 		return true
 	}
 	r, ok := cmd.Kind.(*clusterv1.Command_RegisterBroker)

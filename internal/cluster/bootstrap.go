@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -199,7 +198,7 @@ func (b *bootstrap) join(h *clusterv1.Hello) ([]metadata.Founder, error) {
 		return nil, fatalf(ReasonUnwanted, "node %d is no founder of the cluster %s that its peer, node %d, belongs to (founders: %s); "+
 			"to add it to that cluster, start it with --join and the address of a member in place of --peers; else correct --node-id or --peers",
 			b.node, h.GetClusterId(), h.GetNodeId(), idList(founderIDs(founders)))
-	case founders[at].Directory != b.directory && !invariant.Mutant("cluster-wiped-disk-votes"):
+	case founders[at].Directory != b.directory:
 		return nil, fatalf(ReasonNotMember, "node %d founded the cluster %s with the data directory %s, and this one is %s, which is empty: "+
 			"if the volume is not mounted, mount it; if the disk is lost for good, start the node with --replace-disk",
 			b.node, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.directory))

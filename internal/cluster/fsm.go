@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // errFenced is the result of an entry that was decided in another term than the one it
@@ -76,7 +75,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	// it again in term T+2. Raft then stores the entry in term T+2, but other entries have
 	// changed the image on which it was decided. Every node sees the same two terms and drops
 	// the entry.
-	if e.GetTerm() != l.Term && !invariant.Mutant("cluster-no-term-fence") {
+	if e.GetTerm() != l.Term {
 		f.m.fencedEntries.Inc()
 		return applied{image: from, err: errFenced}
 	}

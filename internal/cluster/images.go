@@ -73,7 +73,7 @@ func (i *images) publish(from, img *metadata.Image, delta *metadata.Delta) {
 	} else if invariant.Enabled {
 		invariant.Check(d.sum == img.Digest(), "replay-is-deterministic", "a replay made another image of index %d", img.Index())
 	}
-	if img.Index() <= i.latest.Index() && !invariant.Mutant("cluster-image-goes-back") {
+	if img.Index() <= i.latest.Index() {
 		return // replayed, or restored from an older snapshot
 	}
 	switch {

@@ -3,8 +3,6 @@ package cluster
 import (
 	"context"
 	"sync"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // resultRing is how many results of one node's commands the image keeps. A retry is
@@ -31,7 +29,7 @@ func newSequences() *sequences {
 func (s *sequences) acquire(ctx context.Context) (uint64, error) {
 	for {
 		s.mu.Lock()
-		if s.next-s.low < resultRing || invariant.Mutant("cluster-no-window") {
+		if s.next-s.low < resultRing {
 			n := s.next
 			s.next++
 			s.outstanding[n] = struct{}{}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -381,7 +380,7 @@ func (s *sessions) tick(now time.Time) {
 	if s.lead == nil {
 		return
 	}
-	if late > lateTick && !invariant.Mutant("cluster-pause-fences") {
+	if late > lateTick {
 		level := slog.LevelDebug
 		if late > warnLate {
 			level = slog.LevelWarn
@@ -420,7 +419,7 @@ func (s *sessions) tick(now time.Time) {
 // node's network.
 func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 	for _, x := range ended {
-		if 2*len(ended) > unfenced && !x.extended && !invariant.Mutant("cluster-no-grace") {
+		if 2*len(ended) > unfenced && !x.extended {
 			x.extended = true
 			x.ends = now.Add(s.o.Timing.Beat)
 			continue

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -70,9 +69,6 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 			return nil, c.unanswered(ctx, last)
 		}
 		c.m.submitRetries.Inc()
-		if invariant.Mutant("cluster-new-request-id") {
-			cmd.RequestId.Sequence += 1 << 20
-		}
 	}
 }
 
@@ -127,7 +123,7 @@ func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.Timing.CatchUp)
 	defer cancel()
 	defer context.AfterFunc(c.runCtx, cancel)()
-	if !invariant.Mutant("cluster-answers-before-its-image") && c.images.awaitIndex(ctx, index) != nil {
+	if c.images.awaitIndex(ctx, index) != nil {
 		c.m.catchUpMissed.Inc()
 	}
 }

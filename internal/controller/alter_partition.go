@@ -6,7 +6,6 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // alterPartition changes the ISRs of partitions as their leader asks. A refusal concerns only its own partition.
@@ -60,9 +59,6 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 	r := changeRecord(id, p, *n)
 	if !d.fits(r) {
 		d.more = false // a command that is decided again would find the partitions before this one changed
-		if invariant.Mutant("controller-answers-uncommitted-isr") {
-			return n, metadata.CodeNone
-		}
 		return nil, metadata.CodeRequestTimedOut
 	}
 	d.emitAndApply(r)
@@ -85,7 +81,7 @@ func (d *decision) askedISR(p *metadata.Partition, members []*clusterv1.AlterPar
 		return nil, metadata.CodeInvalidRequest
 	}
 	for _, m := range members {
-		if !d.mayJoin(p, m) && !invariant.Mutant("controller-fenced-joins-isr") {
+		if !d.mayJoin(p, m) {
 			return nil, metadata.CodeIneligibleReplica
 		}
 	}

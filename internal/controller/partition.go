@@ -82,7 +82,7 @@ func (e election) next(p *metadata.Partition) (n metadata.Partition, changed boo
 	if n.Leader == p.Leader && !unclean && slices.Equal(n.ISR, p.ISR) && slices.Equal(n.ELR, p.ELR) && slices.Equal(n.LastKnownELR, p.LastKnownELR) {
 		return n, false
 	}
-	if (n.Leader != p.Leader || unclean) && !invariant.Mutant("controller-keeps-leader-epoch") {
+	if n.Leader != p.Leader || unclean {
 		n.LeaderEpoch++
 	}
 	n.PartitionEpoch++
@@ -93,7 +93,7 @@ func (e election) next(p *metadata.Partition) (n metadata.Partition, changed boo
 // some, unless the partition is durable. The only replica of a partition stays: what it has lost is nowhere else.
 func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	members = without(members, func(b int32) bool { return e.lost(p, b) })
-	if len(p.Replicas) == 1 || e.minISR == 0 && len(members) == 1 || invariant.Mutant("controller-keeps-unclean-member") {
+	if len(p.Replicas) == 1 || e.minISR == 0 && len(members) == 1 {
 		return members
 	}
 	return without(members, func(b int32) bool {
@@ -151,13 +151,13 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 
 // givenUp reports whether p's leader, which is absent, loses the leadership because a member of the ISR returns.
 func (e election) givenUp(p *metadata.Partition) bool {
-	return e.absent[p.Leader] && p.Leader != e.returned && slices.Contains(p.ISR, e.returned) && !invariant.Mutant("controller-keeps-absent-leader")
+	return e.absent[p.Leader] && p.Leader != e.returned && slices.Contains(p.ISR, e.returned)
 }
 
 // complete returns the one of there, the available members of ISR and ELR, that has all records. Further ones are down. While it is not known which one has,
 // nobody leads. After a while the best of there is taken, and may lack records. Where any replica may lead, nobody is waited for.
 func (e election) complete(p *metadata.Partition, there []int32, down int) (leader int32, unclean bool) {
-	if e.logEnds == nil || len(there)+down == 1 || invariant.Mutant("controller-compares-no-logs") {
+	if e.logEnds == nil || len(there)+down == 1 {
 		return there[0], false
 	}
 	q := Inquiry{Replicas: there, Members: true, Patient: !e.unclean, Down: down}
@@ -278,9 +278,6 @@ func (e election) eligible(p *metadata.Partition, isr, elr []int32) (list []int3
 // election returns an election for p, a state of a partition of t.
 func (d *decision) election(t *metadata.Topic, p *metadata.Partition) election {
 	e := election{broker: d.img.Broker, absent: d.env.Absent, unclean: d.uncleanElection(t), dropped: d.dropped, returned: d.returned, rolledBack: d.rolledBack}
-	if invariant.Mutant("controller-counts-on-absent") {
-		e.absent = nil
-	}
 	if d.img.Replicates() {
 		e.minISR = d.img.MinISR(t, p)
 	}

@@ -198,9 +198,6 @@ func (s *shard[M]) load(ctx context.Context) error {
 	tail := make(chan error, 1)
 	err := s.log.Load(ctx, s.epoch, func(rec Record) error {
 		n++
-		if invariant.Mutant("coordinator-answers-unloaded") {
-			return nil
-		}
 		return m.Apply(rec)
 	}, func(err error) { tail <- err })
 	if err != nil {
@@ -329,7 +326,7 @@ func (s *shard[M]) carryOut(now Now, res Result) error {
 		}
 	}
 	b := s.addToBatch(res)
-	if b == nil || res.Stateless || res.Reads && (b == s.tail || !s.log.Commits()) || invariant.Mutant("coordinator-answers-before-commit") {
+	if b == nil || res.Stateless || res.Reads && (b == s.tail || !s.log.Commits()) {
 		release(res.Replies, nil)
 		return nil
 	}

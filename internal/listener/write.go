@@ -4,8 +4,6 @@ import (
 	"errors"
 	"os"
 	"time"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // shortGrace takes the place of frameGrace for large responses while memory is short.
@@ -121,7 +119,7 @@ func (c *Client) takeDoneLocked() bool {
 	}
 	first, last := c.head, c.head
 	n, size := int32(1), first.size()
-	for last.next != nil && (last.next.done || invariant.Mutant("listener-no-order")) {
+	for last.next != nil && last.next.done {
 		last = last.next
 		n++
 		size += last.size()

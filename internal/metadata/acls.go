@@ -7,7 +7,6 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -27,7 +26,7 @@ func (d *Draft) removeACL(r *clusterv1.Acl) {
 }
 
 func (d *Draft) ownACLs() *acl.Set {
-	if !d.cloned.acls && (d.img.acls == nil || !invariant.Mutant("metadata-published-acls-change")) {
+	if !d.cloned.acls {
 		d.img.acls, d.cloned.acls = d.img.acls.Clone(), true
 	}
 	return d.img.acls

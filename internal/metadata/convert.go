@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -35,13 +34,6 @@ func idBytes(ids []ID) [][]byte {
 
 // sortedIDs converts ids, sorts them and removes duplicates.
 func sortedIDs(list [][]byte) []ID {
-	if invariant.Mutant("metadata-apply-iterates-map") {
-		set := map[ID]struct{}{}
-		for _, id := range list {
-			set[toID(id)] = struct{}{}
-		}
-		return slices.Collect(maps.Keys(set))
-	}
 	ids := toIDs(list, len(list))
 	slices.SortFunc(ids, compareID)
 	return slices.Compact(ids)

@@ -11,7 +11,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
@@ -93,9 +92,6 @@ func (i *Image) topicRecords(yield func(*Record) bool) bool {
 	for t := range i.Topics() {
 		for _, p := range t.Partitions {
 			r := PartitionRecord(t.ID, p)
-			if invariant.Mutant("metadata-snapshot-forgets-partition-epoch") {
-				r.GetPartition().PartitionEpoch = 0
-			}
 			if !yield(r) {
 				return false
 			}

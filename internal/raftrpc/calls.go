@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -257,7 +256,7 @@ const (
 func (i *Instance) trim(args *raft.AppendEntriesRequest) (size int) {
 	for k, e := range args.Entries {
 		n := len(e.Data) + len(e.Extensions) + entryOverhead
-		if size+n > maxAppend && k > 0 && !invariant.Mutant("raftrpc-no-trim") {
+		if size+n > maxAppend && k > 0 {
 			args.Entries = args.Entries[:k]
 			i.t.o.Metrics.trimmed.Inc()
 			break

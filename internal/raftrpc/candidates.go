@@ -2,8 +2,6 @@ package raftrpc
 
 import (
 	"github.com/hashicorp/raft"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // A candidate asks the voters of the newest configuration in its own log. A node that is asked may have an older one, in which the candidate has no vote yet,
@@ -16,7 +14,7 @@ import (
 
 // hideVoter has raft decide about a request for a vote whoever asks: raft looks for the id only if there is one.
 func hideVoter(req *raft.RequestVoteRequest) {
-	if !req.LeadershipTransfer && !invariant.Mutant("raftrpc-refuses-new-voters") {
+	if !req.LeadershipTransfer {
 		req.ID = nil
 	}
 }
@@ -24,7 +22,7 @@ func hideVoter(req *raft.RequestVoteRequest) {
 // hidePreVoter does the same for a pre-vote. There raft always looks for the id, so it gets that of a node which votes by the newest configuration here.
 func (i *Instance) hidePreVoter(req *raft.RequestPreVoteRequest) {
 	r := i.raft.Load()
-	if r == nil || invariant.Mutant("raftrpc-refuses-new-voters") {
+	if r == nil {
 		return
 	}
 	for _, s := range r.GetConfiguration().Configuration().Servers {

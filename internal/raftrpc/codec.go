@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -66,9 +65,6 @@ func checkConfiguration(p []byte) (err error) {
 // it only by the follower's own last entry. The follower would then apply an entry that a deposed leader has left there and that was
 // never committed. Both ends apply this bound, because the other end may run a version without it.
 func committed(index, previous uint64, entries int) uint64 {
-	if invariant.Mutant("raftrpc-unbounded-commit") {
-		return index
-	}
 	return min(index, previous+uint64(entries))
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -20,9 +19,6 @@ var errDeposed = errors.New("raftrpc: this node no longer leads in that term")
 // Raft's VerifyLeader cannot tell that, because it counts heartbeats, which gate and beat answer in raft's place. Confirm sends what AnnounceCommit does:
 // raft itself answers it, and writes nothing. Voters that do not answer are asked again until the leadership ends.
 func (i *Instance) Confirm(term, index uint64) error {
-	if invariant.Mutant("raftrpc-unconfirmed-leader") {
-		return nil
-	}
 	// The context comes before the look at raft's state: if this node leads then, the context ends with that leadership.
 	ctx, cancel := context.WithCancel(i.leadershipCtx())
 	defer cancel()

@@ -4,8 +4,6 @@ import (
 	"math"
 	"sync"
 	"time"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // A leader and its followers hear each other every few milliseconds. On a busy machine, or over a crowded network, they do so later, and that is no
@@ -49,9 +47,6 @@ func (l *Lateness) recent(now time.Time) time.Duration {
 
 // Timeout returns how long a silence may last that is usually a failure after the time usual.
 func (l *Lateness) Timeout(usual time.Duration, now time.Time) time.Duration {
-	if invariant.Mutant("raftrpc-fixed-timeouts") {
-		return usual
-	}
 	return min(max(usual, silenceFactor*l.Recent(now)), maxTimeoutFactor*usual)
 }
 

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // gateSlow is how long raft must be busy for a log line about the heartbeats that the gate has answered.
@@ -56,7 +54,7 @@ func heartbeat(r *raft.AppendEntriesRequest) bool {
 func (g *gate) open(from leaderTerm, now time.Time, term uint64) (ok bool, changed <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	ok = g.busy && !invariant.Mutant("raftrpc-no-gate") && g.current == from && term == from.term &&
+	ok = g.busy && g.current == from && term == from.term &&
 		(g.last != from || g.follows) && now.Sub(g.since) < g.limit
 	if ok {
 		g.beats++

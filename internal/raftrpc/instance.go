@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
@@ -347,8 +346,6 @@ func (i *Instance) mayTakeOver(node int32, term uint64) error {
 	address, leader := r.LeaderWithID()
 	_, self := i.voters()
 	switch {
-	case invariant.Mutant("raftrpc-timeoutnow-from-anybody"):
-		return nil
 	case !IsNode(leader, node):
 		return fmt.Errorf("node %d is not the leader this node follows (%q at %q)", node, leader, address)
 	case term != r.CurrentTerm():

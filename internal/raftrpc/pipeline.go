@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -89,9 +88,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	}
 	// The timeout covers both waits: for a place, and for the connection's flow control.
 	late := time.AfterFunc(p.i.t.o.CallTimeout, func() {
-		if !invariant.Mutant("raftrpc-no-slot-limit") {
-			p.fail(errPipelineFull)
-		}
+		p.fail(errPipelineFull)
 	})
 	defer late.Stop()
 	select {
@@ -147,9 +144,7 @@ func (p *pipeline) receive() {
 	for {
 		m, err := p.stream.Recv()
 		if err != nil {
-			if p.fail(fmt.Errorf("receive: %w", err)); invariant.Mutant("raftrpc-deliver-failed-future") {
-				p.answered <- <-p.inFlight
-			}
+			p.fail(fmt.Errorf("receive: %w", err))
 			return
 		}
 		var f *appendFuture

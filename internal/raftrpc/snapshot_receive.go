@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -216,7 +215,7 @@ func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (
 		return "", nil, nil
 	case err != nil:
 		return "failed", nil, status.Errorf(codes.Unavailable, "node %d cannot read its entry %d: %v", i.self.NodeID, req.LastLogIndex, err)
-	case l.Term == req.LastLogTerm, invariant.Mutant("raftrpc-no-conflict-check"):
+	case l.Term == req.LastLogTerm:
 		return "", nil, nil
 	}
 	err = fmt.Errorf("entry %d has term %d here and %d in the snapshot: Raft is restarted without it", req.LastLogIndex, l.Term, req.LastLogTerm)

@@ -7,8 +7,6 @@ import (
 	"hash/crc32"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // deleteChunk is how many entries one transaction deletes. An append has to wait for bolt's only
@@ -56,7 +54,7 @@ func unsealEntry(index uint64, l *raft.Log) error {
 		return fmt.Errorf("%w: entry %d has no checksum of a known format", ErrDamaged, index)
 	}
 	want := binary.BigEndian.Uint32(l.Extensions[k+1:])
-	if (l.Index != index || entryCRC(l, l.Extensions[:k]) != want) && !invariant.Mutant("raftstore-no-crc") {
+	if l.Index != index || entryCRC(l, l.Extensions[:k]) != want {
 		return fmt.Errorf("%w: the checksum of entry %d does not match", ErrDamaged, index)
 	}
 	l.Extensions = l.Extensions[:k:k]
@@ -133,7 +131,7 @@ func (l logStore) DeleteRange(low, high uint64) error {
 	if err != nil || first == 0 || high < low {
 		return err
 	}
-	if low <= first || invariant.Mutant("raftstore-delete-ascending") {
+	if low <= first {
 		return l.deletePrefix(low, high)
 	}
 	return l.deleteSuffix(low, high)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -160,11 +159,7 @@ func (t stableStore) SetUint64(key []byte, val uint64) error {
 	case keyVoteTerm:
 		s.mu.Lock()
 		s.vote.pendingTerm = val
-		old := s.vote.candidate
 		s.mu.Unlock()
-		if invariant.Mutant("raftstore-split-vote") {
-			return s.set(keyVote, append(binary.BigEndian.AppendUint64(nil, val), old...))
-		}
 		return nil
 	case keyCurrentTerm:
 		s.mu.Lock()

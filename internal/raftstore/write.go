@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -163,7 +162,7 @@ func (s *store) write(b batch, lateAfter time.Duration) error {
 	}()
 
 	var deadline <-chan time.Time
-	if lateAfter > 0 && !invariant.Mutant("raftstore-no-deadline") {
+	if lateAfter > 0 {
 		t := time.NewTimer(lateAfter)
 		defer t.Stop()
 		deadline = t.C

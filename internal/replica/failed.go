@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -61,7 +60,7 @@ func (p *Partition) failLocked(n *Notifications, err error) {
 // its records are the ones that count.
 func renewable(p *metadata.Partition, broker, usedIn int32) bool {
 	dir, _ := p.Directory(broker)
-	known := dir == metadata.LostDirectory && p.LeaderEpoch > usedIn || invariant.Mutant("replica-renews-unasked")
+	known := dir == metadata.LostDirectory && p.LeaderEpoch > usedIn
 	return known && p.Leader != metadata.NoLeader && p.Leader != broker
 }
 

@@ -85,9 +85,6 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 		}
 		switch act, at := follow(log, &f.Leader, first); {
 		case act != takeRecords:
-			if invariant.Mutant("replica-cuts-at-the-watermark") {
-				at = min(at, f.Partition.hw.Load())
-			}
 			invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")
 			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == startAnew, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)
@@ -115,7 +112,7 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 // ofEpoch returns how many batches come before the first of a later leader epoch. While a message is on its way from its files, the leader can lose its
 // leadership, cut its log and follow another one: what it then sends has not been compared with this log (KAFKA-18723).
 func ofEpoch(batches []record.Batch, epoch int32) int {
-	if i := slices.IndexFunc(batches, func(b record.Batch) bool { return b.LeaderEpoch() > epoch }); i >= 0 && !invariant.Mutant("replica-takes-later-epochs") {
+	if i := slices.IndexFunc(batches, func(b record.Batch) bool { return b.LeaderEpoch() > epoch }); i >= 0 {
 		return i
 	}
 	return len(batches)

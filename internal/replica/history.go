@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -34,9 +33,6 @@ func diverging(log history, last int32, offset int64) (epoch int32, end int64, d
 		return -1, -1, false, nil
 	}
 	epoch, end = log.EpochEnd(last)
-	if invariant.Mutant("replica-ends-every-epoch-at-the-log-end") {
-		epoch, end = last, log.End()
-	}
 	if epoch < 0 {
 		return -1, -1, false, storage.ErrOutOfRange
 	}
@@ -95,9 +91,9 @@ const (
 func follow(log history, a *LeaderLog, first int64) (action, int64) {
 	start, end := log.Start(), log.End()
 	switch {
-	case a.Diverges && !invariant.Mutant("replica-keeps-diverged-records"):
+	case a.Diverges:
 		at := cutAt(log, a.Epoch, a.EpochEnd)
-		if begin := max(start, a.Start); at <= begin && !invariant.Mutant("replica-cuts-inside-a-batch") {
+		if begin := max(start, a.Start); at <= begin {
 			return startAnew, begin // nothing stays that the leader has too. Its log, or this one, may begin inside a batch, where no log can be cut
 		}
 		return truncate, max(start, at)
@@ -107,7 +103,7 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 		return startAnew, a.End // an unclean election: the leader's log is shorter than what was deleted here
 	case a.OutOfRange:
 		return truncate, min(end, a.End)
-	case first >= 0 && first < min(end, a.Start) && start < end && !invariant.Mutant("replica-continues-inside-a-batch"):
+	case first >= 0 && first < min(end, a.Start) && start < end:
 		return startAnew, end // the leader's log begins there, inside a batch: it has forgotten the epochs that tell that this log is another
 	}
 	return takeRecords, end
@@ -121,7 +117,7 @@ func bounds(log history, a *LeaderLog, hw int64) (watermark, start int64) {
 	}
 	start = log.Start()
 	hw = max(start, min(hw, log.End()))
-	if follows && !invariant.Mutant("replica-keeps-its-log-start") {
+	if follows {
 		start = max(start, min(a.Start, hw))
 	}
 	return hw, start

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // leadership is what the leader of a partition knows of the other replicas. From it follow the high watermark and the changes of the in-sync
@@ -72,7 +71,7 @@ type moment struct {
 // claim is the offset up to which a replica vouches for what it has: for what is on its disk, or with write.caching for what is in its log. The
 // controller has to know of the latter first.
 func (l *leadership) claim(m *moment, end, synced int64) int64 {
-	if m.caching && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable) || invariant.Mutant("replica-caches-while-durable")) {
+	if m.caching && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {
 		return end
 	}
 	return synced
@@ -99,9 +98,7 @@ func lead(self int32, p *metadata.Partition, minISR int, end int64, now time.Tim
 // follow takes over the state that the cluster has agreed on. A newer one settles what became of a request: the controller accepts a request
 // only for the partition epoch that it names, and raises that epoch.
 func (l *leadership) follow(p *metadata.Partition, minISR int) {
-	if l.minISR == 0 || !invariant.Mutant("replica-keeps-its-min-isr") {
-		l.minISR = minISR
-	}
+	l.minISR = minISR
 	if p.PartitionEpoch <= l.partitionEpoch {
 		return
 	}
@@ -178,9 +175,6 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 		f.fetched, f.endThen = m.now, m.end
 	}
 	f.brokerEpoch, f.end, f.synced, f.start, f.early, f.heard = q.BrokerEpoch, q.End, q.Flushed, q.Start, nil, m.now
-	if invariant.Mutant("replica-follower-vouches-unflushed") {
-		f.synced = q.End
-	}
 	return nil
 }
 
@@ -222,12 +216,6 @@ func (l *leadership) eligible(f *follower, m *moment) bool {
 // waitsFor reports whether the high watermark waits for a follower: it is in the ISR, may be by now, or has caught up and is about to be. Without
 // the last the watermark could run ahead of a follower for ever.
 func (l *leadership) waitsFor(f *follower, m *moment) bool {
-	if invariant.Mutant("replica-watermark-of-the-quick") {
-		return f.end >= 0 && l.inSync(f, m)
-	}
-	if invariant.Mutant("replica-leaves-isr-uncommitted") && l.asked != nil {
-		return slices.Contains(l.asked, f.id)
-	}
 	if slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) {
 		return true
 	}
@@ -237,13 +225,10 @@ func (l *leadership) waitsFor(f *follower, m *moment) bool {
 // watermark returns how far the high watermark may rise: to the least offset that the leader and all whom it waits for vouch for. It stands still
 // below the minimum ISR, because a replica that leaves the ISR there is still eligible to lead (KIP-966) and must lack nothing.
 func (l *leadership) watermark(m *moment) (offset int64, moves bool) {
-	if len(l.isr) < l.minISR && !invariant.Mutant("replica-watermark-below-min-isr") {
+	if len(l.isr) < l.minISR {
 		return 0, false
 	}
 	offset = l.claim(m, m.end, m.synced)
-	if invariant.Mutant("replica-leader-vouches-unflushed") {
-		offset = m.end
-	}
 	for i := range l.followers {
 		f := &l.followers[i]
 		if !l.waitsFor(f, m) {
@@ -325,10 +310,7 @@ func (l *leadership) belongs(f *follower, hw int64, m *moment, keep bool) bool {
 	if slices.Contains(l.isr, f.id) {
 		return keep || l.inSync(f, m) || m.slow && m.now.Sub(f.heard) <= m.lag
 	}
-	if invariant.Mutant("replica-joins-isr-behind") {
-		return f.end >= 0 && l.eligible(f, m)
-	}
-	claim, begins := l.claim(m, f.end, f.synced), f.start >= m.start || invariant.Mutant("replica-joins-isr-with-deleted-records")
+	claim, begins := l.claim(m, f.end, f.synced), f.start >= m.start
 	return f.end >= 0 && claim >= hw && claim >= l.epochStart && begins && l.keepsUp(f, m) && l.eligible(f, m)
 }
 
@@ -338,7 +320,7 @@ func (l *leadership) lowWatermark(start int64, img *metadata.Image) int64 {
 	for i := range l.followers {
 		f := &l.followers[i]
 		b := img.Broker(f.id)
-		if b != nil && !b.Fenced || !invariant.Mutant("replica-deletes-records-for-the-living") && (slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) || slices.Contains(l.elr, f.id)) {
+		if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) || slices.Contains(l.elr, f.id) {
 			start = min(start, f.start)
 		}
 	}
@@ -357,8 +339,6 @@ func (l *leadership) answered(before, after int32, code int16) (again bool) {
 		l.asked = nil
 	case code == metadata.CodeIneligibleReplica:
 		l.asked, l.refusedOn = nil, l.askedOn
-	case code == metadata.CodeNone && invariant.Mutant("replica-settles-before-the-image"):
-		l.partitionEpoch, l.isr, l.durable, l.asked = after, l.asked, l.askedDurable, nil
 	}
 	return false
 }

@@ -158,7 +158,7 @@ func (p *Partition) InSync() bool { return p.view.Load().inSync }
 // StillInSync reports whether enough replicas are in sync after an append with acks=all. One that is about to enter or leave the in-sync set
 // counts, because the high watermark has waited for it.
 func (p *Partition) StillInSync() bool {
-	if p.InSync() || invariant.Mutant("replica-min-isr-at-append-only") {
+	if p.InSync() {
 		return true
 	}
 	p.mu.Lock()
@@ -218,9 +218,6 @@ func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) err
 
 // AppendInEpoch is AppendLeader for a caller that must append in this leader epoch or not at all.
 func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Notifications) error {
-	if invariant.Mutant("replica-appends-in-any-epoch") {
-		epoch = -1
-	}
 	v := p.view.Load()
 	if err := v.check(epoch); err != nil {
 		return err
@@ -285,10 +282,9 @@ func (p *Partition) note(a appended, caching bool, n *Notifications) {
 		}
 		n.moved(p.tails, a.bytes)
 	}
-	switch {
-	case caching:
+	if caching {
 		p.advanceLocked(n)
-	case !invariant.Mutant("replica-notify-at-flush-only"):
+	} else {
 		p.announceReadableLocked(n) // the flush may have moved the watermark before this note
 	}
 }
@@ -325,9 +321,6 @@ func (p *Partition) Acknowledged(target int64, all bool) bool {
 // watermark. If they are not, it registers w. With write.caching this replica acknowledges an append without a flush. In a reassignment nothing is
 // acknowledged above the high watermark: it ends with another leader, and a partition with one replica promises as much with acks=1 as with acks=all.
 func (p *Partition) Await(target int64, all bool, w Waiter) bool {
-	if invariant.Mutant("replica-acks-all-alone") {
-		all = false
-	}
 	v := p.view.Load()
 	if v.err == nil && p.reached(v, target, all) {
 		return true
@@ -478,9 +471,6 @@ func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
 
 // failWaitersLocked ends all waits with err, and has readers look at the partition again.
 func (p *Partition) failWaitersLocked(n *Notifications, err error) {
-	if invariant.Mutant("replica-deposed-acknowledges") {
-		err = nil
-	}
 	for _, w := range p.waiters {
 		n.completed = append(n.completed, completion{w.w, p, w.target, err})
 	}

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -39,9 +38,6 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	}
 	// The watermark is read first. If it rises during the read, the records are still below it.
 	res.HighWatermark, res.LogStart = p.hw.Load(), v.log.Start()
-	if invariant.Mutant("replica-reads-above-the-watermark") {
-		res.HighWatermark = v.log.End()
-	}
 	if q.LastFetchedEpoch > v.epoch {
 		if p.Superseded() {
 			return res, ErrUnknownLeaderEpoch

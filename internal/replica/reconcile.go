@@ -220,7 +220,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 		return
 	}
 	v := *p.view.Load()
-	v.log, v.topic, v.caching = log, w.topic, w.topic.Caches() || invariant.Mutant("replica-ack-before-flush")
+	v.log, v.topic, v.caching = log, w.topic, w.topic.Caches()
 	v.inSync = p.want.inSync()
 	if p.lead == nil && w.leader == p.m.o.NodeID {
 		p.hw.Store(max(log.Start(), min(p.hw.Load(), log.End()))) // the last that happened to the log may have been a truncation below it
@@ -266,7 +266,7 @@ func (m *Manager) open(p *Partition, w *want, anew bool) (log *storage.Log, agai
 	if log == nil {
 		// A log that was never reported has no directory in the metadata, but may have had records.
 		there := w.directory != metadata.ID{} || slices.Contains(m.dir.Missing(), id)
-		if there && !anew && !invariant.Mutant("replica-recreates-lost-log") {
+		if there && !anew {
 			return nil, false, m.lost(p, w)
 		}
 		if log, err = m.dir.Create(id, m.logOptions(p.Topic, w.topic)); err != nil {

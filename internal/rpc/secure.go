@@ -17,7 +17,6 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
@@ -72,9 +71,6 @@ func checkChain(shown []*x509.Certificate, roots *x509.CertPool) error {
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
 		o.KeyUsages = []x509.ExtKeyUsage{use}
 		_, err := shown[0].Verify(o)
-		if invariant.Mutant("rpc-any-certificate") {
-			err = nil
-		}
 		var invalid x509.CertificateInvalidError
 		if errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage {
 			return fmt.Errorf("the certificate for %s is not that of a node: its extended key usage lacks serverAuth or clientAuth", names(shown[0]))
@@ -115,7 +111,7 @@ func (b *Book) proves(c *x509.Certificate, id int32, left bool) *RefusedError {
 		return &RefusedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_UNKNOWN_NODE, Got: strconv.Itoa(int(id)) + "@" + firstName(c)}
 	}
 	for _, host := range hosts {
-		if c.VerifyHostname(host) == nil || invariant.Mutant("rpc-any-host") {
+		if c.VerifyHostname(host) == nil {
 			return nil
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -185,9 +184,6 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	}
 	if err := c.mark(p, p.from); err != nil {
 		return err
-	}
-	if invariant.Mutant("cleaner-point-early") {
-		_ = c.mark(p, r.pass.End())
 	}
 	if err := r.rewrite(); err != nil {
 		return err

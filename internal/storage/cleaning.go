@@ -8,7 +8,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -46,7 +45,7 @@ func (r *cleaning) prepare() error {
 		Needed: func(b record.Batch) bool {
 			first := b.LeaderEpoch() > epoch
 			epoch = max(epoch, b.LeaderEpoch())
-			return first || b.HasProducerID() && !invariant.Mutant("cleaner-forget-producers") && window.Needs(b)
+			return first || b.HasProducerID() && window.Needs(b)
 		},
 	})
 	if err := r.scanHeaders(); err != nil {
@@ -252,7 +251,7 @@ func (r *cleaning) writeGroup(i int) (s *segment, n int, err error) {
 	if err == nil {
 		err = r.flush(f, &at)
 	}
-	if err == nil && !invariant.Mutant("cleaner-skip-sync-cleaned") {
+	if err == nil {
 		err = f.Datasync()
 	}
 	// Records without a time are as old as the last write of their segment. Some file systems refuse to set that; then they are kept for longer.

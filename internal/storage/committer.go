@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // A log with write caching asks for a flush when it has as much that no flush has begun with, or has had some for as long.
@@ -234,9 +232,6 @@ func (c *committer) flushAll(logs []*Log) {
 	if len(c.jobs) == 0 {
 		return
 	}
-	if invariant.Mutant("storage-publish-early") {
-		c.publishEarly()
-	}
 	if !c.syncVolume(c.jobs) {
 		began := time.Now()
 		c.syncFiles(c.jobs)
@@ -270,19 +265,6 @@ func (c *committer) flushAll(logs []*Log) {
 	c.moved = c.moved[:0]
 }
 
-// publishEarly is a mutant: it reports bytes as durable before they are.
-func (c *committer) publishEarly() {
-	for i := range c.jobs {
-		if job := &c.jobs[i]; job.log.raiseFlushed(job.to.offset) {
-			c.moved = append(c.moved, job.log)
-		}
-	}
-	if c.dir.onFlush != nil && len(c.moved) > 0 {
-		c.dir.onFlush(c.moved)
-	}
-	c.moved = c.moved[:0]
-}
-
 // syncVolume makes all jobs durable with one sync of the file system. It reports false if that is not worthwhile, or if the
 // sync has failed: then the syncs of single files show which log has lost data. The files are held open meanwhile, because the
 // kernel reports a failed write for certain only to descriptors that were open at the time.
@@ -296,12 +278,10 @@ func (c *committer) syncVolume(jobs []flushJob) bool {
 			job.sync()
 		}
 	}
-	if !invariant.Mutant("storage-skip-volume-sync") {
-		if err := c.volumeSync.volume.Sync(); err != nil {
-			c.dir.logger.Warn("the file system has lost something; logs are flushed one by one from now on", "error", err)
-			c.volumeSync.giveUp()
-			return false
-		}
+	if err := c.volumeSync.volume.Sync(); err != nil {
+		c.dir.logger.Warn("the file system has lost something; logs are flushed one by one from now on", "error", err)
+		c.volumeSync.giveUp()
+		return false
 	}
 	now := time.Now()
 	c.dir.metrics.volumeSync.Observe(now.Sub(began).Seconds())

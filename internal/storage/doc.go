@@ -45,6 +45,5 @@
 // # Tests
 //
 // TestPowerLoss runs random operations on a file system that loses what was not synced, with faults of the disk, and checks that nothing is
-// lost that was acknowledged. TestCompaction does so with compacted logs, and compares them with a map. mutants_test.go lists the deliberate
-// bugs that these tests must find (build tag mutant).
+// lost that was acknowledged. TestCompaction does so with compacted logs, and compares them with a map.
 package storage

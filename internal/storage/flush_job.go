@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -106,13 +105,13 @@ func (j *flushJob) sync() {
 		return
 	}
 	for i := range j.files {
-		if j.files[i].handle == nil || invariant.Mutant("storage-skip-datasync") {
+		if j.files[i].handle == nil {
 			continue
 		}
 		began := time.Now()
 		err := j.files[i].handle.Datasync()
 		j.log.dir.metrics.fsync.Observe(time.Since(began).Seconds())
-		if err != nil && !invariant.Mutant("storage-ignore-sync-error") {
+		if err != nil {
 			j.fail("flush", err)
 			return
 		}
@@ -123,7 +122,7 @@ func (j *flushJob) sync() {
 			return
 		}
 	}
-	if j.newFiles && !invariant.Mutant("storage-skip-syncdir") {
+	if j.newFiles {
 		if err := j.log.dir.fs.SyncDir(j.log.dirPath()); err != nil {
 			j.fail("sync the log's directory", err)
 		}

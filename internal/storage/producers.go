@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
@@ -81,9 +80,6 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	}
 	now := l.dir.clock.NowMillis()
 	state.Touch(now)
-	if invariant.Mutant("storage-forget-producers") {
-		return producers.New(), nil
-	}
 	for _, s := range segments {
 		if err := s.walk(from, offset, func(b *batchAt, w *scanner) error { return replay(state, b, w, from, now) }); err != nil {
 			return state, err

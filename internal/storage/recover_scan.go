@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -263,7 +262,7 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 	if err != nil {
 		return end, nil, err
 	}
-	w := newScanner(h, pos, f.size, !invariant.Mutant("storage-skip-crc"))
+	w := newScanner(h, pos, f.size, true)
 	defer w.close()
 	interval := int64(r.log.options.Load().IndexIntervalBytes)
 	for {
@@ -295,10 +294,8 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 		s.addBatch(b.header, b.size, interval)
 		r.noteEpoch(b.header)
 		next := b.next()
-		if !invariant.Mutant("storage-forget-producers") {
-			if err := replay(r.state, &b, w, end, r.log.dir.clock.NowMillis()); err != nil {
-				return end, nil, err
-			}
+		if err := replay(r.state, &b, w, end, r.log.dir.clock.NowMillis()); err != nil {
+			return end, nil, err
 		}
 		end = next
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -36,11 +35,9 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 		_ = fsys.Remove(name + cleanedSuffix)
 		return fmt.Errorf("storage: clean %s: %w", l.id, err)
 	}
-	if !invariant.Mutant("cleaner-skip-sync-swap") {
-		if err := retryTooManyFiles(r.ctx, func() error { return fsys.SyncDir(l.dirPath()) }); err != nil {
-			s.open.release()
-			return l.fence("replace segments by a cleaned one", err)
-		}
+	if err := retryTooManyFiles(r.ctx, func() error { return fsys.SyncDir(l.dirPath()) }); err != nil {
+		s.open.release()
+		return l.fence("replace segments by a cleaned one", err)
 	}
 	s.pinned.Store(true) // its file cannot be opened by its name yet
 	l.dir.files.opened(s)

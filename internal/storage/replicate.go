@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -123,9 +122,6 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 	}
 	err := l.writeLocked(o)
 	l.abandonLocked()
-	if invariant.Mutant("storage-follower-forgets-producers") {
-		l.producers.Expire(math.MaxInt64)
-	}
 	return err
 }
 

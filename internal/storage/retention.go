@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // clockTolerance is how far the wall clock may move against the monotonic one between two looks, and how far in the future a timestamp may be.
@@ -83,7 +81,7 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 		}
 		l.beginMaint()
 		// The start may be raised already, by a run that could not save it. A truncation may have lowered the bound since it was chosen.
-		if l.Err() == nil && (start <= l.bound.Load() || start == l.Start() || invariant.Mutant("storage-retention-above-the-bound")) {
+		if l.Err() == nil && (start <= l.bound.Load() || start == l.Start()) {
 			cuts = append(cuts, cut{trimmed: l.raise(start), log: l, reason: reason})
 		}
 		l.endMaint()
@@ -126,7 +124,7 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 		size, _ := s.extent()
 		next := segments[i+1].base
 		switch {
-		case next > bound && !invariant.Mutant("storage-retention-above-the-bound"):
+		case next > bound:
 			return start, reason
 		case o.RetentionMillis >= 0 && now-s.newest(now, now-o.RetentionMillis) > o.RetentionMillis:
 			reason = deletedByTime

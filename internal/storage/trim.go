@@ -3,8 +3,6 @@ package storage
 import (
 	"fmt"
 	"slices"
-
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // Trim is a request to raise the start of a log to an offset, which may lie inside a batch.
@@ -73,7 +71,7 @@ func (l *Log) beginTrim(offset int64) (trimmed, error) {
 func (l *Log) raise(offset int64) trimmed {
 	l.raiseStart(offset)
 	t := trimmed{start: l.start.Load(), truncations: l.truncations.Load()}
-	t.unsaved = t.start > l.durableStart.Load() && !invariant.Mutant("storage-start-unsaved")
+	t.unsaved = t.start > l.durableStart.Load()
 	return t
 }
 

@@ -8,7 +8,6 @@ import (
 	"sort"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
@@ -395,9 +394,6 @@ func (cut *truncation) cutFile() error {
 
 // syncCuts makes the changes of the files durable, and the rest of the logs, as far as no flush has covered it.
 func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
-	if invariant.Mutant("storage-truncate-unsynced") {
-		return
-	}
 	jobs := make([]flushJob, 0, len(cuts)) // they do not move: they point into themselves
 	var of []*truncation
 	for _, cut := range cuts {
@@ -519,7 +515,7 @@ func (l *Log) restoreProducers(cut *truncation) error {
 		l.noProducers = (*l.segments.Load())[0].base
 	}
 	l.mu.Unlock()
-	if unchanged || invariant.Mutant("storage-truncation-keeps-producers") {
+	if unchanged {
 		return nil
 	}
 	state := producers.New()

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // Join handles a JoinGroup. answer is called once: when the join phase ends, or at once with an error.
@@ -389,9 +388,7 @@ func (m *Machine) announce(now coordinator.Now, g *group, res *coordinator.Resul
 		m.setJoinTimer(now, g, g.rebalanceTimeout(), res)
 		return
 	}
-	if !invariant.Mutant("group-generation-not-written") {
-		res.Records = append(res.Records, rec)
-	}
+	res.Records = append(res.Records, rec)
 	for _, mb := range g.order {
 		a := g.joinAnswer(mb)
 		if g.leader == mb.id {

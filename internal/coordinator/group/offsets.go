@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
 // Commit handles an OffsetCommit.
@@ -78,7 +77,7 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 		return err
 	}
 	switch {
-	case req.Generation != g.generation && !invariant.Mutant("group-commit-in-any-generation"):
+	case req.Generation != g.generation:
 		return ErrIllegalGeneration
 	case g.state == CompletingRebalance:
 		// The member has its new generation but not its new assignment, so its partitions may belong to another member.
@@ -234,8 +233,6 @@ func (g *group) expiry(knowsTopics bool) func(Committed) int64 {
 		return byCommit
 	case g.state == Stable && knowsTopics:
 		return byCommit // for topics to which no member is subscribed
-	case invariant.Mutant("group-active-offsets-expire"):
-		return byCommit
 	default:
 		return nil
 	}

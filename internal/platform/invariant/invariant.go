@@ -1,10 +1,7 @@
-// Package invariant holds assertions and test-only deviations that cost nothing
-// in a product build.
+// Package invariant holds assertions that cost nothing in a release build.
 //
 //   - Check is an assertion: with the build tag "invariant" (on in every test
 //     build of the Makefile) it panics, else the compiler drops it.
-//   - Mutant names a deliberate bug that "make mutants" switches on, one at a
-//     time, to see that the tests notice; constant false without the tag "mutant".
 //   - Sometimes counts that a situation has come up which tests have to reach.
 //
 // Guard costly arguments with Enabled:

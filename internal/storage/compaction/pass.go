@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -104,9 +103,7 @@ func (p *Pass) Learn(b record.Batch) (full bool, err error) {
 			learnt = learnt || r.Key != nil && offset >= p.o.From
 			return nil
 		}
-		if !invariant.Mutant("cleaner-full-map") {
-			p.end = offset
-		}
+		p.end = offset
 		return errFull
 	})
 	switch {
@@ -201,5 +198,5 @@ func (p *Pass) keep(r record.Record) bool {
 // hold what they delete.
 func (p *Pass) tombstoneIsDue() bool {
 	b := p.batch
-	return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && !p.skipped || invariant.Mutant("cleaner-tombstones-early")
+	return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && !p.skipped
 }

@@ -10,7 +10,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -197,7 +196,7 @@ func (s *State) Apply(b record.Batch, now int64) (Change, error) {
 	case b.IsTransactional() && p.txnStart < 0:
 		p.txnStart = b.BaseOffset()
 	}
-	if p.n == window || invariant.Mutant("producers-short-window") && p.n == window-1 {
+	if p.n == window {
 		copy(p.batches[:], p.batches[1:])
 		p.n--
 	}

@@ -83,7 +83,7 @@ var outside = []struct {
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text"}},
 	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/listener", "internal/rpc", "internal/cli"}},
-	{"testing", []string{"internal/testutil/testcluster", "internal/security/certs/certstest", "internal/testutil/mutanttest"}},
+	{"testing", []string{"internal/testutil/testcluster", "internal/security/certs/certstest"}},
 }
 
 // osFiles are the calls of package os that touch files; they belong to vfs.
@@ -95,6 +95,7 @@ var osFiles = []string{
 // osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
 var osAllowed = []string{
 	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/cli/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
+	"internal/testutil/mutanttest",
 }
 
 const (

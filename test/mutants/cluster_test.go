@@ -1,0 +1,101 @@
+package mutants
+
+var clusterMutants = []mutant{
+	{
+		Name:  "cluster-no-term-fence",
+		Bug:   "an entry is applied that was decided in an earlier term",
+		Tests: tests{"internal/cluster": "TestFSMDropsWhatWasDecidedInAnotherTerm"},
+		Edits: []edit{{
+			File: "internal/cluster/fsm.go",
+			Old:  `if e.GetTerm() != l.Term {`,
+			New:  `if e.GetTerm() != l.Term && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "cluster-no-window",
+		Bug:   "a node has more commands under way than answers are remembered",
+		Tests: tests{"internal/cluster": "TestSequencesKeepAWindow"},
+		Edits: []edit{{
+			File: "internal/cluster/sequence.go",
+			Old:  `if s.next-s.low < resultRing {`,
+			New:  `if s.next-s.low < resultRing || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "cluster-image-goes-back",
+		Bug:   "an older image replaces a newer one",
+		Tests: tests{"internal/cluster": "TestImagesNeverGoBack"},
+		Edits: []edit{{
+			File: "internal/cluster/images.go",
+			Old:  `if img.Index() <= i.latest.Index() {`,
+			New:  `if img.Index() <= i.latest.Index() && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "cluster-pause-fences",
+		Bug:   "a controller that stood still fences the brokers that it could not hear",
+		Tests: tests{"internal/cluster": "TestSessionWatch"},
+		Edits: []edit{{
+			File: "internal/cluster/sessions.go",
+			Old:  `if late > lateTick {`,
+			New:  `if late > lateTick && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "cluster-no-grace",
+		Bug:   "most brokers are fenced at once, though the fault may be with the controller's network",
+		Tests: tests{"internal/cluster": "TestSessionWatch"},
+		Edits: []edit{{
+			File: "internal/cluster/sessions.go",
+			Old:  `if 2*len(ended) > unfenced && !x.extended {`,
+			New:  `if 2*len(ended) > unfenced && !x.extended && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "cluster-wiped-disk-votes",
+		Bug:   "a node with an empty disk votes as the one that it was before",
+		Tests: tests{"internal/cluster": "TestWipedFounderHasNoVote|TestBootstrapDecision"},
+		Edits: []edit{{
+			File: "internal/cluster/bootstrap.go",
+			Old:  `case founders[at].Directory != b.directory:`,
+			New:  `case founders[at].Directory != b.directory && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "cluster-new-request-id",
+		Bug:   "the retry of a command has another id",
+		Tests: tests{"internal/cluster": "TestRetryGetsTheSameTopicID"},
+		Edits: []edit{{
+			File: "internal/cluster/submit.go",
+			Old: `
+					c.m.submitRetries.Inc()
+				}`,
+			New: `
+					c.m.submitRetries.Inc()
+					if MUTATED {
+						cmd.RequestId.Sequence += 1 << 20
+					}
+				}`,
+		}},
+	},
+	{
+		Name:  "cluster-two-registrations-at-once",
+		Bug:   "an entry registers a broker and has another command that needs its epoch",
+		Tests: tests{"internal/cluster": "TestRegistrationsShareAnEntryWithNobodyElse"},
+		Edits: []edit{{
+			File: "internal/cluster/batch.go",
+			Old:  `if len(b.registered) == 0 {`,
+			New:  `if len(b.registered) == 0 || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "cluster-answers-before-its-image",
+		Bug:   "a node answers a command before its own image has the effect",
+		Tests: tests{"internal/cluster": "TestAnyNodeTakesCommandsAndReadsItsWrites"},
+		Edits: []edit{{
+			File: "internal/cluster/submit.go",
+			Old:  `if c.images.awaitIndex(ctx, index) != nil {`,
+			New:  `if !MUTATED && c.images.awaitIndex(ctx, index) != nil {`,
+		}},
+	},
+}
