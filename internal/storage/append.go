@@ -75,9 +75,9 @@ func (l *Log) writableLocked() error {
 		return err
 	}
 	switch {
-	case l.stopped:
+	case l.mu.stopped:
 		return ErrClosed
-	case l.truncating:
+	case l.mu.truncating:
 		return ErrTruncating
 	}
 	return nil
@@ -87,18 +87,18 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 	if err := l.writableLocked(); err != nil {
 		return refuse(batches, err)
 	}
-	if latest := max(l.LatestEpoch(), l.leaderEpoch); epoch < latest {
+	if latest := max(l.LatestEpoch(), l.mu.leaderEpoch); epoch < latest {
 		return refuse(batches, fmt.Errorf("%w: %d, the log has seen %d", ErrFencedEpoch, epoch, latest))
 	}
 	o := l.options.Load()
 	if err := l.roomFor(o, true); err != nil {
 		return refuse(batches, fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err))
 	}
-	begin := l.end.Load()
+	begin := l.offsets.end.Load()
 	next := begin
 	for i := range batches {
 		a := &batches[i]
-		a.LogStart, a.LogAppendTime = l.start.Load(), record.NoTimestamp
+		a.LogStart, a.LogAppendTime = l.offsets.start.Load(), record.NoTimestamp
 		if !l.decideLocked(a, o, next) {
 			continue
 		}
@@ -124,7 +124,7 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 // fail, and so do duplicates of batches that failed.
 func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 	l.abandonLocked()
-	end := l.end.Load()
+	end := l.offsets.end.Load()
 	for i := range seen {
 		if a := &seen[i]; a.Err == nil && a.BaseOffset >= end {
 			a.Duplicate, a.Err = false, err
@@ -139,9 +139,9 @@ func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 
 // abandonLocked undoes the changes to the producer state of batches that were not written.
 func (l *Log) abandonLocked() {
-	w := &l.write
+	w := &l.mu.write
 	for _, c := range slices.Backward(w.changes) {
-		l.producers.Undo(c)
+		l.mu.producers.Undo(c)
 	}
 	w.reset()
 }
@@ -155,7 +155,7 @@ func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 	if !a.Batch.HasProducerID() {
 		return true
 	}
-	earlier, duplicate, err := l.producers.Check(a.Batch)
+	earlier, duplicate, err := l.mu.producers.Check(a.Batch)
 	if err != nil {
 		a.Err = err
 		return false
@@ -176,18 +176,18 @@ func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 // are written and a new segment begins. The producer state changes at once, so that the next batch of the same call is checked
 // against it; a write that fails undoes that.
 func (l *Log) stageLocked(b record.Batch, o *LogOptions, now int64) error {
-	w := &l.write
+	w := &l.mu.write
 	if l.mustRollLocked(b, o, now) {
 		if err := l.writeLocked(o); err != nil {
 			return err
 		}
-		if err := l.rollLocked(l.end.Load(), now); err != nil {
+		if err := l.rollLocked(l.offsets.end.Load(), now); err != nil {
 			return err
 		}
 	}
 	s := l.active()
 	if s.size+w.bytes == 0 {
-		l.begun, l.firstTime = now, timeOf(b) // the file does not tell them before the batch is written
+		l.mu.active.begun, l.mu.active.firstTime = now, timeOf(b) // the file does not tell them before the batch is written
 		s.headerTimes.Store(timesLookedAt | timesIndexed)
 	}
 	if b.Count() > 0 && !b.Dated() {
@@ -198,7 +198,7 @@ func (l *Log) stageLocked(b record.Batch, o *LogOptions, now int64) error {
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}
 	if b.HasProducerID() {
-		change, err := l.producers.Apply(b, now)
+		change, err := l.mu.producers.Apply(b, now)
 		if err != nil {
 			return err
 		}
@@ -214,7 +214,7 @@ func (l *Log) stageLocked(b record.Batch, o *LogOptions, now int64) error {
 // mustRollLocked reports whether b has to begin a new segment.
 func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 	s := l.active()
-	size := s.size + l.write.bytes
+	size := s.size + l.mu.write.bytes
 	if size == 0 {
 		return false
 	}
@@ -225,34 +225,34 @@ func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 // tooOldLocked reports whether segment.ms has passed since the active segment began. By the wall clock, so that retention can
 // delete it; or by the timestamps, so that old records which are loaded today do not stay until the newest expires.
 func (l *Log) tooOldLocked(s *segment, b record.Batch, o *LogOptions, now int64) bool {
-	most := o.SegmentMillis - int64(l.jitter*float64(min(o.SegmentJitter, o.SegmentMillis)))
-	return now-l.begunLocked(s, now) >= most || l.firstTime > 0 && timeOf(b)-l.firstTime > most
+	most := o.SegmentMillis - int64(l.mu.active.jitter*float64(min(o.SegmentJitter, o.SegmentMillis)))
+	return now-l.begunLocked(s, now) >= most || l.mu.active.firstTime > 0 && timeOf(b)-l.mu.active.firstTime > most
 }
 
 // begunLocked returns when the active segment began. After a start that is not known. Then the timestamp of the first batch is
 // taken, if it is not in the future, and without a timestamp the time of the last write.
 func (l *Log) begunLocked(s *segment, now int64) int64 {
-	if l.begun > 0 {
-		return l.begun
+	if l.mu.active.begun > 0 {
+		return l.mu.active.begun
 	}
-	l.begun, l.firstTime = now, 0
+	l.mu.active.begun, l.mu.active.firstTime = now, 0
 	if h, err := s.acquire(); err == nil {
 		if b, err := firstBatch(h, s); err == nil {
-			if l.firstTime = timeOf(b.header); l.firstTime > 0 {
-				l.begun = min(now, l.firstTime)
+			if l.mu.active.firstTime = timeOf(b.header); l.mu.active.firstTime > 0 {
+				l.mu.active.begun = min(now, l.mu.active.firstTime)
 			} else {
-				l.begun = min(now, s.written())
+				l.mu.active.begun = min(now, s.written())
 			}
 		}
 		h.release()
 	}
-	return l.begun
+	return l.mu.active.begun
 }
 
 // writeLocked writes the staged batches and makes them part of the log. If the write fails the file is cut back to its old
 // length. Lack of space leaves the log as it was; any other error, or a cut that fails, fences it.
 func (l *Log) writeLocked(o *LogOptions) error {
-	if len(l.write.bufs) == 0 {
+	if len(l.mu.write.bufs) == 0 {
 		return nil
 	}
 	s := l.active()
@@ -276,8 +276,8 @@ func (l *Log) openActiveLocked(s *segment) (*handle, error) {
 			return nil, l.createFailedLocked(err)
 		}
 		s.noFile = false
-		l.filesMade++
-		l.begun = l.dir.clock.NowMillis()
+		l.mu.flush.filesMade++
+		l.mu.active.begun = l.dir.clock.NowMillis()
 		return s.install(newHandle(f, 2))
 	}
 	if !s.index.known {
@@ -311,7 +311,7 @@ func (l *Log) temporaryFailure(op string, err error) error {
 
 // writeFileLocked writes the staged batches with one call.
 func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
-	w := &l.write
+	w := &l.mu.write
 	pos := s.size
 	s.reserve(h, pos+w.bytes, o)
 	var err error
@@ -336,20 +336,20 @@ func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
 
 // acceptLocked makes written batches part of the log: first they can be read, then the end offset counts them.
 func (l *Log) acceptLocked(s *segment, o *LogOptions) {
-	w := &l.write
+	w := &l.mu.write
 	l.needsSyncLocked(s)
 	s.addBatches(w.metas, int64(o.IndexIntervalBytes))
 	for i := range w.metas {
 		if m := &w.metas[i]; m.epoch > l.LatestEpoch() {
-			l.beginEpochLocked(m.epoch, max(m.base, l.start.Load()))
+			l.beginEpochLocked(m.epoch, max(m.base, l.offsets.start.Load()))
 		}
 	}
 	l.size.Add(w.bytes)
-	l.end.Store(w.metas[len(w.metas)-1].last + 1)
-	l.unflushed += w.bytes
-	l.flush.bytes += w.bytes
-	l.grown += w.bytes
-	l.records += w.records
+	l.offsets.end.Store(w.metas[len(w.metas)-1].last + 1)
+	l.mu.flush.unflushed += w.bytes
+	l.mu.flush.bytes += w.bytes
+	l.mu.checkpoint.grown += w.bytes
+	l.mu.flush.records += w.records
 	l.dir.metrics.appended(len(w.metas), w.bytes)
 	w.reset()
 	l.limitProducersLocked()
@@ -363,8 +363,8 @@ func (l *Log) acceptLocked(s *segment, o *LogOptions) {
 // needsSyncLocked adds the active segment to those that the next flush syncs.
 func (l *Log) needsSyncLocked(s *segment) {
 	s.dirty.Store(true)
-	if n := len(l.unsynced); n == 0 || l.unsynced[n-1] != s {
-		l.unsynced = append(l.unsynced, s)
+	if n := len(l.mu.flush.unsynced); n == 0 || l.mu.flush.unsynced[n-1] != s {
+		l.mu.flush.unsynced = append(l.mu.flush.unsynced, s)
 	}
 }
 
@@ -390,9 +390,9 @@ func (l *Log) rollLocked(base, now int64) error {
 	old.index.addTime()
 	old.tail = tail{}
 	old.mu.Unlock()
-	l.sealed = append(l.sealed, sealed{segment: old, at: base, snapshot: l.producers.Encode()})
-	l.filesMade++
-	l.begun, l.jitter = now, rand.Float64()
+	l.mu.checkpoint.sealed = append(l.mu.checkpoint.sealed, sealed{segment: old, at: base, snapshot: l.mu.producers.Encode()})
+	l.mu.flush.filesMade++
+	l.mu.active.begun, l.mu.active.jitter = now, rand.Float64()
 	l.setSegments(append(l.segmentsCopy(), s))
 	l.dir.metrics.rolls.Inc()
 	return nil

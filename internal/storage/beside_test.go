@@ -165,7 +165,7 @@ func TestATruncationWaitsForADescriptor(t *testing.T) {
 					for _, s := range *l.segments.Load() {
 						s.closeFile()
 					}
-					l.cleanPoint.Store(6)
+					l.cleaning.point.Store(6)
 					rule := rule
 					rule.Err, rule.After, rule.Times = syscall.EMFILE, n-1, 2
 					full := fsys.Inject(rule)

@@ -24,8 +24,7 @@ type checkpointer struct {
 
 	volumeSync volumeSync // for passes
 
-	// writing is a mutex, locked by sending, for writes of the file.
-	writing chan struct{}
+	writing ioMutex // held while the file is written
 
 	mu        sync.Mutex
 	changed   []*Log
@@ -35,7 +34,7 @@ type checkpointer struct {
 
 // enqueue has the next pass visit a log.
 func (c *checkpointer) enqueue(l *Log) {
-	if l.changed.Swap(true) {
+	if l.checkpointing.queued.Swap(true) {
 		return
 	}
 	c.mu.Lock()
@@ -82,7 +81,7 @@ func (c *checkpointer) pass(ctx context.Context) {
 	c.changed = nil
 	c.mu.Unlock()
 	for _, l := range logs {
-		l.changed.Store(false)
+		l.checkpointing.queued.Store(false)
 	}
 	c.saveEpochs(ctx, logs)
 	c.checkpointLogs(ctx, logs)
@@ -111,8 +110,8 @@ func (c *checkpointer) save(durable bool) error {
 	mine := c.requested
 	c.mu.Unlock()
 
-	c.writing <- struct{}{}
-	defer func() { <-c.writing }()
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	c.mu.Lock()
 	done, upTo := c.saved >= mine, c.requested
 	c.mu.Unlock()
@@ -163,13 +162,13 @@ func (c *checkpointer) write() error {
 
 // checkpointEntry returns the log's line.
 func (l *Log) checkpointEntry() checkpointEntry {
-	if l.unopened != nil {
-		return *l.unopened
+	if l.recovered.unopened != nil {
+		return *l.recovered.unopened
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := checkpointEntry{id: l.id, start: l.start.Load(), point: l.recovery, max: -1, maxAt: -1}
-	if f := l.failure.Load(); f != nil {
+	e := checkpointEntry{id: l.id, start: l.offsets.start.Load(), point: l.mu.checkpoint.recovery, max: -1, maxAt: -1}
+	if f := l.health.failure.Load(); f != nil {
 		e.corrupt = errors.Is(f, ErrCorrupt)
 		e.failed = !e.corrupt
 	}
@@ -193,26 +192,26 @@ func (l *Log) checkpointEntry() checkpointEntry {
 
 // checkpoint writes what recovery needs beside the data, and moves the recovery point.
 func (l *Log) checkpoint() error {
-	l.beginMaint()
-	defer l.endMaint()
+	l.maint.Lock()
+	defer l.maint.Unlock()
 	if l.Err() != nil {
 		return nil
 	}
 	if err := l.checkName(); err != nil {
 		return l.fence("look for the active segment", err)
 	}
-	if l.broken.Swap(false) {
+	if l.checkpointing.brokenIndex.Swap(false) {
 		l.rebuildBroken()
 	}
 	l.mu.Lock()
-	durable := l.durable // read first: a later flush may cover an epoch that saveEpochs has not written
+	durable := l.mu.flush.durable // read first: a later flush may cover an epoch that saveEpochs has not written
 	l.mu.Unlock()
 	for _, write := range []func() error{l.saveSealed, l.saveIndex, l.saveEpochs, l.saveSnapshot} {
 		if err := write(); err != nil {
 			return l.ignoreIfDeleted(err)
 		}
 	}
-	if l.renamed {
+	if l.maint.renamed {
 		if err := l.syncNames(); err != nil {
 			return l.ignoreIfDeleted(err)
 		}
@@ -257,11 +256,11 @@ func (l *Log) syncNames() error {
 // namesSynced is called when the log's directory has been synced.
 func (l *Log) namesSynced() {
 	l.mu.Lock()
-	l.snapshots = append(l.snapshots, l.written...)
-	slices.Sort(l.snapshots)
-	l.snapshots = slices.Compact(l.snapshots)
+	l.mu.checkpoint.snapshots = append(l.mu.checkpoint.snapshots, l.maint.snapshots...)
+	slices.Sort(l.mu.checkpoint.snapshots)
+	l.mu.checkpoint.snapshots = slices.Compact(l.mu.checkpoint.snapshots)
 	l.mu.Unlock()
-	l.renamed, l.written = false, nil
+	l.maint.renamed, l.maint.snapshots = false, nil
 	for _, s := range *l.segments.Load() {
 		s.countDurable()
 	}
@@ -269,7 +268,7 @@ func (l *Log) namesSynced() {
 
 // ignoreIfDeleted drops the error of a log that was deleted meanwhile.
 func (l *Log) ignoreIfDeleted(err error) error {
-	if l.closed.Load() && errors.Is(err, fs.ErrNotExist) {
+	if l.health.closed.Load() && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
@@ -279,10 +278,10 @@ func (l *Log) ignoreIfDeleted(err error) error {
 func (l *Log) saveSealed() error {
 	l.mu.Lock()
 	n := 0
-	for n < len(l.sealed) && l.sealed[n].at <= l.durable.offset {
+	for n < len(l.mu.checkpoint.sealed) && l.mu.checkpoint.sealed[n].at <= l.mu.flush.durable.offset {
 		n++
 	}
-	ready := slices.Clone(l.sealed[:n])
+	ready := slices.Clone(l.mu.checkpoint.sealed[:n])
 	l.mu.Unlock()
 	for _, s := range ready {
 		if err := s.segment.release(); err != nil {
@@ -295,7 +294,7 @@ func (l *Log) saveSealed() error {
 			return err
 		}
 		l.mu.Lock()
-		l.sealed = l.sealed[1:]
+		l.mu.checkpoint.sealed = l.mu.checkpoint.sealed[1:]
 		l.mu.Unlock()
 	}
 	return nil
@@ -304,26 +303,26 @@ func (l *Log) saveSealed() error {
 // saveIndex syncs the index entries of the active segment that are in its files.
 func (l *Log) saveIndex() error {
 	synced, err := l.active().syncIndex()
-	l.renamed = l.renamed || synced
+	l.maint.renamed = l.maint.renamed || synced
 	return err
 }
 
 // moveRecoveryLocked moves the recovery point up to a durable place, but not past the end of a segment whose indexes and
 // producer state are not written.
 func (l *Log) moveRecoveryLocked(to point) {
-	if l.Err() != nil || l.truncating {
+	if l.Err() != nil || l.mu.truncating {
 		return
 	}
-	if len(l.sealed) > 0 && l.sealed[0].segment.base < to.base {
-		s := l.sealed[0]
+	if len(l.mu.checkpoint.sealed) > 0 && l.mu.checkpoint.sealed[0].segment.base < to.base {
+		s := l.mu.checkpoint.sealed[0]
 		size, _ := s.segment.extent()
 		to = point{offset: s.at, base: s.segment.base, pos: size}
 	}
-	if to.offset < l.recovery.offset {
+	if to.offset < l.mu.checkpoint.recovery.offset {
 		return
 	}
-	l.recovery = to
-	if l.producers.Len() == 0 {
-		l.noProducers = to.offset
+	l.mu.checkpoint.recovery = to
+	if l.mu.producers.Len() == 0 {
+		l.mu.checkpoint.noProducers = to.offset
 	}
 }

@@ -54,7 +54,7 @@ const cleanPointsName = "cleaner-offset-checkpoint"
 func newCleaner(d *Directory, o CleanerOptions) cleaner {
 	o = o.withDefaults()
 	d.cleanerOptions.Store(&o)
-	points := newOffsetFile(d, cleanPointsName, func(l *Log) int64 { return l.cleanPoint.Load() })
+	points := newOffsetFile(d, cleanPointsName, func(l *Log) int64 { return l.cleaning.point.Load() })
 	return cleaner{dir: d, o: o, throttle: throttle{rate: o.BytesPerSecond}, points: points}
 }
 
@@ -158,7 +158,7 @@ func (c *cleaner) failed(l *Log, err error) {
 	case vfs.OutOfSpace(err), tooManyFiles(err):
 		c.dir.logger.Warn("no space, or too many open files, to clean a log; it is tried again", "log", l.id.String(), "error", err, "in", c.o.Backoff)
 	default:
-		l.uncleanable.Store(true)
+		l.cleaning.failed.Store(true)
 		var damage *CorruptionError
 		if errors.As(err, &damage) {
 			l.suspect(max(damage.Offset, l.Start()), 1) // another replica may have it whole
@@ -169,7 +169,7 @@ func (c *cleaner) failed(l *Log, err error) {
 }
 
 // Uncleanable reports whether compaction has given the log up until the next start.
-func (l *Log) Uncleanable() bool { return l.uncleanable.Load() }
+func (l *Log) Uncleanable() bool { return l.cleaning.failed.Load() }
 
 // clean does one pass over a log.
 func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {

@@ -37,8 +37,8 @@ func benchmarkCleaner(b *testing.B, codec record.Codec, size, records int) {
 		d.cleaner.cleanAll(context.Background())
 		cpu += cputime.Used() - before
 		b.StopTimer()
-		if l.Uncleanable() || l.cleanPoint.Load() < int64(records)/2 {
-			b.Fatalf("clean to %d of %d", l.cleanPoint.Load(), records)
+		if l.Uncleanable() || l.cleaning.point.Load() < int64(records)/2 {
+			b.Fatalf("clean to %d of %d", l.cleaning.point.Load(), records)
 		}
 		if err := d.Close(context.Background()); err != nil {
 			b.Fatal(err)

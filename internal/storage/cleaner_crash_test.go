@@ -248,7 +248,7 @@ func (w *compacted) compact() error {
 		w.touched = max(w.touched, p.to)
 	}
 	w.dir.cleaner.cleanAll(context.Background())
-	w.note("cleaned to %d, flushed %d, end %d, %d segments", w.log.cleanPoint.Load(), w.log.Flushed(), w.log.End(), w.log.Segments())
+	w.note("cleaned to %d, flushed %d, end %d, %d segments", w.log.cleaning.point.Load(), w.log.Flushed(), w.log.End(), w.log.Segments())
 	if w.crashed.Load() {
 		return nil
 	}
@@ -332,8 +332,8 @@ func (w *compacted) verify() error {
 			}
 			there[k.offset] = true
 			last[k.key] = k
-			if other, twice := below[k.key]; twice && k.offset < l.cleanPoint.Load() {
-				return fmt.Errorf("%s is at %d and at %d, although the log is clean to %d", k.key, other, k.offset, l.cleanPoint.Load())
+			if other, twice := below[k.key]; twice && k.offset < l.cleaning.point.Load() {
+				return fmt.Errorf("%s is at %d and at %d, although the log is clean to %d", k.key, other, k.offset, l.cleaning.point.Load())
 			}
 			below[k.key] = k.offset
 		}
@@ -361,7 +361,7 @@ func (w *compacted) compareMap(last map[string]keyed, there map[int64]bool, star
 			continue
 		}
 		want[r.key] = r
-		if r.offset >= max(w.touched, w.log.cleanPoint.Load()) && !there[r.offset] {
+		if r.offset >= max(w.touched, w.log.cleaning.point.Load()) && !there[r.offset] {
 			return fmt.Errorf("offset %d is not there, nothing above %d was to be cleaned", r.offset, w.touched)
 		}
 	}

@@ -455,7 +455,7 @@ func TestCleaningInSeveralPasses(t *testing.T) {
 	}
 	l.clean()
 	l.wants(strings.Join(want, ", "))
-	if at := l.cleanPoint.Load(); at != 30 {
+	if at := l.cleaning.point.Load(); at != 30 {
 		t.Errorf("clean to %d", at)
 	}
 }
@@ -509,8 +509,8 @@ func TestUncleanable(t *testing.T) {
 	l.seal()
 	l.fs.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "a-0/*.cleaned", Err: syscall.ENOSPC, Nth: 1})
 	l.dir.cleaner.cleanAll(context.Background())
-	if l.Uncleanable() || l.cleanPoint.Load() > 0 {
-		t.Fatalf("no space: uncleanable %v, clean to %d", l.Uncleanable(), l.cleanPoint.Load())
+	if l.Uncleanable() || l.cleaning.point.Load() > 0 {
+		t.Fatalf("no space: uncleanable %v, clean to %d", l.Uncleanable(), l.cleaning.point.Load())
 	}
 	l.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "a-0/*.cleaned", Err: syscall.EIO, Nth: 1})
 	other.seal()
@@ -617,7 +617,7 @@ func TestTruncationBelowTheCleanPoint(t *testing.T) {
 		l.put(fmt.Sprintf("k%d=%d", i%5, i))
 	}
 	l.clean()
-	p := &cleaningPlan{log: l.Log, truncations: l.truncations.Load()}
+	p := &cleaningPlan{log: l.Log, truncations: l.tail.truncations.Load()}
 	if err := l.TruncateTo(9); err != nil {
 		t.Fatal(err)
 	}
@@ -662,8 +662,8 @@ func TestTheCleanPointOfALogThatIsReopened(t *testing.T) {
 		l.put("k=1")
 	}
 	mustFlush(t, l.dir)
-	if back := memDirectory(t, l.mem.Kill()).Log("a", 0); back.End() != 15 || back.cleanPoint.Load() > 9 {
-		t.Errorf("after a kill the log is clean up to %d of %d", back.cleanPoint.Load(), back.End())
+	if back := memDirectory(t, l.mem.Kill()).Log("a", 0); back.End() != 15 || back.cleaning.point.Load() > 9 {
+		t.Errorf("after a kill the log is clean up to %d of %d", back.cleaning.point.Load(), back.End())
 	}
 }
 

@@ -80,13 +80,13 @@ var errMapFull = errors.New("storage: the offset map is full")
 func (r *cleaning) producersAtEnd() (*producers.State, error) {
 	l := r.log
 	l.mu.Lock()
-	none := l.producers.Len() == 0
+	none := l.mu.producers.Len() == 0
 	l.mu.Unlock()
 	if none {
 		return producers.New(), nil
 	}
-	l.beginMaint()
-	defer l.endMaint()
+	l.maint.Lock()
+	defer l.maint.Unlock()
 	if r.changed() {
 		return nil, errLogChanged
 	}
@@ -96,7 +96,7 @@ func (r *cleaning) producersAtEnd() (*producers.State, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	state.Intersect(l.producers)
+	state.Intersect(l.mu.producers)
 	return state, nil
 }
 
@@ -139,7 +139,7 @@ func (r *cleaning) failed(err error) error {
 
 // changed reports whether the log has been truncated, or has failed, since the plan was made.
 func (r *cleaning) changed() bool {
-	return r.log.Err() != nil || r.log.truncations.Load() != r.plan.truncations
+	return r.log.Err() != nil || r.log.tail.truncations.Load() != r.plan.truncations
 }
 
 // eachBatch calls visit with the batches of a segment, checked, and marks the last one.

@@ -29,7 +29,7 @@ func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCl
 // above the recovery point, the high watermark or the beginning of an open transaction, and segments with a record younger than
 // min.compaction.lag.ms.
 func (l *Log) planCleaning(now int64) *cleaningPlan {
-	if l.Err() != nil || l.uncleanable.Load() {
+	if l.Err() != nil || l.cleaning.failed.Load() {
 		return nil
 	}
 	if p := l.cleanable(now); p.to > p.from {
@@ -42,12 +42,12 @@ func (l *Log) planCleaning(now int64) *cleaningPlan {
 func (l *Log) cleanable(now int64) *cleaningPlan {
 	p := &cleaningPlan{log: l, options: l.Options(), now: now}
 	l.mu.Lock()
-	p.truncations = l.truncations.Load()
+	p.truncations = l.tail.truncations.Load()
 	segments := *l.segments.Load()
-	recovery, bound := l.recovery, min(l.bound.Load(), l.producers.FirstOpen())
-	start := l.start.Load()
+	recovery, bound := l.mu.checkpoint.recovery, min(l.offsets.watermark.Load(), l.mu.producers.FirstOpen())
+	start := l.offsets.start.Load()
 	l.mu.Unlock()
-	p.from = max(l.cleanPoint.Load(), start)
+	p.from = max(l.cleaning.point.Load(), start)
 	p.to = p.from
 	for i, s := range segments[:len(segments)-1] {
 		next := segments[i+1].base
@@ -74,7 +74,7 @@ func (l *Log) cleanable(now int64) *cleaningPlan {
 // with CompactActiveFrom they make the log dirty enough. It does not while a sealed segment has to wait, for the end of a
 // transaction perhaps: else the log would fall into many small segments meanwhile.
 func (l *Log) sealForCleaning(now int64) (sealed bool) {
-	if l.Err() != nil || l.uncleanable.Load() {
+	if l.Err() != nil || l.cleaning.failed.Load() {
 		return false
 	}
 	o := l.Options()

@@ -24,7 +24,7 @@ func (d *Directory) Close(ctx context.Context) error {
 	}
 	for _, l := range logs {
 		l.mu.Lock()
-		l.stopped = true
+		l.mu.stopped = true
 		l.mu.Unlock()
 	}
 	if err := d.Flush(ctx); err != nil {
@@ -64,14 +64,14 @@ func (l *Log) closeClean() error {
 	if l.Err() != nil {
 		return nil
 	}
-	if l.grown == 0 && l.recovery.offset == l.end.Load() && l.recovery.base == l.active().base && !l.epochsCut && l.active().pendingEntries() == 0 {
+	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 {
 		return l.active().release() // nothing has happened since it was opened
 	}
 	if err := l.checkpoint(); err != nil {
 		return err
 	}
-	l.beginMaint()
-	defer l.endMaint()
+	l.maint.Lock()
+	defer l.maint.Unlock()
 	if l.Err() != nil {
 		return nil
 	}
@@ -83,9 +83,9 @@ func (l *Log) closeClean() error {
 	}
 	l.mu.Lock()
 	var state []byte
-	end := l.end.Load()
-	if l.producers.Len() > 0 {
-		state = l.producers.Encode()
+	end := l.offsets.end.Load()
+	if l.mu.producers.Len() > 0 {
+		state = l.mu.producers.Encode()
 	}
 	l.mu.Unlock()
 	if state != nil {
@@ -98,9 +98,9 @@ func (l *Log) closeClean() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.moveRecoveryLocked(l.durable)
-	if l.recovery.offset != end {
-		return fmt.Errorf("%w: flushed to %d of %d", ErrStorage, l.recovery.offset, end)
+	l.moveRecoveryLocked(l.mu.flush.durable)
+	if l.mu.checkpoint.recovery.offset != end {
+		return fmt.Errorf("%w: flushed to %d of %d", ErrStorage, l.mu.checkpoint.recovery.offset, end)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (l *Log) closeClean() error {
 // shut ends the log and closes its files. Slices of readers stay valid.
 func (l *Log) shut() {
 	l.mu.Lock() // waits for an append that is under way
-	l.closed.Store(true)
+	l.health.closed.Store(true)
 	l.mu.Unlock()
 	for _, s := range *l.segments.Load() {
 		s.retire()

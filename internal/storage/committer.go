@@ -37,8 +37,8 @@ type committer struct {
 	volumeSync volumeSync
 	wake       chan struct{} // capacity 1: a round is due, or deferred has changed
 
-	// round is a mutex, locked by sending, for a round. Run's goroutine, Flush and Close do rounds.
-	round chan struct{}
+	// round is held for a round. Run's goroutine, Flush and Close do rounds.
+	round ioMutex
 	jobs  []flushJob // of the round
 	moved []*Log
 
@@ -55,10 +55,6 @@ type flushState struct {
 	queued   atomic.Bool
 	deferred atomic.Bool
 	due      atomic.Int64 // when the deferred log joins the queue: nanoseconds since the directory was opened
-
-	// Since the log was last in a round. Guarded by its mu.
-	bytes int64 // appended
-	timed bool  // it has asked for a flush at a time
 }
 
 // flushRequest says when the committer should flush a log after an append: flushNothing, flushNow, or a time since the
@@ -73,17 +69,17 @@ const (
 // flushRequestLocked returns when the log should be flushed; with write caching that is at once if it has gathered maxBytes. Bytes and time count from the
 // begin of the last flush: if what that one covers counted too, any append beside it would be followed by another flush at once.
 func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
-	if l.unflushed == 0 {
+	if l.mu.flush.unflushed == 0 {
 		return flushNothing
 	}
 	o := l.options.Load()
-	if !o.WriteCaching || l.flush.bytes >= maxBytes || l.records >= o.FlushMessages {
+	if !o.WriteCaching || l.mu.flush.bytes >= maxBytes || l.mu.flush.records >= o.FlushMessages {
 		return flushNow
 	}
-	if l.flush.timed || l.flush.bytes == 0 {
+	if l.mu.flush.timed || l.mu.flush.bytes == 0 {
 		return flushNothing
 	}
-	l.flush.timed = true
+	l.mu.flush.timed = true
 	wait := time.Duration(min(cachingMillis, o.FlushMillis)) * time.Millisecond
 	return max(flushNow, flushRequest(time.Since(l.dir.opened)+wait))
 }
@@ -158,9 +154,9 @@ func (c *committer) run(ctx context.Context) {
 		case <-timer.C:
 			c.takeDue()
 		}
-		c.round <- struct{}{}
+		c.round.Lock()
 		c.doRound()
-		<-c.round
+		c.round.Unlock()
 	}
 }
 
@@ -315,9 +311,9 @@ func (c *committer) syncFiles(jobs []flushJob) {
 // reported once, and concerns them all.
 func (c *committer) syncBeside(jobs []flushJob) {
 	if len(jobs) >= c.volumeSync.minLogs {
-		c.round <- struct{}{}
+		c.round.Lock()
 		synced := c.syncVolume(jobs)
-		<-c.round
+		c.round.Unlock()
 		if synced {
 			return
 		}

@@ -110,12 +110,12 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	}
 	d.files.max = cmp.Or(o.MaxOpenFiles, filesKeptOpen(vfs.FileLimit()))
 	d.trails.parts = make([]*trailMarks, trailParts)
-	d.committer = committer{dir: d, threads: d.flushThreads, wake: make(chan struct{}, 1), round: make(chan struct{}, 1)}
+	d.committer = committer{dir: d, threads: d.flushThreads, wake: make(chan struct{}, 1), round: newIOMutex()}
 	var err error
 	if d.committer.volumeSync, err = openVolumeSync(d.fs, d.path, cmp.Or(o.VolumeSyncLogs, defaultVolumeSyncLogs)); err != nil {
 		return nil, err
 	}
-	d.checkpoints = checkpointer{dir: d, interval: cmp.Or(o.CheckpointInterval, time.Second), wake: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
+	d.checkpoints = checkpointer{dir: d, interval: cmp.Or(o.CheckpointInterval, time.Second), wake: make(chan struct{}, 1), writing: newIOMutex()}
 	if d.checkpoints.volumeSync, err = openVolumeSync(d.fs, d.path, cmp.Or(o.VolumeSyncLogs, defaultVolumeSyncLogs)); err != nil {
 		return nil, errors.Join(err, d.committer.volumeSync.close())
 	}
@@ -317,7 +317,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 		}
 	}
 	l := newLog(d, id, path, o)
-	l.newLog, l.filesMade = true, 1
+	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1
 	l.beginAt(0)
 	if !d.register(l) {
 		return nil, fmt.Errorf("%w: %s", ErrExists, id)
@@ -340,7 +340,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	}
 	if err != nil {
 		d.unregister(l)
-		l.closed.Store(true)
+		l.health.closed.Store(true)
 		if made {
 			_ = d.fs.RemoveAll(path)
 		}
@@ -355,13 +355,13 @@ func (l *Log) beginAt(offset int64) {
 	s := newSegment(l, offset)
 	s.noFile = true
 	l.setSegments([]*segment{s})
-	l.start.Store(offset)
-	l.end.Store(offset)
-	l.flushed.Store(offset)
-	l.bound.Store(offset)
-	l.durable = point{offset: offset, base: offset}
-	l.recovery = l.durable
-	l.noProducers = offset
+	l.offsets.start.Store(offset)
+	l.offsets.end.Store(offset)
+	l.offsets.flushed.Store(offset)
+	l.offsets.watermark.Store(offset)
+	l.mu.flush.durable = point{offset: offset, base: offset}
+	l.mu.checkpoint.recovery = l.mu.flush.durable
+	l.mu.checkpoint.noProducers = offset
 }
 
 // SyncCreated makes all logs durable that were created so far, with two syncs for all of them. The topic ids are in the
@@ -381,7 +381,7 @@ func (d *Directory) Flush(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-d.committer.round }()
+	defer d.committer.round.Unlock()
 	for _, l := range d.Logs() {
 		d.committer.enqueue(l)
 	}

@@ -14,17 +14,17 @@ type epochFile struct {
 func (l *Log) epochsToSave() (all []Epoch, newest int32, version int64, needed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all, newest = cutEpochs(*l.epochs.Load(), l.durable.offset), -1
+	all, newest = cutEpochs(*l.epochs.Load(), l.mu.flush.durable.offset), -1
 	if len(all) > 0 {
 		newest = all[len(all)-1].Epoch
 	}
-	return all, newest, l.epochsVersion, l.epochsCut || newest > l.savedEpoch
+	return all, newest, l.mu.checkpoint.epochsVersion, l.mu.checkpoint.epochsCut || newest > l.mu.checkpoint.savedEpoch
 }
 
 // replaceEpochs replaces the file at once.
 func (l *Log) replaceEpochs(all []Epoch) error {
 	l.mu.Lock()
-	l.epochsVersion++
+	l.mu.checkpoint.epochsVersion++
 	l.mu.Unlock()
 	return l.dir.replaceFile(l.file(epochsName), encodeEpochs(all))
 }
@@ -38,9 +38,9 @@ func (l *Log) saveEpochs() error {
 	if err := l.replaceEpochs(all); err != nil {
 		return err
 	}
-	l.renamed = true
+	l.maint.renamed = true
 	l.mu.Lock()
-	l.savedEpoch, l.epochsCut = newest, false
+	l.mu.checkpoint.savedEpoch, l.mu.checkpoint.epochsCut = newest, false
 	l.mu.Unlock()
 	return nil
 }
@@ -59,8 +59,8 @@ func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	}
 	for _, step := range []func(f *epochFile) bool{c.writeEpochs, (*epochFile).name} {
 		forEach(ctx, c.dir.flushThreads, files, func(f *epochFile) {
-			f.log.beginMaint()
-			defer f.log.endMaint()
+			f.log.maint.Lock()
+			defer f.log.maint.Unlock()
 			f.ready = step(f)
 		})
 		if ctx.Err() != nil {
@@ -80,7 +80,7 @@ func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	l := f.log
 	all, newest, version, needed := l.epochsToSave()
-	if !needed || l.Err() != nil || l.closed.Load() {
+	if !needed || l.Err() != nil || l.health.closed.Load() {
 		return false
 	}
 	f.newest, f.version = newest, version
@@ -97,7 +97,7 @@ func (c *checkpointer) writeEpochs(f *epochFile) bool {
 func (f *epochFile) name() bool {
 	l := f.log
 	l.mu.Lock()
-	current := f.ready && l.epochsVersion == f.version
+	current := f.ready && l.mu.checkpoint.epochsVersion == f.version
 	l.mu.Unlock()
 	if !current {
 		_ = l.dir.fs.Remove(l.file(epochsName) + tmpSuffix)
@@ -110,7 +110,7 @@ func (f *epochFile) done() {
 	l := f.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if f.ready && l.epochsVersion == f.version {
-		l.savedEpoch, l.epochsCut = f.newest, false
+	if f.ready && l.mu.checkpoint.epochsVersion == f.version {
+		l.mu.checkpoint.savedEpoch, l.mu.checkpoint.epochsCut = f.newest, false
 	}
 }

@@ -22,7 +22,7 @@ type Epoch struct {
 func (l *Log) Epochs() []Epoch { return slices.Clone(*l.epochs.Load()) }
 
 // Intact reports whether recovery has found the log as it was closed at a stop in order: nothing was lost then or since.
-func (l *Log) Intact() bool { return l.intact }
+func (l *Log) Intact() bool { return l.recovered.intact }
 
 // LatestEpoch returns the newest leader epoch of the log, -1 if there is none.
 func (l *Log) LatestEpoch() int32 {
@@ -36,7 +36,7 @@ func (l *Log) LatestEpoch() int32 {
 // the end of the log. If all epochs of the log are above it, its records have gone, and it ended where the log begins, or
 // before. It returns -1, -1 if the log has no epochs, or epoch is negative.
 func (l *Log) EpochEnd(epoch int32) (int32, int64) {
-	end := l.end.Load() // first: else an epoch that begins meanwhile could be missed
+	end := l.offsets.end.Load() // first: else an epoch that begins meanwhile could be missed
 	all := *l.epochs.Load()
 	i := sort.Search(len(all), func(i int) bool { return all[i].Epoch > epoch })
 	switch {
@@ -78,12 +78,12 @@ func (l *Log) beginLocked(epoch int32) (resumed bool, err error) {
 		return false, err
 	}
 	latest := l.LatestEpoch()
-	if newest := max(latest, l.leaderEpoch); epoch < newest {
+	if newest := max(latest, l.mu.leaderEpoch); epoch < newest {
 		return false, fmt.Errorf("%w: %d, the log has seen %d", ErrFencedEpoch, epoch, newest)
 	}
 	resumed = l.enterLocked(epoch)
 	if epoch > latest {
-		l.beginEpochLocked(epoch, l.end.Load())
+		l.beginEpochLocked(epoch, l.offsets.end.Load())
 	}
 	return resumed, nil
 }
@@ -102,21 +102,21 @@ func (l *Log) Follow(epoch int32) {
 // enterLocked takes the log into a leader epoch. A truncation for an earlier one that has removed nothing yet is given up; then resumed is true, and the
 // log has to be flushed, because the committer has left it out meanwhile.
 func (l *Log) enterLocked(epoch int32) (resumed bool) {
-	if epoch <= l.leaderEpoch {
+	if epoch <= l.mu.leaderEpoch {
 		return false
 	}
-	l.leaderEpoch = epoch
-	if l.planned == nil || l.planned.leaderEpoch >= epoch {
+	l.mu.leaderEpoch = epoch
+	if l.mu.planned == nil || l.mu.planned.leaderEpoch >= epoch {
 		return false
 	}
-	l.planned.giveUpLocked()
+	l.mu.planned.giveUpLocked()
 	return true
 }
 
 // fencedLocked returns an error if the log is of a later leader epoch.
 func (l *Log) fencedLocked(epoch int32) error {
-	if epoch < l.leaderEpoch {
-		return fmt.Errorf("%w: %d, the log is in %d", ErrFencedEpoch, epoch, l.leaderEpoch)
+	if epoch < l.mu.leaderEpoch {
+		return fmt.Errorf("%w: %d, the log is in %d", ErrFencedEpoch, epoch, l.mu.leaderEpoch)
 	}
 	return nil
 }

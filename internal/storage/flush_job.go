@@ -43,19 +43,19 @@ func (j *flushJob) fail(op string, err error) {
 func (l *Log) beginFlush(job *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.flush.bytes, l.flush.timed = 0, false
-	if l.Err() != nil || l.truncating || l.unflushed == 0 && len(l.unsynced) == 0 {
+	l.mu.flush.bytes, l.mu.flush.timed = 0, false
+	if l.Err() != nil || l.mu.truncating || l.mu.flush.unflushed == 0 && len(l.mu.flush.unsynced) == 0 {
 		return false
 	}
 	active := l.active()
 	size, end := active.extent()
 	*job = flushJob{
 		log: l, to: point{offset: end, base: active.base, pos: size},
-		bytes: l.unflushed, records: l.records, truncations: l.truncations.Load(),
-		filesMade: l.filesMade, newFiles: l.filesMade != l.filesSynced, newLog: l.newLog,
+		bytes: l.mu.flush.unflushed, records: l.mu.flush.records, truncations: l.tail.truncations.Load(),
+		filesMade: l.mu.flush.filesMade, newFiles: l.mu.flush.filesMade != l.mu.flush.filesSynced, newLog: l.mu.flush.newLog,
 	}
 	job.files = job.one[:0]
-	for _, s := range l.unsynced {
+	for _, s := range l.mu.flush.unsynced {
 		f := flushFile{segment: s, cuts: s.cuts}
 		f.size, _ = s.extent()
 		job.files = append(job.files, f)
@@ -153,7 +153,7 @@ func (l *Log) endFlush(j *flushJob) bool {
 		_ = l.fenceLocked(j.op, j.err) // which does nothing if the log was deleted meanwhile
 		return false
 	}
-	if l.Err() != nil || l.truncations.Load() != j.truncations {
+	if l.Err() != nil || l.tail.truncations.Load() != j.truncations {
 		return false // the log has failed; or it was truncated, which flushes it
 	}
 	for i := range j.files {
@@ -163,12 +163,12 @@ func (l *Log) endFlush(j *flushJob) bool {
 			f.segment.dirty.Store(false)
 		}
 	}
-	l.unsynced = stillUnsynced(l.unsynced)
-	l.unflushed -= j.bytes
-	l.records -= j.records
-	l.filesSynced = j.filesMade
-	l.newLog = l.newLog && !j.newLog
-	l.durable = j.to
+	l.mu.flush.unsynced = stillUnsynced(l.mu.flush.unsynced)
+	l.mu.flush.unflushed -= j.bytes
+	l.mu.flush.records -= j.records
+	l.mu.flush.filesSynced = j.filesMade
+	l.mu.flush.newLog = l.mu.flush.newLog && !j.newLog
+	l.mu.flush.durable = j.to
 	return l.raiseFlushed(j.to.offset)
 }
 
@@ -185,9 +185,9 @@ func stillUnsynced(all []*segment) []*segment {
 
 // raiseFlushed publishes a flushed offset, unless it is lower: only a truncation lowers it.
 func (l *Log) raiseFlushed(to int64) bool {
-	if to <= l.flushed.Load() {
+	if to <= l.offsets.flushed.Load() {
 		return false
 	}
-	l.flushed.Store(to)
+	l.offsets.flushed.Store(to)
 	return true
 }

@@ -20,7 +20,7 @@ type awaited struct {
 
 // over reports whether there is nothing more to wait for.
 func (a *awaited) over() bool {
-	return a.log.Flushed() >= a.end || a.log.truncations.Load() != a.truncations || a.log.Err() != nil
+	return a.log.Flushed() >= a.end || a.log.tail.truncations.Load() != a.truncations || a.log.Err() != nil
 }
 
 // over drops the logs from the end of the list that need no waiting, and reports whether none is left.
@@ -38,7 +38,7 @@ func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting b
 	for i := range appends {
 		l := appends[i].Log
 		if !l.options.Load().WriteCaching {
-			w.logs = append(w.logs, awaited{log: l, truncations: l.truncations.Load(), end: l.end.Load()})
+			w.logs = append(w.logs, awaited{log: l, truncations: l.tail.truncations.Load(), end: l.offsets.end.Load()})
 		}
 		if appends[i].flush > flushNow {
 			c.enqueueAt(l, time.Duration(appends[i].flush))

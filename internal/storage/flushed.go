@@ -172,7 +172,7 @@ func (o *flushedOffsets) begin(l *Log) error {
 func (o *flushedOffsets) set(l *Log, offset int64, truncations uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.file == nil || l.closed.Load() || l.truncations.Load() != truncations {
+	if o.file == nil || l.health.closed.Load() || l.tail.truncations.Load() != truncations {
 		return
 	}
 	if l.flushedSlot == 0 {

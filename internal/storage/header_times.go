@@ -79,8 +79,8 @@ func (s *segment) indexTimesFor(ts int64) error {
 // trimmed, truncated and deleted.
 func (s *segment) indexTimes() error {
 	l := s.log
-	l.indexing <- struct{}{}
-	defer func() { <-l.indexing }()
+	l.indexing.Lock()
+	defer l.indexing.Unlock()
 	if s.headerTimes.Load()&timesIndexed != 0 {
 		return nil
 	}
@@ -102,14 +102,14 @@ func (s *segment) remakeIndex() error {
 	l := s.log
 	for {
 		s.headerTimes.Or(timesLookedAt | timesDoubted) // a truncation takes that back
-		truncations := l.truncations.Load()
+		truncations := l.tail.truncations.Load()
 		x, err := s.makeIndex()
-		l.beginMaint()
-		same := l.truncations.Load() == truncations && s.headerTimes.Load()&timesDoubted != 0
+		l.maint.Lock()
+		same := l.tail.truncations.Load() == truncations && s.headerTimes.Load()&timesDoubted != 0
 		if same && err == nil {
 			err = s.replaceIndex(x)
 		}
-		l.endMaint()
+		l.maint.Unlock()
 		if same || errors.Is(err, ErrClosed) {
 			return err
 		}

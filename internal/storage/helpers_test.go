@@ -233,9 +233,9 @@ func fileContent(t testing.TB, fsys vfs.FS, name string) []byte {
 
 // round does a round of the committer for the logs that have asked.
 func (d *Directory) round() {
-	d.committer.round <- struct{}{}
+	d.committer.round.Lock()
 	d.committer.doRound()
-	<-d.committer.round
+	d.committer.round.Unlock()
 }
 
 // sweepUp lets the remover remove the files that are due.

@@ -11,93 +11,134 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// Log is the log of one partition: segments in a directory of its own.
+// Log is the log of one partition: segments in a dedicated directory.
 //
-// The state that readers need (segments, offsets, epochs, options) is immutable behind atomic pointers, so that a fetch never
-// waits for an append. mu guards the state of the end of the log. It is held across the write of an append, which goes to the
-// page cache, and never across a sync. maint keeps apart the work that waits for the disk: truncation, retention, checkpoints,
-// close. Order of locks: indexing, maint, mu, segment.mu.
+// Its fields are grouped by the lock that guards them. The state that readers need is atomic or immutable, so
+// a fetch never waits for an append. Lock order: indexing, maint, mu, segment.mu.
 type Log struct {
 	id  LogID
 	dir *Directory
 
-	path     atomic.Pointer[string] // changes when the log is deleted
-	options  atomic.Pointer[LogOptions]
-	segments atomic.Pointer[[]*segment] // never empty; ascending; the last is active
-	epochs   atomic.Pointer[[]Epoch]
+	// recovered is the outcome of recovery. It does not change afterwards.
+	recovered struct {
+		intact   bool             // see Intact
+		unopened *checkpointEntry // the recovery point entry of a log that could not be opened; otherwise nil
+	}
 
-	start   atomic.Int64
-	end     atomic.Int64
-	flushed atomic.Int64
-	bound   atomic.Int64 // the high watermark: retention and compaction keep what lies at or above it
-	size    atomic.Int64
+	// The fields from here to tail are read without a lock.
 
-	tail        sync.RWMutex  // held while a truncation changes what the log ends with
-	truncations atomic.Uint64 // how many there have been: a reader that meets one tries again
-	cleanPoint  atomic.Int64  // compaction has seen all records below it; -1 if it has never seen the log
-	replicated  atomic.Bool   // the high watermark is stored
-	holes       atomic.Bool   // the clean point is durable: recovery expects that offsets are missing between batches
-	uncleanable atomic.Bool   // compaction has failed
-	failure     atomic.Pointer[FailedError]
-	announced   atomic.Bool // OnFail has been called
-	closed      atomic.Bool // closed, deleted or set aside
+	path       atomic.Pointer[string] // changes when the log is deleted
+	options    atomic.Pointer[LogOptions]
+	segments   atomic.Pointer[[]*segment] // never empty; ascending; the last is active
+	epochs     atomic.Pointer[[]Epoch]
+	size       atomic.Int64
+	replicated atomic.Bool // other brokers have replicas, so the high watermark is stored
 
-	unreadable   atomic.Pointer[unreadable] // records that a consumer could not read; nil if there are none
-	readers      readers
-	suspectAfter atomic.Int64 // replicas are believed again from then on, in nanoseconds since the directory was opened; see Suspect
+	offsets struct {
+		start        atomic.Int64
+		durableStart atomic.Int64 // the log start in the recovery point file; written under maint
+		watermark    atomic.Int64 // the high watermark: retention and compaction keep records at or above it
+		flushed      atomic.Int64
+		end          atomic.Int64
+	}
 
-	flushedSlot int64 // place in the directory's flushedOffsets, from 1 on; guarded by those
+	cleaning struct {
+		point  atomic.Int64 // compaction has seen all records below it; -1 if it has never seen the log
+		holes  atomic.Bool  // the clean point is durable: recovery expects missing offsets between batches
+		failed atomic.Bool  // see Uncleanable
+	}
 
-	intact   bool             // see Intact
-	unopened *checkpointEntry // the line in the recovery points of a log that recovery could not open; nil for any other
+	health struct {
+		failure      atomic.Pointer[FailedError]
+		announced    atomic.Bool                // OnFail has been called
+		closed       atomic.Bool                // closed, deleted or set aside
+		unreadable   atomic.Pointer[unreadable] // records that a consumer could not read; nil if none
+		suspectAfter atomic.Int64               // see Suspect; nanoseconds since the directory was opened
+		readers      readers                    // has its own lock
+	}
 
-	flush   flushState
-	changed atomic.Bool // in the checkpointer's list
-	broken  atomic.Bool // some segment's index waits to be made anew
+	flush flushState
 
-	indexing chan struct{} // a mutex like maint, held while the records of a segment are read for its time index
+	checkpointing struct {
+		queued      atomic.Bool // the log is in the checkpointer's list
+		brokenIndex atomic.Bool // the index of some segment must be rebuilt
+	}
 
-	// maint is a mutex, locked by sending, for changes of all files but the end of the active segment.
-	maint chan struct{}
-	// Guarded by maint:
-	renamed      bool         // files beside the segments have new names that no sync has covered
-	written      []int64      // the producer snapshots among them
-	durableStart atomic.Int64 // the log start in the recovery-point file is durable up to here; others may read it
+	// tail is held while a truncation changes the end of the log.
+	tail struct {
+		sync.RWMutex
+		truncations atomic.Uint64 // read without the lock: a reader that sees it change retries
+	}
 
-	mu          sync.Mutex
-	stopped     bool // the directory is closing: no more appends
-	truncating  bool
-	planned     *truncation // that has removed nothing yet; nil if there is none
-	leaderEpoch int32       // the newest one in which this replica leads or follows: see Follow
-	producers   *producers.State
-	counted     int // how many of them are in the directory's count
-	write       writeBuffers
+	// flushedSlot is the log's slot in the directory's flushedOffsets, from 1. Their lock guards it.
+	flushedSlot int64
 
-	// For the next flush.
-	unsynced    []*segment // segments with bytes that no flush has covered, oldest first
-	unflushed   int64      // bytes since the last flush
-	records     int64      // and records
-	filesMade   uint64     // names made in the log's directory, ever
-	filesSynced uint64     // how many of them are durable
-	newLog      bool       // the log's directory and partition.metadata are not durable
-	durable     point      // the flushed offset and its place
+	// indexing is held while the records of a segment are read to build its time index.
+	indexing ioMutex
 
-	// When the active segment was begun (wall clock, 0 if not known), and this segment's share of segment.jitter.ms.
-	begun     int64
-	jitter    float64
-	firstTime int64 // the greatest timestamp of its first batch; with begun, known from the first append on
+	// maint serializes the work that waits for the disk: truncation, retention, checkpoints and close. It
+	// covers all files except the end of the active segment.
+	maint struct {
+		ioMutex
+		renamed   bool    // files beside the segments have new names that no sync has covered
+		snapshots []int64 // the producer snapshots among those files
+	}
 
-	// For the next checkpoint.
-	recovery      point    // below it the data and all that recovery needs are durable
-	sealed        []sealed // segments whose indexes and producer state are not written, oldest first
-	savedEpoch    int32    // the newest in leader-epoch-checkpoint
-	epochsCut     bool     // the file has epochs which the log has not
-	epochsVersion int64    // grows when the file is replaced, or has epochs that the log has lost
-	snapshots     []int64  // offsets of the producer snapshots, all durable: the recovery points name them
-	noProducers   int64    // an offset at which there was no producer state
-	grown         int64    // bytes appended by this process
-	snapshotMark  int64    // of these, before the last snapshot
+	// mu guards the end of the log. It is held across the write of an append, which goes to the page cache,
+	// and never across a sync.
+	mu struct {
+		sync.Mutex
+		stopped     bool // the directory is closing: no more appends
+		truncating  bool
+		planned     *truncation // a truncation that has removed nothing yet; nil if there is none
+		leaderEpoch int32       // the newest epoch in which this replica leads or follows; see Follow
+		producers   *producers.State
+		counted     int // how many producers are in the directory's count
+		write       writeBuffers
+
+		// active describes the active segment.
+		active struct {
+			begun     int64   // wall clock at its start; 0 if unknown
+			firstTime int64   // greatest timestamp of its first batch; known together with begun
+			jitter    float64 // its share of segment.jitter.ms
+		}
+
+		// flush is the work of the next flush.
+		flush struct {
+			unsynced    []*segment // segments with bytes that no flush has covered, oldest first
+			unflushed   int64      // bytes since the last flush
+			records     int64      // records since the last flush
+			bytes       int64      // bytes since the log was last in a round of the committer
+			timed       bool       // a deferred flush has been requested since that round
+			filesMade   uint64     // names ever created in the log's directory
+			filesSynced uint64     // how many of those names are durable
+			newLog      bool       // the log's directory and partition.metadata are not durable
+			durable     point      // the flushed offset and its position
+		}
+
+		// checkpoint is the work of the next checkpoint.
+		checkpoint struct {
+			recovery      point    // below it the data and all that recovery needs are durable
+			sealed        []sealed // segments whose indexes and producer state are not written, oldest first
+			savedEpoch    int32    // the newest epoch in leader-epoch-checkpoint
+			epochsCut     bool     // that file has epochs that the log has lost
+			epochsVersion int64    // grows when that file is replaced or epochsCut is set
+			snapshots     []int64  // offsets of the durable producer snapshots
+			noProducers   int64    // an offset at which there was no producer state
+			grown         int64    // bytes appended by this process
+			snapshotMark  int64    // the value of grown at the last snapshot
+		}
+	}
 }
+
+// ioMutex is a mutex that may be held across I/O. It is a channel because testing/synctest advances fake time
+// while a goroutine waits for a channel, but not while it waits for a sync.Mutex.
+type ioMutex chan struct{}
+
+func newIOMutex() ioMutex { return make(ioMutex, 1) }
+
+func (m ioMutex) Lock()   { m <- struct{}{} }
+func (m ioMutex) Unlock() { <-m }
 
 // point is a place in the log: an offset between two batches, and where that is.
 type point struct {
@@ -114,14 +155,16 @@ type sealed struct {
 }
 
 func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
-	l := &Log{id: id, dir: d, maint: make(chan struct{}, 1), indexing: make(chan struct{}, 1), savedEpoch: -1}
+	l := &Log{id: id, dir: d, indexing: newIOMutex()}
+	l.maint.ioMutex = newIOMutex()
+	l.mu.checkpoint.savedEpoch = -1
 	l.path.Store(&path)
-	l.cleanPoint.Store(-1)
+	l.cleaning.point.Store(-1)
 	o = o.withDefaults()
 	l.options.Store(&o)
 	l.epochs.Store(&[]Epoch{})
-	l.producers = producers.New()
-	l.jitter = rand.Float64()
+	l.mu.producers = producers.New()
+	l.mu.active.jitter = rand.Float64()
 	return l
 }
 
@@ -138,19 +181,19 @@ func (l *Log) Options() LogOptions { return *l.options.Load() }
 func (l *Log) SetOptions(o LogOptions) {
 	o = o.withDefaults()
 	l.options.Store(&o)
-	if !o.WriteCaching && l.flushed.Load() < l.end.Load() {
+	if !o.WriteCaching && l.offsets.flushed.Load() < l.offsets.end.Load() {
 		l.dir.committer.enqueue(l)
 	}
 }
 
 // Start returns the first offset of the log.
-func (l *Log) Start() int64 { return l.start.Load() }
+func (l *Log) Start() int64 { return l.offsets.start.Load() }
 
 // End returns the offset that the next record will get.
-func (l *Log) End() int64 { return l.end.Load() }
+func (l *Log) End() int64 { return l.offsets.end.Load() }
 
 // Flushed returns the offset below which all records are durable.
-func (l *Log) Flushed() int64 { return l.flushed.Load() }
+func (l *Log) Flushed() int64 { return l.offsets.flushed.Load() }
 
 // Tail returns the flushed offset, the end, and the leader epoch of the last record, -1 without one, as they are at one moment.
 func (l *Log) Tail() (flushed, end int64, epoch int32) {
@@ -171,10 +214,10 @@ func (l *Log) Segments() int { return len(*l.segments.Load()) }
 
 // Err returns why the log takes no appends: nil, a FailedError or ErrClosed.
 func (l *Log) Err() error {
-	if f := l.failure.Load(); f != nil {
+	if f := l.health.failure.Load(); f != nil {
 		return f
 	}
-	if l.closed.Load() {
+	if l.health.closed.Load() {
 		return ErrClosed
 	}
 	return nil
@@ -191,19 +234,15 @@ func (l *Log) segmentsCopy() []*segment { return slices.Clone(*l.segments.Load()
 
 func (l *Log) setSegments(all []*segment) { l.segments.Store(&all) }
 
-// beginMaint waits for the right to change the log's files, endMaint gives it back.
-func (l *Log) beginMaint() { l.maint <- struct{}{} }
-func (l *Log) endMaint()   { <-l.maint }
-
 // fenceLocked makes err the log's failure, unless it has one, and returns it. A closed log does
 // not fail: its files may have gone under a flush.
 func (l *Log) fenceLocked(op string, err error) error {
-	if l.closed.Load() {
+	if l.health.closed.Load() {
 		return ErrClosed
 	}
 	f := &FailedError{Log: l.id.String(), Op: op, Err: err}
-	if !l.failure.CompareAndSwap(nil, f) {
-		return l.failure.Load()
+	if !l.health.failure.CompareAndSwap(nil, f) {
+		return l.health.failure.Load()
 	}
 	return f
 }
@@ -219,8 +258,8 @@ func (l *Log) fence(op string, err error) error {
 
 // announce reports the log's failure, once; no lock is held.
 func (l *Log) announce() {
-	f := l.failure.Load()
-	if f == nil || l.announced.Swap(true) {
+	f := l.health.failure.Load()
+	if f == nil || l.health.announced.Swap(true) {
 		return
 	}
 	l.dir.metrics.failures.Inc()

@@ -108,7 +108,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 		m.readErrors, m.corruptions, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
 		gauge("partitions", "Logs in the directory.", sum(func(*Log) int64 { return 1 })),
 		gauge("partitions_offline", "Logs that take no appends because the disk failed them or their data is damaged.", sum(func(l *Log) int64 {
-			if l.failure.Load() != nil {
+			if l.health.failure.Load() != nil {
 				return 1
 			}
 			return 0
@@ -120,7 +120,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 			return 0
 		})),
 		gauge("uncleanable_partitions", "Logs that compaction has failed on and leaves alone until the next start.", sum(func(l *Log) int64 {
-			if l.uncleanable.Load() {
+			if l.cleaning.failed.Load() {
 				return 1
 			}
 			return 0

@@ -22,8 +22,7 @@ type offsetFile struct {
 	name string
 	of   func(*Log) int64 // what the file is to have of a log, -1 for no line
 
-	// writing is a mutex, locked by sending, for writes.
-	writing chan struct{}
+	writing ioMutex // held while the file is written
 
 	mu      sync.Mutex
 	written map[string]int64 // what the file holds, by topic-partition
@@ -31,7 +30,7 @@ type offsetFile struct {
 }
 
 func newOffsetFile(d *Directory, name string, of func(*Log) int64) *offsetFile {
-	return &offsetFile{dir: d, name: name, of: of, writing: make(chan struct{}, 1), written: map[string]int64{}}
+	return &offsetFile{dir: d, name: name, of: of, writing: newIOMutex(), written: map[string]int64{}}
 }
 
 // load reads the file. One that is damaged counts as none, and the error is logged with what follows from that.
@@ -55,8 +54,8 @@ func (f *offsetFile) load(without string) error {
 
 // save writes the file, durably, if it has changed. Logs whose directories are missing keep their lines, because they may come back.
 func (f *offsetFile) save() error {
-	f.writing <- struct{}{}
-	defer func() { <-f.writing }()
+	f.writing.Lock()
+	defer f.writing.Unlock()
 	offsets := map[string]int64{}
 	for _, l := range f.dir.Logs() {
 		if at := f.of(l); at >= 0 {

@@ -101,7 +101,7 @@ func (m *mlog) fold() {
 func (m *mlog) equalState(l *Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return m.equalProducers(l.producers)
+	return m.equalProducers(l.mu.producers)
 }
 
 // equalProducers compares a producer state with that of the model: the ids, their epochs, and which batches are taken for retries.

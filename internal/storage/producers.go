@@ -20,38 +20,38 @@ const (
 func (l *Log) Producers() []producers.Producer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.All()
+	return l.mu.producers.All()
 }
 
 // SetNewProducers tells a log that has just been created for a new topic which producer ids are newer than the topic: those from this one on.
 func (l *Log) SetNewProducers(from int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers.NewFrom(from)
+	l.mu.producers.NewFrom(from)
 }
 
 // limitProducersLocked is called when an append has been written, and nothing of it can be taken back.
 func (l *Log) limitProducersLocked() {
-	if l.producers.Len() <= l.counted {
+	if l.mu.producers.Len() <= l.mu.counted {
 		return
 	}
-	l.producers.Limit(maxProducers)
+	l.mu.producers.Limit(maxProducers)
 	l.countProducersLocked()
 	if d := l.dir; d.producers.Load() > d.maxProducers {
 		// A log with more than its share gives up some at each append, the ones that were silent for longest, and not many live ones at once.
-		l.producers.Limit(max(int(d.maxProducers)/max(1, d.count()), l.producers.Len()*7/8))
+		l.mu.producers.Limit(max(int(d.maxProducers)/max(1, d.count()), l.mu.producers.Len()*7/8))
 		l.countProducersLocked()
 	}
 }
 
 // countProducersLocked brings the directory's count up to date.
 func (l *Log) countProducersLocked() {
-	n := l.producers.Len()
-	if l.closed.Load() {
+	n := l.mu.producers.Len()
+	if l.health.closed.Load() {
 		n = 0
 	}
-	l.dir.producers.Add(int64(n - l.counted))
-	l.counted = n
+	l.dir.producers.Add(int64(n - l.mu.counted))
+	l.mu.counted = n
 }
 
 // producersAt returns the producer state at an offset. It begins with the nearest snapshot below, or a place without producers, and applies
@@ -59,10 +59,10 @@ func (l *Log) countProducersLocked() {
 func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	segments := *l.segments.Load()
 	state, from := producers.New(), segments[0].base
-	if l.noProducers <= offset {
-		from = max(from, l.noProducers)
+	if l.mu.checkpoint.noProducers <= offset {
+		from = max(from, l.mu.checkpoint.noProducers)
 	}
-	candidates := slices.Clone(l.snapshots)
+	candidates := slices.Clone(l.mu.checkpoint.snapshots)
 	slices.Sort(candidates)
 	for _, at := range slices.Backward(candidates) {
 		if at > offset || at < from {
@@ -129,10 +129,10 @@ func (l *Log) readSnapshot(at int64) (*producers.State, error) {
 func (l *Log) saveSnapshot() error {
 	l.mu.Lock()
 	var state []byte
-	at := l.end.Load()
-	if l.producers.Len() > 0 && l.grown-l.snapshotMark >= snapshotEvery {
-		state = l.producers.Encode()
-		l.snapshotMark = l.grown
+	at := l.offsets.end.Load()
+	if l.mu.producers.Len() > 0 && l.mu.checkpoint.grown-l.mu.checkpoint.snapshotMark >= snapshotEvery {
+		state = l.mu.producers.Encode()
+		l.mu.checkpoint.snapshotMark = l.mu.checkpoint.grown
 	}
 	l.mu.Unlock()
 	if state == nil {
@@ -146,18 +146,18 @@ func (l *Log) writeSnapshot(at int64, state []byte) error {
 	if err := l.dir.replaceFile(l.file(offsetName(at, snapshotSuffix)), state); err != nil {
 		return err
 	}
-	l.renamed, l.written = true, append(l.written, at)
+	l.maint.renamed, l.maint.snapshots = true, append(l.maint.snapshots, at)
 	return nil
 }
 
 // knownProducersLocked returns the newest place at or below offset at which the producer state is known: a snapshot's, or one where
 // there was none.
 func (l *Log) knownProducersLocked(offset int64) (at int64, snapshot bool) {
-	if l.producers.Len() == 0 {
+	if l.mu.producers.Len() == 0 {
 		return offset, false
 	}
-	at = l.noProducers
-	for _, s := range l.snapshots {
+	at = l.mu.checkpoint.noProducers
+	for _, s := range l.mu.checkpoint.snapshots {
 		if s <= offset && s >= at {
 			at, snapshot = s, true
 		}
@@ -169,14 +169,14 @@ func (l *Log) knownProducersLocked(offset int64) (at int64, snapshot bool) {
 // truncations, and inside the active one the newest at or below the recovery point.
 func (l *Log) staleSnapshotsLocked() []int64 {
 	newest := int64(-1)
-	for _, at := range l.snapshots {
-		if at <= l.recovery.offset {
+	for _, at := range l.mu.checkpoint.snapshots {
+		if at <= l.mu.checkpoint.recovery.offset {
 			newest = max(newest, at)
 		}
 	}
 	segments := *l.segments.Load()
 	var kept, stale []int64
-	for _, at := range l.snapshots {
+	for _, at := range l.mu.checkpoint.snapshots {
 		_, atBase := slices.BinarySearchFunc(segments, at, func(s *segment, at int64) int { return int(max(-1, min(1, s.base-at))) })
 		if atBase || at >= newest {
 			kept = append(kept, at)
@@ -184,7 +184,7 @@ func (l *Log) staleSnapshotsLocked() []int64 {
 			stale = append(stale, at)
 		}
 	}
-	l.snapshots = kept
+	l.mu.checkpoint.snapshots = kept
 	return stale
 }
 
@@ -199,9 +199,9 @@ func (l *Log) dropSnapshots(drop func(at int64) bool) bool {
 		}
 		return false
 	}
-	l.written = slices.DeleteFunc(l.written, take)
+	l.maint.snapshots = slices.DeleteFunc(l.maint.snapshots, take)
 	l.mu.Lock()
-	l.snapshots = slices.DeleteFunc(l.snapshots, take)
+	l.mu.checkpoint.snapshots = slices.DeleteFunc(l.mu.checkpoint.snapshots, take)
 	l.mu.Unlock()
 	for _, at := range gone {
 		_ = l.dir.fs.Remove(l.file(offsetName(at, snapshotSuffix)))

@@ -15,9 +15,9 @@ import (
 // TestForgottenProducerGoesOn: a producer that was silent for long, or whose records have gone, goes on where it stopped.
 func TestForgottenProducerGoesOn(t *testing.T) {
 	for name, forget := range map[string]func(l *Log){
-		"expired": func(l *Log) { l.producers.Expire(math.MaxInt64) },
+		"expired": func(l *Log) { l.mu.producers.Expire(math.MaxInt64) },
 		"records deleted": func(l *Log) {
-			l.producers.Expire(math.MaxInt64)
+			l.mu.producers.Expire(math.MaxInt64)
 			if err := l.TrimBefore(l.End()); err != nil {
 				t.Fatal(err)
 			}
@@ -146,7 +146,7 @@ func TestProducersAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, state := range []*producers.State{l.producers, again} {
+	for _, state := range []*producers.State{l.mu.producers, again} {
 		known := map[int64]bool{}
 		for _, p := range state.All() {
 			known[p.ProducerID] = true

@@ -222,7 +222,7 @@ func TestATruncationIsNoticedByReads(t *testing.T) {
 			if err != nil {
 				continue // the offset is beyond the end
 			}
-			for n := l.truncations.Load(); l.truncations.Load() == n && !s.Stale() && s.Len > 0; {
+			for n := l.tail.truncations.Load(); l.tail.truncations.Load() == n && !s.Stale() && s.Len > 0; {
 				if _, err := s.ReadBytes(nil); err != nil && !errors.Is(err, ErrTruncating) {
 					t.Errorf("records that are being removed: %v", err)
 					s.Release()
@@ -430,7 +430,7 @@ func TestACleanPointDoesNotOutliveItsLog(t *testing.T) {
 	mustAppend(t, l, 1, simpleBatch(1, 100), simpleBatch(1, 100))
 	mustFlush(t, d)
 	l = memDirectory(t, mem.Kill()).Log("orders", 0)
-	if at := l.cleanPoint.Load(); at > 0 {
+	if at := l.cleaning.point.Load(); at > 0 {
 		t.Errorf("a log that was never cleaned counts as clean up to %d", at)
 	}
 }

@@ -48,7 +48,7 @@ func (s Slice) Sent(err error) {
 
 // Stale reports whether the log has been truncated since the slice was made: then the file may hold other batches at this place, or none.
 func (s Slice) Stale() bool {
-	return s.segment != nil && s.segment.log.truncations.Load() != s.truncations
+	return s.segment != nil && s.segment.log.tail.truncations.Load() != s.truncations
 }
 
 // behindEmpty leaves out the batches at the beginning that have no records. all reports that there are no others. It believes no damaged batch.
@@ -104,18 +104,18 @@ func (l *Log) Read(from, below int64, maxBytes int, minOne bool) (Slice, error) 
 
 // countSlice notes a read that has found records, and has them checked if it is one of many that begin with them.
 func (l *Log) countSlice(s *Slice, below int64) {
-	if s.Len > 0 && l.readers.note(s.from, s.Next, s.Next < below, time.Since(l.dir.opened)) {
+	if s.Len > 0 && l.health.readers.note(s.from, s.Next, s.Next < below, time.Since(l.dir.opened)) {
 		l.suspect(s.from, s.Len)
 	}
 }
 
 func (l *Log) readBatches(from, below int64, maxBytes int, minOne bool) (Slice, error) {
-	careful := l.unreadable.Load() != nil
+	careful := l.health.unreadable.Load() != nil
 	if careful {
 		maxBytes = min(maxBytes, carefulBytes)
 	}
 	for {
-		truncations := l.truncations.Load()
+		truncations := l.tail.truncations.Load()
 		segments := l.segments.Load()
 		s, err := l.read(*segments, from, below, maxBytes, minOne)
 		if err == nil && careful && s.Len > 0 {
@@ -126,10 +126,10 @@ func (l *Log) readBatches(from, below int64, maxBytes int, minOne bool) (Slice, 
 			return s, nil
 		}
 		// The segment may have been truncated or deleted during the read.
-		if l.closed.Load() {
+		if l.health.closed.Load() {
 			return Slice{}, ErrClosed
 		}
-		if l.truncations.Load() == truncations && l.segments.Load() == segments {
+		if l.tail.truncations.Load() == truncations && l.segments.Load() == segments {
 			if errors.Is(err, ErrCorrupt) {
 				l.dir.metrics.corruptions.Inc()
 			}
@@ -143,7 +143,7 @@ func (l *Log) readBatches(from, below int64, maxBytes int, minOne bool) (Slice, 
 // a response begins with one, so it begins behind them, unless they are the last: a consumer that reads up to the end has to get there.
 func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
-	if err == nil && (l.options.Load().Compacted || l.cleanPoint.Load() >= 0) { // 0: a copy of a log that was compacted once
+	if err == nil && (l.options.Load().Compacted || l.cleaning.point.Load() >= 0) { // 0: a copy of a log that was compacted once
 		s = l.readOn(s, below, maxBytes, minOne)
 	}
 	l.countSlice(&s, below)
@@ -171,7 +171,7 @@ func (l *Log) readOn(s Slice, below int64, maxBytes int, minOne bool) Slice {
 }
 
 func (l *Log) read(segments []*segment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
-	start, end := l.start.Load(), l.end.Load()
+	start, end := l.offsets.start.Load(), l.offsets.end.Load()
 	if from < start || from > end {
 		return Slice{}, &OutOfRangeError{Offset: from, Start: start, End: end}
 	}
@@ -423,12 +423,12 @@ func (s *segment) rejectIndex(why error) {
 	before := s.index.broken || s.gone // the files may belong to another segment by this time
 	s.index.broken = true
 	s.mu.Unlock()
-	if before || s.log.closed.Load() {
+	if before || s.log.health.closed.Load() {
 		return
 	}
 	s.log.dir.metrics.indexRebuilds.Inc()
 	s.log.dir.logger.Warn("index cannot be relied upon; it is made anew", "segment", s.path(indexSuffix), "reason", why)
-	s.log.broken.Store(true)
+	s.log.checkpointing.brokenIndex.Store(true)
 	s.log.dir.checkpoints.enqueue(s.log)
 }
 

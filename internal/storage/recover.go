@@ -159,8 +159,8 @@ func (d *Directory) report(p *recoveryProgress, done <-chan struct{}) {
 func (d *Directory) recoverLog(name string, p *recoveryProgress) {
 	topic, partition, _ := datadir.ParseLogName(name)
 	l := newLog(d, LogID{Topic: topic, Partition: partition}, filepath.Join(d.path, name), d.defaults)
-	l.cleanPoint.Store(d.cleaner.points.stored(name))
-	l.holes.Store(l.cleanPoint.Load() >= 0)
+	l.cleaning.point.Store(d.cleaner.points.stored(name))
+	l.cleaning.holes.Store(l.cleaning.point.Load() >= 0)
 	r := &recovery{log: l}
 	if d.loaded != nil {
 		r.entry, r.known = d.loaded.entries[name]
@@ -179,7 +179,7 @@ func (d *Directory) recoverLog(name string, p *recoveryProgress) {
 		d.logger.Error("log is offline: it could not be recovered; restore its files from a backup, or stop this node and see with 'chronik-server repair-log DATA-DIR' what can be kept, or delete its topic",
 			"log", name, "directory", l.dirPath(), "error", err, "readable_to", l.End())
 	}
-	if !l.intact {
+	if !l.recovered.intact {
 		p.scanned.Add(1)
 	}
 	d.metrics.recovered.WithLabelValues(r.how).Inc()
@@ -195,14 +195,14 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 		return false, err
 	}
 	if err != nil {
-		l.failure.Store(&FailedError{Log: l.id.String(), Op: "recovery", Err: err})
-		l.announced.Store(true) // no OnFail: the caller looks at Err
+		l.health.failure.Store(&FailedError{Log: l.id.String(), Op: "recovery", Err: err})
+		l.health.announced.Store(true) // no OnFail: the caller looks at Err
 		r.how = recoveredOffline
-	} else if l.cleanPoint.Load() > l.End() { // a truncation was under way
-		l.cleanPoint.Store(l.End())
+	} else if l.cleaning.point.Load() > l.End() { // a truncation was under way
+		l.cleaning.point.Store(l.End())
 	}
 	d.watermarks.restore(l)
-	l.intact = r.how == recoveredClean
+	l.recovered.intact = r.how == recoveredClean
 	l.mu.Lock()
 	l.countProducersLocked()
 	l.mu.Unlock()

@@ -57,7 +57,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 	l.beginAt(r.entry.start)
 	if there, err := r.open(clean); !there || err != nil {
 		if err != nil {
-			l.unopened = r.line(err)
+			l.recovered.unopened = r.line(err)
 		}
 		return there, err
 	}
@@ -101,16 +101,16 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 func (r *recovery) line(err error) *checkpointEntry {
 	e := r.entry
 	if !r.known {
-		first := r.log.start.Load()
+		first := r.log.offsets.start.Load()
 		if len(r.files) > 0 {
 			first = r.files[0].base
 		}
-		e = checkpointEntry{id: r.log.id, start: r.log.start.Load(), point: point{offset: first, base: first}, producers: first, max: -1, maxAt: -1}
+		e = checkpointEntry{id: r.log.id, start: r.log.offsets.start.Load(), point: point{offset: first, base: first}, producers: first, max: -1, maxAt: -1}
 		if !errors.Is(err, ErrCorrupt) {
 			e.id.TopicID = [16]byte{} // the next start has to find out by itself what this one could not
 		}
 		if r.older {
-			r.log.cleanPoint.CompareAndSwap(-1, 0) // it may have holes, which the next start takes for damage if nothing says so
+			r.log.cleaning.point.CompareAndSwap(-1, 0) // it may have holes, which the next start takes for damage if nothing says so
 		}
 	}
 	e.corrupt = r.strict || errors.Is(err, ErrCorrupt)
@@ -288,11 +288,11 @@ func (r *recovery) openClean() error {
 		}
 		l.setSegments(all)
 	}
-	l.start.Store(e.start)
-	l.snapshots = r.snapshots
-	l.noProducers = e.producers
+	l.offsets.start.Store(e.start)
+	l.mu.checkpoint.snapshots = r.snapshots
+	l.mu.checkpoint.noProducers = e.producers
 	if e.snapshot {
-		l.noProducers = (*l.segments.Load())[0].base
+		l.mu.checkpoint.noProducers = (*l.segments.Load())[0].base
 	}
 	if err := r.loadEpochs(e.point.offset); err != nil {
 		return err
@@ -300,7 +300,7 @@ func (r *recovery) openClean() error {
 	r.opened(e.point)
 	if e.snapshot || e.producers < e.point.offset {
 		var err error
-		if l.producers, err = l.producersAt(e.point.offset); err != nil {
+		if l.mu.producers, err = l.producersAt(e.point.offset); err != nil {
 			return err
 		}
 	}
@@ -327,14 +327,14 @@ func (r *recovery) opened(to point) {
 		size += s.size
 	}
 	l.size.Store(size)
-	l.end.Store(to.offset)
-	l.flushed.Store(to.offset)
-	l.bound.Store(l.start.Load())
-	l.durable = to
-	l.recovery = to
-	l.durableStart.Store(l.start.Load())
-	l.newLog, l.filesMade = true, 1 // the names may not be synced: the first flush does it
-	epochs := trimEpochs(r.epochs, l.start.Load())
+	l.offsets.end.Store(to.offset)
+	l.offsets.flushed.Store(to.offset)
+	l.offsets.watermark.Store(l.offsets.start.Load())
+	l.mu.flush.durable = to
+	l.mu.checkpoint.recovery = to
+	l.offsets.durableStart.Store(l.offsets.start.Load())
+	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1 // the names may not be synced: the first flush does it
+	epochs := trimEpochs(r.epochs, l.offsets.start.Load())
 	l.epochs.Store(&epochs)
 }
 
@@ -347,14 +347,14 @@ func (r *recovery) loadEpochs(offset int64) error {
 		if err == nil {
 			r.epochs = cutEpochs(all, offset)
 			if len(all) > 0 {
-				l.savedEpoch = all[len(all)-1].Epoch
+				l.mu.checkpoint.savedEpoch = all[len(all)-1].Epoch
 			}
-			l.epochsCut = len(all) != len(r.epochs)
+			l.mu.checkpoint.epochsCut = len(all) != len(r.epochs)
 			return nil
 		}
 		l.dir.logger.Warn("leader-epoch-checkpoint is damaged; it is made anew", "log", l.id.String(), "error", err)
 	}
-	l.epochsCut = true
+	l.mu.checkpoint.epochsCut = true
 	for _, s := range *l.segments.Load() {
 		if err := s.walk(s.base, offset, func(b *batchAt, _ *scanner) error {
 			r.noteEpoch(b.header)

@@ -25,7 +25,7 @@ func (r *recovery) scan() error {
 		}
 	}
 	start := r.entry.start
-	l.start.Store(start)
+	l.offsets.start.Store(start)
 	for r.known && len(r.files) > 1 && r.files[1].base <= min(start, r.entry.point.base) { // and below the recovery point
 		r.drop(r.files[0])
 		r.files = r.files[1:]
@@ -36,7 +36,7 @@ func (r *recovery) scan() error {
 		for _, s := range *l.segments.Load() {
 			s.retire()
 		}
-		l.sealed, l.snapshots, r.epochs, l.epochsCut, r.above = nil, nil, nil, false, nil
+		l.mu.checkpoint.sealed, l.mu.checkpoint.snapshots, r.epochs, l.mu.checkpoint.epochsCut, r.above = nil, nil, nil, false, nil
 		err = r.scanAll(start)
 	}
 	if err != nil {
@@ -101,7 +101,7 @@ func (r *recovery) scanAll(start int64) error {
 	if len(r.files) == 0 {
 		r.above = r.snapshots
 		r.log.beginAt(start)
-		r.log.epochsCut = r.hasEpochs
+		r.log.mu.checkpoint.epochsCut = r.hasEpochs
 		return r.finish(start)
 	}
 	if err := r.prepare(first, from); err != nil {
@@ -146,7 +146,9 @@ func (r *recovery) begin(start int64) (int, point, error) {
 }
 
 // wasFlushed reports whether flushed records would be missing if the log ended at end.
-func (r *recovery) wasFlushed(end int64) bool { return max(end, r.log.start.Load()) < r.flushed }
+func (r *recovery) wasFlushed(end int64) bool {
+	return max(end, r.log.offsets.start.Load()) < r.flushed
+}
 
 // lost returns the error of durable data that is missing.
 func (r *recovery) lost(f segmentFiles, why error) error {
@@ -173,12 +175,12 @@ func (r *recovery) prepare(first int, from point) error {
 		if at > from.offset {
 			r.above = append(r.above, at)
 		} else {
-			l.snapshots = append(l.snapshots, at)
+			l.mu.checkpoint.snapshots = append(l.mu.checkpoint.snapshots, at)
 		}
 	}
-	l.noProducers = r.files[0].base
+	l.mu.checkpoint.noProducers = r.files[0].base
 	if r.known && !r.entry.snapshot && r.entry.producers <= from.offset {
-		l.noProducers = max(l.noProducers, r.entry.producers)
+		l.mu.checkpoint.noProducers = max(l.mu.checkpoint.noProducers, r.entry.producers)
 	}
 	s := all[first]
 	s.size, s.end = from.pos, from.offset
@@ -216,7 +218,7 @@ func (r *recovery) scanFrom(first int, from point, start int64) (int64, error) {
 			}
 			sealing := l.active()
 			sealing.index.addTime()
-			l.sealed = append(l.sealed, sealed{segment: sealing, at: f.base, snapshot: r.state.Encode()})
+			l.mu.checkpoint.sealed = append(l.mu.checkpoint.sealed, sealed{segment: sealing, at: f.base, snapshot: r.state.Encode()})
 			l.setSegments(append(l.segmentsCopy(), newSegment(l, f.base)))
 			if err := r.saveSealed(start); err != nil {
 				return end, err
@@ -241,8 +243,8 @@ func (r *recovery) saveSealed(start int64) error {
 	if r.mayDrop(start) {
 		return nil
 	}
-	at := l.sealed[len(l.sealed)-1].at
-	l.durable = point{offset: at, base: at}
+	at := l.mu.checkpoint.sealed[len(l.mu.checkpoint.sealed)-1].at
+	l.mu.flush.durable = point{offset: at, base: at}
 	r.above = slices.DeleteFunc(r.above, func(old int64) bool { return old == at })
 	if err := l.saveSealed(); !vfs.OutOfSpace(err) {
 		return err
@@ -268,7 +270,7 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 	for {
 		b, err := w.next()
 		if err == nil && b.header.BaseOffset() > end && r.older {
-			r.log.cleanPoint.CompareAndSwap(-1, 0)
+			r.log.cleaning.point.CompareAndSwap(-1, 0)
 		}
 		if err == nil && b.header.BaseOffset() != end && !s.mayLackOffsets(end, b.header.BaseOffset()) {
 			w.pos, err = b.pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, b.header.BaseOffset(), end)
@@ -283,7 +285,7 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 			if !notBatch(err) {
 				return end, nil, s.log.readFailed(s.path(logSuffix), err)
 			}
-			if end < s.log.start.Load() && r.mayDrop(s.log.start.Load()) { // below the start of the log flushes leave segments out
+			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) { // below the start of the log flushes leave segments out
 				return end, nil, errDropping
 			}
 			if w.pos < intact { // it was intact in memory and is not on the device: a flush has failed
@@ -305,7 +307,7 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 // has removed them here, or at the leader that the log follows. Such a log has a clean point. In another one a hole is a sign of
 // damage, as the checksum of a batch does not cover its base offset.
 func (s *segment) mayLackOffsets(end, base int64) bool {
-	return base > end && base-s.base <= math.MaxInt32 && s.log.cleanPoint.Load() >= 0
+	return base > end && base-s.base <= math.MaxInt32 && s.log.cleaning.point.Load() >= 0
 }
 
 // makeDurable makes durable what the last run has written to a segment from pos on, or cut off. If a flush of that run has
@@ -431,21 +433,21 @@ func (r *recovery) finish(end int64) error {
 	for _, at := range r.above {
 		r.remove(offsetName(at, snapshotSuffix))
 	}
-	start := l.start.Load()
+	start := l.offsets.start.Load()
 	if end < start { // the start was raised into records that were not flushed
 		for _, f := range r.files {
 			r.drop(f)
 		}
-		r.files, r.epochs, l.sealed, end = nil, nil, nil, start
+		r.files, r.epochs, l.mu.checkpoint.sealed, end = nil, nil, nil, start
 		for _, s := range *l.segments.Load() {
 			s.retire()
 		}
 		l.beginAt(start)
-		l.noProducers = start
+		l.mu.checkpoint.noProducers = start
 	}
 	active := l.active()
 	size, _ := active.extent()
-	from := l.recovery
+	from := l.mu.checkpoint.recovery
 	switch {
 	case r.known:
 		from = r.entry.point
@@ -453,11 +455,11 @@ func (r *recovery) finish(end int64) error {
 		from = point{offset: r.files[0].base, base: r.files[0].base}
 	}
 	if len(r.files) > 0 {
-		l.producers = r.state
+		l.mu.producers = r.state
 	}
 	r.opened(point{offset: end, base: active.base, pos: size})
-	if len(l.sealed) > 0 || l.renamed || l.epochsCut || len(r.epochs) > 0 && r.epochs[len(r.epochs)-1].Epoch > l.savedEpoch {
-		l.recovery = from // until the next checkpoint has written the indexes and epochs
+	if len(l.mu.checkpoint.sealed) > 0 || l.maint.renamed || l.mu.checkpoint.epochsCut || len(r.epochs) > 0 && r.epochs[len(r.epochs)-1].Epoch > l.mu.checkpoint.savedEpoch {
+		l.mu.checkpoint.recovery = from // until the next checkpoint has written the indexes and epochs
 	}
 	// The names and partition.metadata may be in the page cache only. If not, these calls are cheap.
 	if err := l.syncFile(partitionName); err != nil {
@@ -472,6 +474,6 @@ func (r *recovery) openDamaged(err error) error {
 	l := r.log
 	active := l.active()
 	size, end := active.extent()
-	r.opened(point{offset: max(end, l.start.Load()), base: active.base, pos: size})
+	r.opened(point{offset: max(end, l.offsets.start.Load()), base: active.base, pos: size})
 	return err
 }

@@ -391,13 +391,13 @@ func TestRecoveryReadsLittle(t *testing.T) {
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 16000, timestamp: int64(i), pid: 3, seq: int32(300 + i)}))
 	}
 	mustFlush(t, d)
-	before := l.producers.Encode()
+	before := l.mu.producers.Encode()
 	var out bytes.Buffer
 	back := memDirectory(t, fsys.Kill(), func(o *DirectoryOptions) { o.Logger = slog.New(slog.NewTextHandler(&out, nil)) })
 	if back.Log("orders", 0).End() != 303 || back.Log("other", 0).End() != 300 {
 		t.Error("not all is there")
 	}
-	if !bytes.Equal(before, back.Log("orders", 0).producers.Encode()) {
+	if !bytes.Equal(before, back.Log("orders", 0).mu.producers.Encode()) {
 		t.Error("another producer state")
 	}
 	if !strings.Contains(out.String(), fmt.Sprintf("scanned_bytes=%d", 3*16071)) && !strings.Contains(out.String(), "scanned_bytes=48") {
@@ -413,7 +413,7 @@ func TestRecoveryKeepsLittleInMemory(t *testing.T) {
 	for i := range 200 {
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 160, pid: int64(1 + i)}))
 	}
-	before, last := l.producers.Encode(), l.active().base
+	before, last := l.mu.producers.Encode(), l.active().base
 	if err := d.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -437,7 +437,7 @@ func TestRecoveryKeepsLittleInMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = d.Log("orders", 0)
-	if l.Err() != nil || l.End() != 200 || !bytes.Equal(before, l.producers.Encode()) {
+	if l.Err() != nil || l.End() != 200 || !bytes.Equal(before, l.mu.producers.Encode()) {
 		t.Errorf("recovered to %d, %v", l.End(), l.Err())
 	}
 	for _, s := range (*l.segments.Load())[1:] {
@@ -473,8 +473,8 @@ func TestSnapshotsInsideASegment(t *testing.T) {
 			d.checkpoints.pass(t.Context())
 		}
 	}
-	if len(l.snapshots) != 1 || l.snapshots[0] != 32 {
-		t.Errorf("snapshots at %v", l.snapshots)
+	if len(l.mu.checkpoint.snapshots) != 1 || l.mu.checkpoint.snapshots[0] != 32 {
+		t.Errorf("snapshots at %v", l.mu.checkpoint.snapshots)
 	}
 }
 

@@ -184,7 +184,7 @@ func (l *Log) rebuildBroken() {
 		if err := s.rebuildIndex(); err != nil {
 			l.dir.logger.Warn("index could not be made anew; look-ups in the segment are slow", "segment", s.path(logSuffix), "error", err)
 			if tooManyFiles(err) { // it is tried again
-				l.broken.Store(true)
+				l.checkpointing.brokenIndex.Store(true)
 				l.dir.checkpoints.enqueue(l)
 			}
 		}

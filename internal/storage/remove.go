@@ -199,8 +199,8 @@ func (d *Directory) isNeeded(path string) bool {
 // removeLog ends the log and renames its directory. The rename is not synced: if a crash undoes it, the log still belongs to no
 // topic, and is removed again.
 func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
-	l.beginMaint() // else a checkpoint could write its files into a new log of the same name
-	defer l.endMaint()
+	l.maint.Lock() // else a checkpoint could write its files into a new log of the same name
+	defer l.maint.Unlock()
 	if d.Log(l.id.Topic, l.id.Partition) != l {
 		return nil // another call has removed it
 	}

@@ -5,8 +5,8 @@ import "path/filepath"
 // Reopen recovers a log that has failed in use, as a start would: what a failed flush has left in memory only is written again, and read back from the disk.
 // It returns the Log that is there now, with the reason as its Err if that cannot be used either, and nil if there is none.
 func (d *Directory) Reopen(old *Log) *Log {
-	old.beginMaint()
-	defer old.endMaint()
+	old.maint.Lock()
+	defer old.maint.Unlock()
 	if d.Log(old.id.Topic, old.id.Partition) != old {
 		return nil
 	}
@@ -14,7 +14,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 		return old
 	}
 	old.mu.Lock()
-	unsaved := old.newLog || old.truncating || old.start.Load() != old.durableStart.Load()
+	unsaved := old.mu.flush.newLog || old.mu.truncating || old.offsets.start.Load() != old.offsets.durableStart.Load()
 	old.mu.Unlock()
 	// Recovery removes segments below the start, which may have changed in memory only. And the recovery points have the topic id: if the flush of its own
 	// file has failed, another one would succeed without writing it.
@@ -25,8 +25,8 @@ func (d *Directory) Reopen(old *Log) *Log {
 	path, none := old.dirPath(), filepath.Join(d.path, removedName(old.id, deleteDirSuffix))
 	old.path.Store(&none) // what is still at work on the old Log must not find its files any more
 	l := newLog(d, old.id, path, old.Options())
-	l.cleanPoint.Store(old.cleanPoint.Load())
-	l.holes.Store(old.holes.Load())
+	l.cleaning.point.Store(old.cleaning.point.Load())
+	l.cleaning.holes.Store(old.cleaning.holes.Load())
 	d.flushed.passOn(old, l)
 	r := &recovery{log: l, entry: old.checkpointEntry(), known: true, sameBoot: true, flushed: old.Flushed()}
 	if opened, err := d.open(r, false); !opened {
@@ -45,7 +45,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 			_ = l.fence("save the recovery point", err)
 		}
 	}
-	if l.cleanPoint.Load() < old.cleanPoint.Load() { // durable before appends go on: else, after a crash, new records would count as clean
+	if l.cleaning.point.Load() < old.cleaning.point.Load() { // durable before appends go on: else, after a crash, new records would count as clean
 		if err := d.cleaner.points.save(); err != nil {
 			_ = l.fence("lower the clean point", err)
 		}

@@ -22,8 +22,8 @@ import (
 // Slices of the old segments stay valid; later reads find the new one.
 func (r *cleaning) replace(group []*segment, s *segment) error {
 	l, fsys := r.log, r.dir.fs
-	l.beginMaint()
-	defer l.endMaint()
+	l.maint.Lock()
+	defer l.maint.Unlock()
 	name := s.path(logSuffix)
 	if r.changed() || !l.hasRun(group) {
 		s.open.release()
@@ -181,11 +181,11 @@ func (r *recovery) readSwap(base int64) (*segment, error) {
 // mark makes offset the clean point of a log, durably, unless the log has been truncated since the plan was made.
 func (c *cleaner) mark(p *cleaningPlan, offset int64) error {
 	l := p.log
-	l.beginMaint()
-	defer l.endMaint()
-	if l.Err() != nil || l.truncations.Load() != p.truncations {
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	if l.Err() != nil || l.tail.truncations.Load() != p.truncations {
 		return errLogChanged
 	}
-	l.cleanPoint.Store(offset)
+	l.cleaning.point.Store(offset)
 	return c.points.save()
 }

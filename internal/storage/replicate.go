@@ -112,7 +112,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {
-		l.setCutEpochsLocked(l.end.Load()) // this replica led in that epoch and wrote nothing, so the present leader does not know it
+		l.setCutEpochsLocked(l.offsets.end.Load()) // this replica led in that epoch and wrote nothing, so the present leader does not know it
 	}
 	for _, b := range batches {
 		if err := l.stageLocked(b, o, now); err != nil {
@@ -127,7 +127,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 
 // continuedLocked returns why the batches cannot be appended to the log as it is, nil if they can.
 func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
-	next, epoch := l.end.Load(), int32(-1)
+	next, epoch := l.offsets.end.Load(), int32(-1)
 	for _, e := range slices.Backward(*l.epochs.Load()) {
 		if e.Start < next { // it has records
 			epoch = e.Epoch
@@ -136,7 +136,7 @@ func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 	}
 	for i, b := range batches {
 		base, last := b.BaseOffset(), b.LastOffset()
-		spansStart := i == 0 && base < next && last >= next && l.start.Load() == next
+		spansStart := i == 0 && base < next && last >= next && l.offsets.start.Load() == next
 		switch {
 		case base < next && !spansStart, last-next > math.MaxInt32: // no segment holds a longer hole
 			return fmt.Errorf("%w: batch from %d to %d, the log ends at %d", ErrNotContiguous, base, last, next)
@@ -144,7 +144,7 @@ func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 			return fmt.Errorf("%w: batch at %d has epoch %d after %d", ErrNotContiguous, base, b.LeaderEpoch(), epoch)
 		case spansStart && !l.emptyFromLocked(base):
 			wait = errBelowStart
-		case base > next && wait == nil && !l.holes.Load():
+		case base > next && wait == nil && !l.cleaning.holes.Load():
 			wait = errFirstHole
 		}
 		next, epoch = last+1, b.LeaderEpoch()
@@ -163,7 +163,7 @@ func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
 	if err := l.dir.cleaner.expectHoles(l); err != nil { // the next batch may begin at the start after all
 		return err
 	}
-	cut := &truncation{log: l, leaderEpoch: leaderEpoch, offset: l.end.Load(), base: offset}
+	cut := &truncation{log: l, leaderEpoch: leaderEpoch, offset: l.offsets.end.Load(), base: offset}
 	l.dir.truncate([]*truncation{cut})
 	return cut.err
 }
@@ -171,13 +171,13 @@ func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
 // expectHoles gives logs a clean point, durably, before offsets are missing in them: see segment.mayLackOffsets.
 func (c *cleaner) expectHoles(logs ...*Log) error {
 	for _, l := range logs {
-		l.cleanPoint.CompareAndSwap(-1, 0)
+		l.cleaning.point.CompareAndSwap(-1, 0)
 	}
 	if err := c.points.save(); err != nil {
 		return err
 	}
 	for _, l := range logs {
-		l.holes.Store(true)
+		l.cleaning.holes.Store(true)
 	}
 	return nil
 }

@@ -72,19 +72,19 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 			return
 		}
 		l.mu.Lock()
-		l.producers.Expire(now - d.expiration.Load())
+		l.mu.producers.Expire(now - d.expiration.Load())
 		l.countProducersLocked()
 		l.mu.Unlock()
 		start, reason := l.retentionStart(now)
 		if reason == "" {
 			continue
 		}
-		l.beginMaint()
+		l.maint.Lock()
 		// The start may be raised already, by a run that could not save it. A truncation may have lowered the bound since it was chosen.
-		if l.Err() == nil && (start <= l.bound.Load() || start == l.Start()) {
+		if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.Start()) {
 			cuts = append(cuts, cut{trimmed: l.raise(start), log: l, reason: reason})
 		}
-		l.endMaint()
+		l.maint.Unlock()
 	}
 	if len(cuts) == 0 {
 		return
@@ -117,7 +117,7 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 		l.rollIfOld(&o, now)
 	}
 	segments := *l.segments.Load()
-	bound := l.bound.Load()
+	bound := l.offsets.watermark.Load()
 	over := l.Size() - o.RetentionBytes
 	start, reason := l.Start(), ""
 	for i, s := range segments[:len(segments)-1] {
@@ -188,10 +188,10 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 // flushed although it is empty: when its name is durable the recovery point can move there, and the cleaner can work on the
 // segments below.
 func (l *Log) seal(s *segment, now int64, due func() bool) (sealed bool) {
-	l.beginMaint() // a truncation must find the segments that it was planned for
+	l.maint.Lock() // a truncation must find the segments that it was planned for
 	l.mu.Lock()
 	if size, _ := s.extent(); size > 0 && l.writableLocked() == nil && s == l.active() && due() {
-		if err := l.rollLocked(l.end.Load(), now); err != nil {
+		if err := l.rollLocked(l.offsets.end.Load(), now); err != nil {
 			l.dir.logger.Warn("could not begin a new segment; it is tried again", "log", l.id.String(), "error", err)
 		} else {
 			l.needsSyncLocked(l.active())
@@ -199,7 +199,7 @@ func (l *Log) seal(s *segment, now int64, due func() bool) (sealed bool) {
 		}
 	}
 	l.mu.Unlock()
-	l.endMaint()
+	l.maint.Unlock()
 	l.announce()
 	if sealed {
 		l.dir.committer.enqueue(l)

@@ -74,14 +74,14 @@ func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
 // retryMoved repeats a search if segments were truncated or dropped meanwhile.
 func (l *Log) retryMoved(search func(segments []*segment, start int64) (TimestampOffset, error)) (TimestampOffset, error) {
 	for {
-		truncations, segments := l.truncations.Load(), l.segments.Load()
-		found, err := search(*segments, l.start.Load())
+		truncations, segments := l.tail.truncations.Load(), l.segments.Load()
+		found, err := search(*segments, l.offsets.start.Load())
 		switch {
 		case err == nil:
 			return found, nil
-		case l.closed.Load():
+		case l.health.closed.Load():
 			return noTimestamp, ErrClosed
-		case l.truncations.Load() == truncations && l.segments.Load() == segments:
+		case l.tail.truncations.Load() == truncations && l.segments.Load() == segments:
 			return noTimestamp, err
 		}
 	}

@@ -45,7 +45,7 @@ func (l *Log) TrimBefore(offset int64) error {
 }
 
 // DurableStart returns the start that the log has after a crash at the least.
-func (l *Log) DurableStart() int64 { return l.durableStart.Load() }
+func (l *Log) DurableStart() int64 { return l.offsets.durableStart.Load() }
 
 // trimmed is a start that was raised in memory.
 type trimmed struct {
@@ -56,13 +56,13 @@ type trimmed struct {
 
 // beginTrim raises the start in memory.
 func (l *Log) beginTrim(offset int64) (trimmed, error) {
-	l.beginMaint()
-	defer l.endMaint()
+	l.maint.Lock()
+	defer l.maint.Unlock()
 	if err := l.Err(); err != nil {
 		return trimmed{}, err
 	}
-	if end := l.end.Load(); offset > end {
-		return trimmed{}, &OutOfRangeError{Offset: offset, Start: l.start.Load(), End: end}
+	if end := l.offsets.end.Load(); offset > end {
+		return trimmed{}, &OutOfRangeError{Offset: offset, Start: l.offsets.start.Load(), End: end}
 	}
 	return l.raise(offset), nil
 }
@@ -70,21 +70,21 @@ func (l *Log) beginTrim(offset int64) (trimmed, error) {
 // raise raises the start. The caller holds maint.
 func (l *Log) raise(offset int64) trimmed {
 	l.raiseStart(offset)
-	t := trimmed{start: l.start.Load(), truncations: l.truncations.Load()}
-	t.unsaved = t.start > l.durableStart.Load()
+	t := trimmed{start: l.offsets.start.Load(), truncations: l.tail.truncations.Load()}
+	t.unsaved = t.start > l.offsets.durableStart.Load()
 	return t
 }
 
 // endTrim drops the segments below a start that is durable. If the log was truncated meanwhile, the truncation may have saved a
 // lower start, and durableStart is already right.
 func (l *Log) endTrim(t trimmed, reason string) error {
-	l.beginMaint()
-	defer l.endMaint()
+	l.maint.Lock()
+	defer l.maint.Unlock()
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if l.truncations.Load() == t.truncations {
-		l.durableStart.Store(max(l.durableStart.Load(), t.start))
+	if l.tail.truncations.Load() == t.truncations {
+		l.offsets.durableStart.Store(max(l.offsets.durableStart.Load(), t.start))
 	}
 	return l.dropBelowStart(reason)
 }
@@ -93,10 +93,10 @@ func (l *Log) endTrim(t trimmed, reason string) error {
 func (l *Log) raiseStart(offset int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if offset <= l.start.Load() {
+	if offset <= l.offsets.start.Load() {
 		return false
 	}
-	l.start.Store(offset)
+	l.offsets.start.Store(offset)
 	return true
 }
 
@@ -104,7 +104,7 @@ func (l *Log) raiseStart(offset int64) bool {
 // have raised the start in memory since: if its segments went before its write, a crash would leave a log whose beginning is
 // missing.
 func (l *Log) dropBelowStart(reason string) error {
-	start := l.durableStart.Load()
+	start := l.offsets.durableStart.Load()
 	l.mu.Lock()
 	epochs := trimEpochs(*l.epochs.Load(), start)
 	l.epochs.Store(&epochs)
@@ -113,13 +113,13 @@ func (l *Log) dropBelowStart(reason string) error {
 	for n < len(segments)-1 && segments[n+1].base <= start {
 		n++
 	}
-	if n == 0 || l.truncating {
+	if n == 0 || l.mu.truncating {
 		l.mu.Unlock()
 		return nil
 	}
 	drop, first := segments[:n], segments[n].base
 	var state []byte // the producer state at the new first segment, if it is not written yet
-	for _, s := range l.sealed {
+	for _, s := range l.mu.checkpoint.sealed {
 		if s.at == first {
 			state = s.snapshot
 		}
@@ -130,7 +130,7 @@ func (l *Log) dropBelowStart(reason string) error {
 			return fmt.Errorf("%w: %s: producer state at %d: %w", ErrStorage, l.id, first, err)
 		}
 	}
-	if l.renamed {
+	if l.maint.renamed {
 		if err := l.syncNames(); err != nil {
 			return fmt.Errorf("%w: %s: producer state at %d: %w", ErrStorage, l.id, first, err)
 		}
@@ -150,9 +150,9 @@ func (l *Log) forgetBelow(first int64) {
 	defer l.mu.Unlock()
 	below := func(s *segment) bool { return s.base < first }
 	l.setSegments(slices.DeleteFunc(l.segmentsCopy(), below))
-	l.sealed = slices.DeleteFunc(l.sealed, func(s sealed) bool { return below(s.segment) })
-	l.unsynced = slices.DeleteFunc(l.unsynced, below)
-	if l.recovery.base < first {
-		l.recovery = point{offset: first, base: first}
+	l.mu.checkpoint.sealed = slices.DeleteFunc(l.mu.checkpoint.sealed, func(s sealed) bool { return below(s.segment) })
+	l.mu.flush.unsynced = slices.DeleteFunc(l.mu.flush.unsynced, below)
+	if l.mu.checkpoint.recovery.base < first {
+		l.mu.checkpoint.recovery = point{offset: first, base: first}
 	}
 }

@@ -87,8 +87,8 @@ const truncationPatience = 10 * time.Second
 // written by the next checkpoint: recovery relies on them below the recovery point only.
 func (d *Directory) truncate(cuts []*truncation) {
 	for _, cut := range cuts {
-		cut.log.beginMaint()
-		defer cut.log.endMaint()
+		cut.log.maint.Lock()
+		defer cut.log.maint.Unlock()
 	}
 	d.eachCut(cuts, func(cut *truncation) { cut.err = cut.plan() })
 	cuts = slices.DeleteFunc(slices.Clone(cuts), func(cut *truncation) bool { return cut.done || cut.err != nil })
@@ -105,7 +105,7 @@ func (d *Directory) truncate(cuts []*truncation) {
 	defer cancel()
 	d.eachCut(cuts, func(cut *truncation) {
 		if cut.err = cut.begin(); cut.err != nil {
-			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.truncations.Load()) // it was lowered
+			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // it was lowered
 			return
 		}
 		cut.failed(cut.changeFiles(ctx))
@@ -117,7 +117,7 @@ func (d *Directory) truncate(cuts []*truncation) {
 		if cut.err == nil {
 			l := cut.log
 			l.mu.Lock()
-			l.truncating = false
+			l.mu.truncating = false
 			l.mu.Unlock()
 			d.checkpoints.enqueue(l)
 		}
@@ -144,12 +144,12 @@ func (cut *truncation) failed(err error) {
 // plan finds out what has to be removed, stops appends, and lowers the recovery point in memory.
 func (cut *truncation) plan() error {
 	l := cut.log
-	segments, start := *l.segments.Load(), l.start.Load()
+	segments, start := *l.segments.Load(), l.offsets.start.Load()
 	asked, fully := cut.offset, cut.base >= 0
 	cut.start, cut.drop, cut.fresh = min(start, asked), slices.Clone(segments), true
 	if fully {
 		cut.start = asked
-	} else if asked >= l.end.Load() {
+	} else if asked >= l.offsets.end.Load() {
 		cut.done = true
 		return cut.epochs()
 	} else if i := findSegment(segments, asked); segments[i].base <= asked {
@@ -173,14 +173,14 @@ func (cut *truncation) plan() error {
 	if err := cut.refusedLocked(); err != nil {
 		return err
 	}
-	l.truncations.Add(1) // a flush that is under way does not count
-	l.truncating, l.planned, cut.before, cut.bound = true, cut, l.recovery, l.bound.Load()
-	l.bound.Store(min(cut.bound, cut.offset))
+	l.tail.truncations.Add(1) // a flush that is under way does not count
+	l.mu.truncating, l.mu.planned, cut.before, cut.bound = true, cut, l.mu.checkpoint.recovery, l.offsets.watermark.Load()
+	l.offsets.watermark.Store(min(cut.bound, cut.offset))
 	switch {
 	case cut.fresh: // recovery may expect nothing until the new segment is there
-		l.recovery, cut.lowered = point{offset: min(start, cut.offset), base: segments[0].base}, true
-	case l.recovery.offset > cut.offset:
-		l.recovery, cut.lowered = point{offset: cut.offset, base: cut.keep.base, pos: cut.pos}, true
+		l.mu.checkpoint.recovery, cut.lowered = point{offset: min(start, cut.offset), base: segments[0].base}, true
+	case l.mu.checkpoint.recovery.offset > cut.offset:
+		l.mu.checkpoint.recovery, cut.lowered = point{offset: cut.offset, base: cut.keep.base, pos: cut.pos}, true
 	}
 	return nil
 }
@@ -196,15 +196,15 @@ func (cut *truncation) refusedLocked() error {
 // giveUpLocked takes back a plan. The log is as it was.
 func (cut *truncation) giveUpLocked() {
 	l := cut.log
-	l.truncating, l.planned, l.recovery = false, nil, cut.before
-	l.bound.Store(max(l.bound.Load(), cut.bound))
+	l.mu.truncating, l.mu.planned, l.mu.checkpoint.recovery = false, nil, cut.before
+	l.offsets.watermark.Store(max(l.offsets.watermark.Load(), cut.bound))
 }
 
 // abandon gives a plan up because it could not be written down.
 func (cut *truncation) abandon(err error) {
 	l := cut.log
 	l.mu.Lock()
-	if l.planned == cut {
+	if l.mu.planned == cut {
 		cut.giveUpLocked()
 	}
 	l.mu.Unlock()
@@ -241,7 +241,7 @@ func (cut *truncation) epochs() error {
 	if err := cut.refusedLocked(); err != nil {
 		return err
 	}
-	l.setCutEpochsLocked(l.end.Load())
+	l.setCutEpochsLocked(l.offsets.end.Load())
 	return nil
 }
 
@@ -249,8 +249,8 @@ func (l *Log) setCutEpochsLocked(end int64) {
 	all := cutEpochs(*l.epochs.Load(), end)
 	if len(all) != len(*l.epochs.Load()) {
 		l.epochs.Store(&all)
-		l.epochsCut = true
-		l.epochsVersion++
+		l.mu.checkpoint.epochsCut = true
+		l.mu.checkpoint.epochsVersion++
 	}
 }
 
@@ -291,7 +291,7 @@ func (s *segment) positionOf(offset int64) (pos, after int64, err error) {
 func (d *Directory) lowerCheckpoints(cuts []*truncation) error {
 	lower, points, watermarks := make([]flushedUpTo, 0, len(cuts)), false, false
 	for _, cut := range cuts {
-		left := min(cut.log.flushed.Load(), cut.offset)
+		left := min(cut.log.offsets.flushed.Load(), cut.offset)
 		if cut.fresh { // all records go, in several steps
 			left = 0
 		}
@@ -315,18 +315,18 @@ func (cut *truncation) begin() error {
 	l := cut.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.planned != cut {
+	if l.mu.planned != cut {
 		return l.fencedLocked(cut.leaderEpoch)
 	}
-	l.planned = nil
+	l.mu.planned = nil
 	l.tail.Lock()
 	defer l.tail.Unlock()
 	// Counted last: a reader compares the count before and after it has looked at the segments.
-	defer l.truncations.Add(1)
+	defer l.tail.truncations.Add(1)
 	if cut.fresh {
 		cut.keep = newSegment(l, cut.base)
 		cut.keep.end, cut.keep.noFile = cut.offset, true
-		l.filesMade++
+		l.mu.flush.filesMade++
 		l.setSegments([]*segment{cut.keep})
 		l.epochs.Store(&[]Epoch{})
 	} else {
@@ -339,16 +339,16 @@ func (cut *truncation) begin() error {
 		s.clearTrailLocked()
 		s.mu.Unlock()
 	}
-	l.end.Store(cut.offset)
-	l.flushed.Store(min(l.flushed.Load(), cut.offset))
-	cut.startMoved = l.start.Swap(cut.start) != cut.start
+	l.offsets.end.Store(cut.offset)
+	l.offsets.flushed.Store(min(l.offsets.flushed.Load(), cut.offset))
+	cut.startMoved = l.offsets.start.Swap(cut.start) != cut.start
 	l.setCutEpochsLocked(cut.offset)
-	l.sealed = slices.DeleteFunc(l.sealed, func(s sealed) bool {
+	l.mu.checkpoint.sealed = slices.DeleteFunc(l.mu.checkpoint.sealed, func(s sealed) bool {
 		return s.segment == cut.keep || slices.Contains(cut.drop, s.segment)
 	})
-	cut.sync = slices.DeleteFunc(l.unsynced, func(s *segment) bool { return slices.Contains(cut.drop, s) })
-	l.unsynced, l.unflushed, l.records = nil, 0, 0
-	l.begun = 0
+	cut.sync = slices.DeleteFunc(l.mu.flush.unsynced, func(s *segment) bool { return slices.Contains(cut.drop, s) })
+	l.mu.flush.unsynced, l.mu.flush.unflushed, l.mu.flush.records = nil, 0, 0
+	l.mu.active.begun = 0
 	return nil
 }
 
@@ -387,7 +387,7 @@ func (cut *truncation) cutFile() error {
 		return err
 	}
 	l.mu.Lock()
-	cut.filesMade = l.filesMade
+	cut.filesMade = l.mu.flush.filesMade
 	l.mu.Unlock()
 	return l.restoreProducers(cut)
 }
@@ -410,7 +410,7 @@ func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
 			}
 		}
 		cut.log.mu.Lock()
-		job.newLog = cut.log.newLog
+		job.newLog = cut.log.mu.flush.newLog
 		cut.log.mu.Unlock()
 	}
 	d.committer.syncBeside(jobs)
@@ -444,15 +444,15 @@ func (cut *truncation) finish(ctx context.Context) error {
 		s.dirty.Store(false)
 	}
 	if cut.fresh {
-		l.savedEpoch, l.epochsCut = -1, false
+		l.mu.checkpoint.savedEpoch, l.mu.checkpoint.epochsCut = -1, false
 	}
-	l.newLog, l.filesSynced = false, cut.filesMade
+	l.mu.flush.newLog, l.mu.flush.filesSynced = false, cut.filesMade
 	s.synced, s.reserved, s.unreleased = cut.pos, 0, false
-	l.durable = point{offset: cut.offset, base: s.base, pos: cut.pos}
+	l.mu.flush.durable = point{offset: cut.offset, base: s.base, pos: cut.pos}
 	if cut.fresh {
-		l.recovery, l.noProducers = l.durable, cut.offset
+		l.mu.checkpoint.recovery, l.mu.checkpoint.noProducers = l.mu.flush.durable, cut.offset
 	}
-	l.flushed.Store(cut.offset)
+	l.offsets.flushed.Store(cut.offset)
 	return nil
 }
 
@@ -468,15 +468,15 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 		case cut.startMoved, cut.fresh:
 			moved = append(moved, cut)
 		}
-		if cut.log.cleanPoint.Load() > cut.offset {
-			cut.log.cleanPoint.Store(cut.offset)
+		if cut.log.cleaning.point.Load() > cut.offset {
+			cut.log.cleaning.point.Store(cut.offset)
 			cleaned = append(cleaned, cut)
 		}
 	}
 	if len(moved) > 0 {
 		err := retryTooManyFiles(ctx, func() error { return d.checkpoints.save(true) })
 		for _, cut := range moved {
-			cut.log.durableStart.Store(cut.start)
+			cut.log.offsets.durableStart.Store(cut.start)
 			cut.failed(err)
 		}
 	}
@@ -510,9 +510,9 @@ func (l *Log) makeFile(s *segment) error {
 // restoreProducers brings the producer state back to that at the cut.
 func (l *Log) restoreProducers(cut *truncation) error {
 	l.mu.Lock()
-	unchanged := l.producers.LastOffset() < cut.offset && !cut.fresh
-	if l.noProducers > cut.offset {
-		l.noProducers = (*l.segments.Load())[0].base
+	unchanged := l.mu.producers.LastOffset() < cut.offset && !cut.fresh
+	if l.mu.checkpoint.noProducers > cut.offset {
+		l.mu.checkpoint.noProducers = (*l.segments.Load())[0].base
 	}
 	l.mu.Unlock()
 	if unchanged {
@@ -527,6 +527,6 @@ func (l *Log) restoreProducers(cut *truncation) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers = state
+	l.mu.producers = state
 	return nil
 }

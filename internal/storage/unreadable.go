@@ -33,7 +33,7 @@ type unreadable struct {
 // Unreadable returns why records of the log could not be read at the last try, nil if there are none. Appends go on: they do
 // not read.
 func (l *Log) Unreadable() error {
-	if u := l.unreadable.Load(); u != nil {
+	if u := l.health.unreadable.Load(); u != nil {
 		return u.err
 	}
 	return nil
@@ -44,8 +44,8 @@ func (l *Log) cannotRead(from int64, bytes int, err error) {
 	if tooManyFiles(err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrOutOfRange) {
 		return
 	}
-	before := l.unreadable.Load()
-	if before != nil && before.err != nil || !l.unreadable.CompareAndSwap(before, &unreadable{from: from, bytes: bytes, err: err}) {
+	before := l.health.unreadable.Load()
+	if before != nil && before.err != nil || !l.health.unreadable.CompareAndSwap(before, &unreadable{from: from, bytes: bytes, err: err}) {
 		return
 	}
 	l.dir.reads.logError(l, from, err)
@@ -56,14 +56,14 @@ func (l *Log) cannotRead(from int64, bytes int, err error) {
 // other: then it says so again and again, and the log is not read for it more than once in a readAgain.
 func (l *Log) Suspect(from int64) {
 	now := time.Since(l.dir.opened)
-	if now >= time.Duration(l.suspectAfter.Load()) && l.suspect(from, 1) {
-		l.suspectAfter.Store(int64(now + readAgain))
+	if now >= time.Duration(l.health.suspectAfter.Load()) && l.suspect(from, 1) {
+		l.health.suspectAfter.Store(int64(now + readAgain))
 	}
 }
 
 // suspect queues a check of so many bytes from an offset on, of one batch at the least, unless the log has another one before it.
 func (l *Log) suspect(from int64, bytes int) bool {
-	if !l.unreadable.CompareAndSwap(nil, &unreadable{from: from, bytes: bytes}) {
+	if !l.health.unreadable.CompareAndSwap(nil, &unreadable{from: from, bytes: bytes}) {
 		return false
 	}
 	l.dir.reads.enqueue(l)
@@ -144,7 +144,7 @@ func (c *readChecks) pass(ctx context.Context) (left bool) {
 		c.mu.Lock()
 		delete(c.logs, l) // before the check: a reader that fails meanwhile puts it back
 		c.mu.Unlock()
-		if l.closed.Load() || l.recheck() {
+		if l.health.closed.Load() || l.recheck() {
 			continue
 		}
 		c.mu.Lock()
@@ -157,20 +157,20 @@ func (c *readChecks) pass(ctx context.Context) (left bool) {
 
 // recheck reads the records that a consumer could not read, with their checksums, and reports whether they are intact.
 func (l *Log) recheck() bool {
-	u := l.unreadable.Load()
+	u := l.health.unreadable.Load()
 	if u == nil {
 		return true
 	}
 	err := l.check(u.from, u.bytes)
 	switch {
 	case err != nil && u.err == nil:
-		if !l.unreadable.CompareAndSwap(u, &unreadable{from: u.from, bytes: u.bytes, err: err}) {
+		if !l.health.unreadable.CompareAndSwap(u, &unreadable{from: u.from, bytes: u.bytes, err: err}) {
 			return false // a reader has met something else
 		}
 		l.dir.metrics.corruptions.Inc()
 		l.dir.reads.logError(l, u.from, err)
 	case err == nil:
-		if !l.unreadable.CompareAndSwap(u, nil) {
+		if !l.health.unreadable.CompareAndSwap(u, nil) {
 			return false
 		}
 		if u.err != nil {
@@ -197,12 +197,12 @@ func (l *Log) check(from int64, bytes int) error {
 
 // verify reads a slice that begins with the batch at an offset, with its checksums.
 func (l *Log) verify(s Slice, from int64) error {
-	truncations := l.truncations.Load()
+	truncations := l.tail.truncations.Load()
 	w := newScanner(s.File, s.Off, s.Off+int64(s.Len), true)
 	defer w.close()
 	for at := from; ; {
 		b, err := w.next()
-		if errors.Is(err, io.EOF) || l.truncations.Load() != truncations {
+		if errors.Is(err, io.EOF) || l.tail.truncations.Load() != truncations {
 			return nil
 		}
 		if err != nil {

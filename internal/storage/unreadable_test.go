@@ -395,7 +395,7 @@ func TestManyUnreadableLogsAreNotAllNamed(t *testing.T) {
 		fail := func(n int) {
 			for range n {
 				other := newLog(l.dir, l.id, l.dirPath(), LogOptions{})
-				other.closed.Store(true)
+				other.health.closed.Store(true)
 				other.cannotRead(0, 1, fs.ErrPermission)
 			}
 		}

@@ -74,8 +74,8 @@ func TestEpochsOfManyLogs(t *testing.T) {
 			if want := []Epoch{{0, 0}, {int32(5 + i), 1}}; r == nil || !slices.Equal(r.Epochs(), want) {
 				t.Errorf("%s has the epochs %v, want %v", l, r.Epochs(), want)
 			}
-			if r.recovery.offset != 2 {
-				t.Errorf("%s is recovered from %d on", l, r.recovery.offset)
+			if r.mu.checkpoint.recovery.offset != 2 {
+				t.Errorf("%s is recovered from %d on", l, r.mu.checkpoint.recovery.offset)
 			}
 		}
 	}

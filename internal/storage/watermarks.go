@@ -32,7 +32,7 @@ func newWatermarks(d *Directory, every time.Duration) *watermarks {
 		if !l.replicated.Load() {
 			return -1
 		}
-		return l.bound.Load()
+		return l.offsets.watermark.Load()
 	})
 	return w
 }
@@ -83,7 +83,7 @@ func (w *watermarks) restore(l *Log) {
 		at = min(at, l.End())
 	}
 	l.replicated.Store(true)
-	l.bound.Store(max(l.Start(), at))
+	l.offsets.watermark.Store(max(l.Start(), at))
 }
 
 // SetReplicated tells whether other brokers have replicas of the partition. If they have, its high watermark is stored.
@@ -98,10 +98,10 @@ func (l *Log) Replicated() bool { return l.replicated.Load() }
 
 // SetRetentionBound sets the high watermark: retention and compaction keep all records at or above it.
 func (l *Log) SetRetentionBound(offset int64) {
-	if l.bound.Swap(offset) != offset && l.replicated.Load() {
+	if l.offsets.watermark.Swap(offset) != offset && l.replicated.Load() {
 		l.dir.watermarks.changed()
 	}
 }
 
 // RetentionBound returns the high watermark that was set last. After a start it is the one that was stored, or where there is none the start of the log.
-func (l *Log) RetentionBound() int64 { return l.bound.Load() }
+func (l *Log) RetentionBound() int64 { return l.offsets.watermark.Load() }

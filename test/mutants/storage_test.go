@@ -131,8 +131,8 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestPowerLoss"},
 		Edits: []edit{{
 			File: "internal/storage/trim.go",
-			Old:  `t.unsaved = t.start > l.durableStart.Load()`,
-			New:  `t.unsaved = t.start > l.durableStart.Load() && !MUTATED`,
+			Old:  `t.unsaved = t.start > l.offsets.durableStart.Load()`,
+			New:  `t.unsaved = t.start > l.offsets.durableStart.Load() && !MUTATED`,
 		}},
 	},
 	{
@@ -229,7 +229,7 @@ var storageMutants = []mutant{
 					err := l.writeLocked(o)
 					l.abandonLocked()
 					if MUTATED {
-						l.producers.Expire(math.MaxInt64)
+						l.mu.producers.Expire(math.MaxInt64)
 					}
 					return err
 				}`,
@@ -261,8 +261,8 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestRetention"},
 		Edits: []edit{{
 			File: "internal/storage/retention.go",
-			Old:  `if l.Err() == nil && (start <= l.bound.Load() || start == l.Start()) {`,
-			New:  `if l.Err() == nil && (start <= l.bound.Load() || start == l.Start() || MUTATED) {`,
+			Old:  `if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.Start()) {`,
+			New:  `if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.Start() || MUTATED) {`,
 		}, {
 			File: "internal/storage/retention.go",
 			Old:  `case next > bound:`,
