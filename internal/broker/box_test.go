@@ -22,6 +22,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	decisions "github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -50,7 +51,8 @@ type box struct {
 	clock   *clock.Manual
 	ctl     *boxController
 	set     Settings
-	group   GroupSettings
+	group   binding.GroupSettings
+	offsets binding.TopicSettings
 	flags   []config.Setting   // of the configuration that requests show and change
 	logins  *Logins            // how clients must log in, but for those of OUTSIDE; nil: they need not
 	rights  *acl.Settings      // of the authorizer; nil: there is none
@@ -129,11 +131,12 @@ func newBox(t testing.TB) *box {
 			AutoCreateTopics: true, DeleteTopics: true, NumPartitions: 2, DefaultReplicationFactor: 1,
 			RequestMaxBytes: 100 << 20, FetchMaxBytes: 55 << 20, FetchSessions: 1000, DescribedPartitions: 2000, KafkaSeries: 1000,
 		},
-		group: GroupSettings{
+		group: binding.GroupSettings{
 			MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute, InitialRebalanceDelay: time.Second,
 			MaxSize: 1000, MaxOffsetMetadata: 4096, OffsetsRetention: 7 * 24 * time.Hour, OffsetsRetentionCheck: 10 * time.Minute,
-			CommitTimeout: 5 * time.Second, TopicPartitions: 5, TopicReplicationFactor: 1, TopicSegmentBytes: 100 << 20,
+			MemberBytes: listener.DefaultMemory,
 		},
+		offsets: binding.TopicSettings{Partitions: 5, ReplicationFactor: 1, SegmentBytes: 100 << 20, WriteTimeout: 5 * time.Second},
 	}
 	b.loggers = logging.New(slog.DiscardHandler, slog.LevelInfo)
 	b.disk = vfs.NewFaults(b.fs)
@@ -165,9 +168,9 @@ func (b *box) start() {
 	b.must(err)
 	b.must(dir.Recover(b.t.Context()))
 	replicas.Open(dir)
-	groups := NewGroups(GroupsOptions{
-		NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, MemberBytes: listener.DefaultMemory, Settings: b.group,
-	})
+	groups := binding.NewGroups(binding.Options{
+		NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets,
+	}, b.group)
 	account := memory.New(listener.DefaultMemory)
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{

@@ -14,7 +14,7 @@
 // # State and owners
 //
 // A Broker holds no metadata of its own: the image belongs to the Controller, partitions to replica.Manager, groups to
-// Groups. It owns the fetch sessions (under a mutex of their cache, held for short sections), the block of producer ids
+// binding.Groups. It owns the fetch sessions (under a mutex of their cache, held for short sections), the block of producer ids
 // (under a mutex that is never held during an allocation), who is logged in, the last answers about all topics, and metrics. Each connection has a session object, which belongs
 // to the connection's reader. The package starts no goroutine.
 package broker
@@ -33,6 +33,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -86,7 +87,7 @@ type QuorumReplica struct {
 type Options struct {
 	NodeID     int32
 	Controller Controller
-	Groups     *Groups // nil: this broker coordinates no groups
+	Groups     *binding.Groups
 	Replicas   *replica.Manager
 	CutOff     func() bool // other brokers may lead this one's partitions without it knowing; nil: never
 	Clock      clock.Clock
@@ -171,8 +172,8 @@ func (b *Broker) warnLimited(msg string, args ...any) {
 
 // New makes a broker. It starts nothing; give it to a listener.
 func New(o Options) (*Broker, error) {
-	if o.Controller == nil || o.Replicas == nil || o.Clock == nil || o.Logger == nil || o.Registerer == nil || o.Memory == nil || o.Configs == nil {
-		return nil, errors.New("broker: Controller, Replicas, Clock, Logger, Registerer, Memory and Configs must be given")
+	if o.Controller == nil || o.Groups == nil || o.Replicas == nil || o.Clock == nil || o.Logger == nil || o.Registerer == nil || o.Memory == nil || o.Configs == nil {
+		return nil, errors.New("broker: Controller, Groups, Replicas, Clock, Logger, Registerer, Memory and Configs must be given")
 	}
 	if o.CutOff == nil {
 		o.CutOff = func() bool { return false }

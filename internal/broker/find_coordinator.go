@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -60,7 +61,7 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 	began := time.Now()
 	for _, one := range resp.Coordinators {
 		if one.NodeID == b.o.NodeID {
-			b.o.Groups.awaitLoaded(loading, one.Key)
+			b.o.Groups.AwaitLoaded(loading, one.Key)
 		}
 	}
 	c.awaited(began)
@@ -110,7 +111,7 @@ func (b *Broker) findCoordinatorOf(c *call, kind int8, key string) (*metadata.Br
 	if err != nil {
 		return nil, err
 	}
-	n := group.PartitionFor(key, int32(len(topic.Partitions)))
+	n := coordinator.PartitionFor(key, int32(len(topic.Partitions)))
 	p := topic.Partitions[n]
 	if p.Leader == metadata.NoLeader {
 		return nil, fmt.Errorf("%w: partition %d of %s has no leader now; its replicas are on brokers %v", errNoCoordinator, n, group.Topic, p.Replicas)
@@ -140,10 +141,7 @@ func (b *Broker) offsetsTopic(ctx context.Context) (*metadata.Topic, error) {
 	if t := b.ctl.Image().TopicByName(group.Topic); t != nil {
 		return t, nil
 	}
-	if b.o.Groups == nil {
-		return nil, fmt.Errorf("%w: this broker coordinates no groups", errNoCoordinator)
-	}
-	created, err := b.createInternal(ctx, b.o.Groups.newTopic())
+	created, err := b.createInternal(ctx, b.o.Groups.NewTopic())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s could not be created: %v", errNoCoordinator, group.Topic, err)
 	}

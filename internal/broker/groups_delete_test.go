@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator"
 )
 
 func deleteGroups(c *rawConn, version int16, groups ...string) (codes []int16) {
@@ -177,17 +177,17 @@ func TestDeletionWhereThereIsNoState(t *testing.T) {
 		b.groupTopic()
 		c := b.dial()
 		b.commitAndFetch(c, 9, "g", "", -1)
-		b.broker.o.Groups.runtime.Load(group.PartitionFor("g", 5), 99, stuckLog{})
+		b.broker.o.Groups.Shards().Load(coordinator.PartitionFor("g", 5), 99, stuckLog{})
 		b.settle()
 		other := ""
-		for i := 0; group.PartitionFor(other, 5) == group.PartitionFor("g", 5); i++ {
+		for i := 0; coordinator.PartitionFor(other, 5) == coordinator.PartitionFor("g", 5); i++ {
 			other = fmt.Sprint("other-", i)
 		}
 		b.commitAndFetch(c, 9, other, "", -1)
 		wantEqual(t, "each by its shard", deleteGroups(c, 3, "g", other), []int16{codeCoordinatorLoadInProgress, 0})
 		top, _ := deleteOffsets(c, "g", "x")
 		wantEqual(t, "OffsetDelete", top, codeCoordinatorLoadInProgress)
-		b.broker.o.Groups.runtime.Unload(group.PartitionFor("g", 5), 100)
+		b.broker.o.Groups.Shards().Unload(coordinator.PartitionFor("g", 5), 100)
 		b.settle()
 		wantEqual(t, "it has moved", deleteGroups(c, 3, "g"), []int16{codeNotCoordinator})
 		top, _ = deleteOffsets(c, "g", "x")

@@ -80,7 +80,7 @@ func TestALongLogIsLoaded(t *testing.T) {
 		for i := range 20 {
 			wantEqual(t, "offset", committedOffset(c, fmt.Sprint("g", i)), 1980+i)
 		}
-	}, func(b *box) { b.group.TopicSegmentBytes = 1 << 20 })
+	}, func(b *box) { b.offsets.SegmentBytes = 1 << 20 })
 }
 
 // besideDamage runs a test with the groups "g", of whose partition the second segment has a flipped bit, and "h" in another partition.
@@ -95,7 +95,7 @@ func besideDamage(t *testing.T, test func(t *testing.T, b *box)) {
 		}
 		wantEqual(t, "commit", do[*kmsg.OffsetCommitResponse](c, commitOf("h", 1, ""), 7).Topics[0].Partitions[0].ErrorCode, 0)
 		b.stop()
-		dir := fmt.Sprintf("/data/%s-%d/", group.Topic, group.PartitionFor("g", 5))
+		dir := fmt.Sprintf("/data/%s-%d/", group.Topic, coordinator.PartitionFor("g", 5))
 		files, err := b.fs.ReadDir(dir)
 		b.must(err)
 		var segments []string
@@ -111,13 +111,13 @@ func besideDamage(t *testing.T, test func(t *testing.T, b *box)) {
 		b.must(errors.Join(err, f.Close()))
 		b.start()
 		test(t, b)
-	}, func(b *box) { b.group.TopicSegmentBytes = 1 << 20 })
+	}, func(b *box) { b.offsets.SegmentBytes = 1 << 20 })
 }
 
 // TestADamagedLogOfGroups: the storage learns of it, so that another replica can take over.
 func TestADamagedLogOfGroups(t *testing.T) {
 	besideDamage(t, func(t *testing.T, b *box) {
-		part, err := b.broker.o.Replicas.ByName([]byte(group.Topic), group.PartitionFor("g", 5))
+		part, err := b.broker.o.Replicas.ByName([]byte(group.Topic), coordinator.PartitionFor("g", 5))
 		b.must(err)
 		log, err := part.Log()
 		b.must(err)
@@ -180,7 +180,7 @@ func TestAFailedDiskEndsTheCoordinator(t *testing.T) {
 		b.groupTopic()
 		c := b.dial()
 		wantEqual(t, "before", do[*kmsg.OffsetCommitResponse](c, commitOf("g", 1, ""), 7).Topics[0].Partitions[0].ErrorCode, 0)
-		fault := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: fmt.Sprintf("%s-%d/*.log", group.Topic, group.PartitionFor("g", 5)), Err: errors.New("EIO")})
+		fault := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: fmt.Sprintf("%s-%d/*.log", group.Topic, coordinator.PartitionFor("g", 5)), Err: errors.New("EIO")})
 		wantEqual(t, "commit", do[*kmsg.OffsetCommitResponse](c, commitOf("g", 2, ""), 7).Topics[0].Partitions[0].ErrorCode, codeNotCoordinator)
 		fault.Heal()
 		time.Sleep(10 * time.Second)
@@ -188,7 +188,7 @@ func TestAFailedDiskEndsTheCoordinator(t *testing.T) {
 		req.Group = "g"
 		wantEqual(t, "fetch", do[*kmsg.OffsetFetchResponse](c, req, 7).ErrorCode, codeNotCoordinator)
 		other := "h"
-		for group.PartitionFor(other, 5) == group.PartitionFor("g", 5) {
+		for coordinator.PartitionFor(other, 5) == coordinator.PartitionFor("g", 5) {
 			other += "h"
 		}
 		wantEqual(t, "others", do[*kmsg.OffsetCommitResponse](c, commitOf(other, 3, ""), 7).Topics[0].Partitions[0].ErrorCode, 0)
@@ -210,44 +210,11 @@ func (b *box) powerLoss(rnd *rand.Rand) {
 	b.start()
 }
 
-// TestACoordinatorOfAnotherEpochNeitherLoadsNorAppends: of two coordinators of a partition, the log accepts the writes of one only.
-func TestACoordinatorOfAnotherEpochNeitherLoadsNorAppends(t *testing.T) {
+func TestTheCoordinatorFollowsLeadership(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		b.groupTopic()
-		topic := b.ctl.Image().TopicByName(group.Topic)
-		log := &groupLog{b.broker.o.Replicas, topic.ID, 0, b.clock, func() bool { return false }}
-		p, err := log.replicas.ByID(topic.ID, 0)
-		b.must(err)
-		file, err := p.Log()
-		b.must(err)
-		end := file.End
-		records := []coordinator.Record{{Key: []byte("k"), Value: []byte("v")}}
-		attempt := func(epoch int32) error {
-			result := make(chan error, 1)
-			log.Append(epoch, records, func(err error) { result <- err })
-			return <-result
-		}
-		epoch := topic.Partitions[0].LeaderEpoch
-		for _, wrong := range []int32{epoch - 1, epoch + 1} {
-			if wrong < 0 {
-				continue
-			}
-			if err := log.Load(t.Context(), wrong, func(coordinator.Record) error { return nil }, func(error) {}); !errors.Is(err, coordinator.ErrNotCoordinator) {
-				t.Errorf("loading in epoch %d: %v", wrong, err)
-			}
-			if err := attempt(wrong); !errors.Is(err, coordinator.ErrNotCoordinator) || end() != 0 {
-				t.Errorf("appending in epoch %d: %v, the log ends at %d", wrong, err, end())
-			}
-		}
-		b.must(attempt(epoch))
-		wantEqual(t, "log end", end(), 1)
-
-		// Another leader: appends that wait for the watermark fail at once, and new ones are refused.
 		b.ctl.fence(1)
 		synctest.Wait()
-		if err := attempt(epoch); !errors.Is(err, coordinator.ErrNotCoordinator) || end() != 1 {
-			t.Errorf("appending without leadership: %v, the log ends at %d", err, end())
-		}
 		c := b.dial()
 		hb := kmsg.NewPtrHeartbeatRequest()
 		hb.Group = "g"
@@ -289,7 +256,7 @@ func TestAGroupWithManyOffsetsIsDeleted(t *testing.T) {
 			}
 		}
 		other := "h"
-		for group.PartitionFor(other, 5) != group.PartitionFor("g", 5) {
+		for coordinator.PartitionFor(other, 5) != coordinator.PartitionFor("g", 5) {
 			other += "h"
 		}
 		joined := b.dial().send(consumerJoin(other, ""), 3)

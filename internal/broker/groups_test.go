@@ -106,7 +106,7 @@ func TestOffsetsTopicIsSpread(t *testing.T) {
 			one := find(c, 6, key).Coordinators[0]
 			wantEqual(t, "code", one.ErrorCode, 0)
 			topic := b.ctl.Image().TopicByName(group.Topic)
-			wantEqual(t, "leader", one.NodeID, topic.Partitions[group.PartitionFor(key, 5)].Leader)
+			wantEqual(t, "leader", one.NodeID, topic.Partitions[coordinator.PartitionFor(key, 5)].Leader)
 			nodes[one.NodeID] = key
 		}
 		wantEqual(t, "brokers", len(nodes), 3)
@@ -614,7 +614,7 @@ func TestWhileAGroupLoads(t *testing.T) {
 		b.groupTopic()
 		c := b.dial()
 		b.commitAndFetch(c, 9, "g", "", -1)
-		b.broker.o.Groups.runtime.Load(group.PartitionFor("g", 5), 99, stuckLog{})
+		b.broker.o.Groups.Shards().Load(coordinator.PartitionFor("g", 5), 99, stuckLog{})
 		synctest.Wait()
 
 		hb := kmsg.NewPtrHeartbeatRequest()

@@ -272,9 +272,6 @@ func (e *kafkaExporter) offsets(t *metadata.Topic, index int32) (start, end int6
 
 // groups serves the groups of the shards that answer in time, in the order of the shards and of the groups' names.
 func (e *kafkaExporter) groups(img *metadata.Image, out *series) {
-	if e.b.o.Groups == nil {
-		return
-	}
 	list, leftOut, unknown := e.usage(out.left)
 	out.leftOut += leftOut
 	gauge(out.c, e.unknownGroups, int64(unknown))
@@ -303,11 +300,11 @@ func (e *kafkaExporter) usage(limit int) (list []group.Usage, leftOut, unknown i
 	g := e.b.o.Groups
 	timeout := time.NewTimer(exporterWait)
 	defer timeout.Stop()
-	partitions := g.runtime.Partitions()
+	partitions := g.Shards().Partitions()
 	for i, p := range partitions {
 		answer := make(chan usage, 1) // so that the shard does not wait for a scrape that has ended
 		left := limit
-		g.runtime.Submit(p, coordinator.Event[*group.Machine]{
+		g.Shards().Submit(p, coordinator.Event[*group.Machine]{
 			Run: func(m *group.Machine, _ coordinator.Now) coordinator.Result {
 				used, out := m.Usage(left)
 				answer <- usage{groups: used, leftOut: out}

@@ -169,7 +169,7 @@ func TestKafkaExporterWhileAShardIsStuck(t *testing.T) {
 		c := b.dial()
 		b.commitAndFetch(c, 9, "g", "", -1)
 		release := make(chan struct{})
-		b.broker.o.Groups.submit("g", func(*group.Machine, coordinator.Now) coordinator.Result {
+		b.broker.o.Groups.Submit("g", func(*group.Machine, coordinator.Now) coordinator.Result {
 			<-release
 			return coordinator.Result{}
 		}, func(error) {})

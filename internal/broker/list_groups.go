@@ -28,11 +28,11 @@ const classicGroup = "classic"
 func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	groups, s := b.o.Groups, c.session
-	if groups == nil || len(req.TypesFilter) > 0 && !containsFold(req.TypesFilter, classicGroup) {
+	if len(req.TypesFilter) > 0 && !containsFold(req.TypesFilter, classicGroup) {
 		r.send(resp)
 		return
 	}
-	partitions := groups.runtime.Partitions()
+	partitions := groups.Shards().Partitions()
 	g := pendingAnswers{left: len(partitions) + 1, done: func() {
 		if resp.ErrorCode != codeNone {
 			resp.Groups = nil
@@ -55,7 +55,7 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 		})
 	}
 	for _, p := range partitions {
-		groups.runtime.Submit(p, coordinator.Event[*group.Machine]{
+		groups.Shards().Submit(p, coordinator.Event[*group.Machine]{
 			Run:  func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.List(now, answer) },
 			Fail: func(err error) { answer(group.ListAnswer{Err: err}) },
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 )
 
@@ -66,7 +67,7 @@ func TestClientsAreToldTheAddressesOfTheirListener(t *testing.T) {
 			for i := range 30 {
 				req := kmsg.NewPtrFindCoordinatorRequest()
 				req.CoordinatorKey = fmt.Sprint("g", i)
-				leader := b.ctl.Image().TopicByName(group.Topic).Partitions[group.PartitionFor(req.CoordinatorKey, 5)].Leader
+				leader := b.ctl.Image().TopicByName(group.Topic).Partitions[coordinator.PartitionFor(req.CoordinatorKey, 5)].Leader
 				resp := do[*kmsg.FindCoordinatorResponse](c, req, 3)
 				if c == outside && leader == 3 {
 					wantEqual(t, "a coordinator without the listener", []any{resp.NodeID, resp.ErrorCode}, []any{-1, codeCoordinatorNotAvailable})

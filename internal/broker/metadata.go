@@ -284,8 +284,8 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 		if !validTopicName(name) {
 			continue
 		}
-		if isInternal(name) && b.o.Groups != nil {
-			cmd.Topics = append(cmd.Topics, b.o.Groups.newTopic())
+		if isInternal(name) {
+			cmd.Topics = append(cmd.Topics, b.o.Groups.NewTopic())
 			continue
 		}
 		cmd.Topics = append(cmd.Topics, &clusterv1.CreateTopics_Topic{

@@ -35,7 +35,7 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets,
 	}
-	b.o.Groups.change(req.Group,
+	b.o.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, answer) },
 		func(err error) { answer(group.CommitAnswer{Err: err}) })
 }

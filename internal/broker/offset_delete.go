@@ -69,7 +69,7 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 		}
 		r.send(resp)
 	}
-	b.o.Groups.change(req.Group,
+	b.o.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.DeleteOffsets(now, req.Group, partitions, answer)
 		},

@@ -73,7 +73,7 @@ func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, answer func(group.
 		answer(group.FetchAnswer{Err: f.refused})
 		return
 	}
-	b.o.Groups.submit(groupID,
+	b.o.Groups.Submit(groupID,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions}, answer)
 		},

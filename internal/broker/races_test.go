@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -34,28 +33,6 @@ func TestClientsDoNotProduceToInternalTopics(t *testing.T) {
 			log, err := p.Log()
 			b.must(err)
 			wantEqual(t, "end of the log", log.End(), 0)
-		}
-	})
-}
-
-// A shard's append that meets a newer leadership of the same broker must leave the log alone: the shard of that one
-// may have been loaded before.
-func TestAShardOfAnOlderEpochDoesNotAppend(t *testing.T) {
-	inBox(t, func(t *testing.T, b *box) {
-		b.groupTopic()
-		l := &groupLog{b.broker.o.Replicas, b.ctl.Image().TopicByName(group.Topic).ID, 0, b.clock, func() bool { return false }}
-		p, err := l.replicas.ByID(l.topic, l.index)
-		b.must(err)
-		_, epoch := p.LeaderEpoch()
-		b.ctl.fence(1)
-		b.ctl.unfence(1)
-		b.settle()
-		b.must(p.CheckLeader(-1))
-		log, err := p.Log()
-		b.must(err)
-		end := log.End()
-		if _, err := l.append(p, epoch, []coordinator.Record{{Key: []byte("k")}}); err == nil || log.End() != end {
-			t.Fatalf("%v; the log ended at %d and ends at %d", err, end, log.End())
 		}
 	})
 }

@@ -39,6 +39,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -92,7 +93,7 @@ type Node struct {
 	cluster  *cluster.Cluster
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
-	groups   *broker.Groups
+	groups   *binding.Groups
 	broker   *broker.Broker
 	listener *listener.Listener
 
@@ -197,7 +198,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 		return err
 	}
 	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
-	n.groups = broker.NewGroups(n.groupOptions())
+	n.groups = n.newGroups()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
 		return err
 	}

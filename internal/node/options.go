@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -179,30 +180,37 @@ func (n *Node) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 	return answer, err
 }
 
-func (n *Node) groupOptions() broker.GroupsOptions {
-	c := n.cfg
-	return broker.GroupsOptions{
-		NodeID:      c.NodeID,
-		Replicas:    n.replicas,
-		Clock:       n.env.Clock,
-		Logger:      n.loggers.Logger("group"),
-		Registerer:  n.env.Registry,
-		CutOff:      n.cluster.CutOff,
-		MemberBytes: memberMemory(n.memory, n.cfg.MemoryLimit),
-		Settings: broker.GroupSettings{
-			MinSessionTimeout:      c.GroupMinSessionTimeout,
-			MaxSessionTimeout:      c.GroupMaxSessionTimeout,
-			InitialRebalanceDelay:  c.GroupInitialRebalanceDelay,
-			MaxSize:                c.GroupMaxSize,
-			MaxOffsetMetadata:      c.OffsetMetadataMaxBytes,
-			OffsetsRetention:       c.OffsetsRetention,
-			OffsetsRetentionCheck:  c.OffsetsRetentionCheck,
-			CommitTimeout:          c.OffsetsCommitTimeout,
-			TopicPartitions:        c.OffsetsTopicPartitions,
-			TopicReplicationFactor: c.OffsetsTopicReplicationFactor,
-			TopicSegmentBytes:      c.OffsetsTopicSegmentBytes,
-		},
+// coordinatorOptions returns the options of a coordinator that logs under the given logger name.
+func (n *Node) coordinatorOptions(logger string, topic binding.TopicSettings) binding.Options {
+	return binding.Options{
+		NodeID:     n.cfg.NodeID,
+		Replicas:   n.replicas,
+		Clock:      n.env.Clock,
+		Logger:     n.loggers.Logger(logger),
+		Registerer: n.env.Registry,
+		CutOff:     n.cluster.CutOff,
+		Topic:      topic,
 	}
+}
+
+func (n *Node) newGroups() *binding.Groups {
+	c := n.cfg
+	topic := binding.TopicSettings{
+		Partitions:        c.OffsetsTopicPartitions,
+		ReplicationFactor: c.OffsetsTopicReplicationFactor,
+		SegmentBytes:      c.OffsetsTopicSegmentBytes,
+		WriteTimeout:      c.OffsetsCommitTimeout,
+	}
+	return binding.NewGroups(n.coordinatorOptions("group", topic), binding.GroupSettings{
+		MinSessionTimeout:     c.GroupMinSessionTimeout,
+		MaxSessionTimeout:     c.GroupMaxSessionTimeout,
+		InitialRebalanceDelay: c.GroupInitialRebalanceDelay,
+		MaxSize:               c.GroupMaxSize,
+		MaxOffsetMetadata:     c.OffsetMetadataMaxBytes,
+		OffsetsRetention:      c.OffsetsRetention,
+		OffsetsRetentionCheck: c.OffsetsRetentionCheck,
+		MemberBytes:           memberMemory(n.memory, c.MemoryLimit),
+	})
 }
 
 func (n *Node) brokerOptions() broker.Options {

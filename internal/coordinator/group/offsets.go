@@ -254,3 +254,15 @@ func (m *Machine) fitting(records []coordinator.Record) []coordinator.Record {
 	}
 	return records
 }
+
+// javaLength is java.lang.String.length: the number of UTF-16 units.
+func javaLength(s string) int {
+	n := 0
+	for _, r := range s {
+		n++
+		if r > 0xffff {
+			n++
+		}
+	}
+	return n
+}

@@ -11,6 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
+// Topic is the internal topic of group metadata and committed offsets.
+const Topic = "__consumer_offsets"
+
 // KeyKind is the kind of a record of __consumer_offsets.
 type KeyKind uint8
 

@@ -30,7 +30,7 @@ var levels = map[string]int{
 
 	"internal/replica": 3, "internal/coordinator/group": 3,
 
-	"internal/cluster": 4, "internal/replication": 4,
+	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
 
 	"internal/admin": 5, "internal/broker": 5, "internal/cli/properties": 5,
 

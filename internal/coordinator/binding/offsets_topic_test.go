@@ -1,4 +1,4 @@
-package broker
+package binding
 
 import (
 	"context"
@@ -89,6 +89,8 @@ func TestOffsetsTopicStaysSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+const batchTime = 1_700_000_000_000
 
 // commit appends commits, of ten groups for a hundred partitions each, in turn; the offset is the number of the commit.
 func commit(t testing.TB, l *storage.Log, commits int) {

@@ -1,4 +1,4 @@
-package broker
+package binding
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// groupLog is the coordinator.Log of a partition of an internal topic.
-type groupLog struct {
+// partitionLog is the coordinator.Log of a partition of an internal topic.
+type partitionLog struct {
 	replicas *replica.Manager
 	topic    metadata.ID
 	index    int32
@@ -30,7 +30,7 @@ const (
 )
 
 // Load implements coordinator.Log.
-func (l *groupLog) Load(ctx context.Context, epoch int32, apply func(coordinator.Record) error, committed func(error)) error {
+func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordinator.Record) error, committed func(error)) error {
 	p, log, err := l.leaderLog(ctx, epoch)
 	if err != nil {
 		return logError(err)
@@ -61,7 +61,7 @@ func (l *groupLog) Load(ctx context.Context, epoch int32, apply func(coordinator
 }
 
 // Commits implements coordinator.Log.
-func (l *groupLog) Commits() bool {
+func (l *partitionLog) Commits() bool {
 	p, err := l.replicas.ByID(l.topic, l.index)
 	if err != nil {
 		return true // Append says what is wrong
@@ -71,7 +71,7 @@ func (l *groupLog) Commits() bool {
 }
 
 // leaderLog waits until the partition is open, and returns it with its log if this broker leads it in epoch.
-func (l *groupLog) leaderLog(ctx context.Context, epoch int32) (*replica.Partition, *storage.Log, error) {
+func (l *partitionLog) leaderLog(ctx context.Context, epoch int32) (*replica.Partition, *storage.Log, error) {
 	p, err := l.replicas.ByID(l.topic, l.index)
 	if err != nil {
 		return nil, nil, err
@@ -153,7 +153,7 @@ func replayBatch(b record.Batch, start int64, add func(offset int64, r coordinat
 }
 
 // Append implements coordinator.Log.
-func (l *groupLog) Append(epoch int32, records []coordinator.Record, done func(error)) {
+func (l *partitionLog) Append(epoch int32, records []coordinator.Record, done func(error)) {
 	p, err := l.replicas.ByID(l.topic, l.index)
 	if err == nil {
 		err = p.CheckLeader(epoch)
@@ -176,7 +176,7 @@ func (l *groupLog) Append(epoch int32, records []coordinator.Record, done func(e
 }
 
 // append writes one batch and returns the offset that the high watermark has to pass.
-func (l *groupLog) append(p *replica.Partition, epoch int32, records []coordinator.Record) (int64, error) {
+func (l *partitionLog) append(p *replica.Partition, epoch int32, records []coordinator.Record) (int64, error) {
 	b := record.NewBuilder()
 	now := l.clock.NowMillis()
 	for _, r := range records {

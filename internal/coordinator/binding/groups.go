@@ -1,0 +1,99 @@
+package binding
+
+import (
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// GroupSettings are the properties of consumer groups.
+type GroupSettings struct {
+	MinSessionTimeout     time.Duration // group.min.session.timeout.ms
+	MaxSessionTimeout     time.Duration // group.max.session.timeout.ms
+	InitialRebalanceDelay time.Duration // group.initial.rebalance.delay.ms
+	MaxSize               int32         // group.max.size
+	MaxOffsetMetadata     int32         // offset.metadata.max.bytes
+	OffsetsRetention      time.Duration // offsets.retention.minutes
+	OffsetsRetentionCheck time.Duration // offsets.retention.check.interval.ms
+
+	// MemberBytes bounds the memory of the members of all groups.
+	MemberBytes int64
+}
+
+// These bound the members for which clients can make a broker hold memory.
+const (
+	maxGroupMembers   = 10_000 // of one group, whatever group.max.size says
+	maxPendingMembers = 10_000 // of all groups
+)
+
+// Groups is the group coordinator of this broker: a Coordinator on __consumer_offsets that also removes the committed
+// offsets of deleted topics.
+type Groups struct {
+	*Coordinator[*group.Machine]
+}
+
+// NewGroups returns a group coordinator without shards.
+func NewGroups(o Options, s GroupSettings) *Groups {
+	g := &Groups{}
+	machine := group.Options{
+		MinSessionTimeout:     s.MinSessionTimeout,
+		MaxSessionTimeout:     s.MaxSessionTimeout,
+		InitialRebalanceDelay: s.InitialRebalanceDelay,
+		MaxSize:               min(int(s.MaxSize), maxGroupMembers),
+		MaxMetadata:           int(s.MaxOffsetMetadata),
+		Retention:             s.OffsetsRetention,
+		RetentionCheck:        s.OffsetsRetentionCheck,
+		MaxRecordBytes:        o.Topic.MaxEventBytes(),
+		Account:               group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer),
+		Deleted:               g.isDeleted,
+		NewID:                 newMemberID,
+		Logger:                o.Logger,
+		Metrics:               group.NewMetrics(o.Registerer),
+	}
+	g.Coordinator = New(o, group.Topic, func(int32) *group.Machine { return group.New(machine) })
+	return g
+}
+
+// isDeleted reports whether the topic of a committed offset was deleted. Every commit in the log was checked against
+// the current image or an older one, because the image that makes this broker a leader is newer than the images of
+// earlier leaders. So a topic that is missing from the image was deleted.
+func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(topicID) == nil }
+
+// newMemberID returns a random UUID, which the coordinator appends to the client's id.
+func newMemberID() string {
+	var b [16]byte
+	_, _ = rand.Read(b[:]) // crypto/rand.Read does not fail
+	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// OnImage implements metadata.Subscriber.
+func (g *Groups) OnImage(img *metadata.Image, d *metadata.Delta) {
+	g.Coordinator.OnImage(img, d)
+	var deleted []group.DeletedTopic
+	for _, td := range d.Topics() {
+		if td.Whole && img.TopicByID(td.ID) == nil && td.Name != group.Topic {
+			deleted = append(deleted, group.DeletedTopic{Name: td.Name, ID: td.ID})
+		}
+	}
+	if len(deleted) > 0 {
+		g.deleteOffsets(deleted)
+	}
+}
+
+// deleteOffsets removes the committed offsets of topics, with one event per shard: there may be thousands of topics.
+func (g *Groups) deleteOffsets(deleted []group.DeletedTopic) {
+	for _, p := range g.shards.Partitions() {
+		g.shards.Submit(p, coordinator.Event[*group.Machine]{
+			Run: func(m *group.Machine, now coordinator.Now) coordinator.Result {
+				return m.TopicsDeleted(now, deleted...)
+			},
+			// Offsets that remain carry the deleted topic's id, so they are not returned for a new topic of that name.
+			Fail: func(error) {},
+		})
+	}
+}
