@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -26,8 +27,11 @@ import (
 //
 // Until the node is registered, a leader that was not the one it asked may not know its address. So it introduces itself to all members again and again.
 
-// joinRetry is the pause before a node asks again to join.
-const joinRetry = 100 * time.Millisecond
+// The bounds of the pause before a node asks again to join. Each try opens a connection.
+const (
+	joinRetry        = 100 * time.Millisecond
+	longestJoinRetry = time.Second
+)
 
 // meeting is what came of a try to find a member at an address.
 type meeting struct {
@@ -72,13 +76,13 @@ func (c *Cluster) join(ctx context.Context) error {
 
 // seek meets the node at an address again and again, until ctx ends.
 func (c *Cluster) seek(ctx context.Context, address string, met chan<- meeting) {
-	for ctx.Err() == nil {
+	for began := time.Now(); ctx.Err() == nil; {
 		h, err := c.meet(ctx, address)
 		select {
 		case met <- meeting{address, h, err}:
 		case <-ctx.Done():
 		}
-		_ = pause(ctx, joinRetry)
+		_ = pause(ctx, clock.Backoff(time.Since(began), joinRetry, longestJoinRetry))
 	}
 }
 

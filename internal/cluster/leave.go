@@ -22,7 +22,7 @@ func (c *Cluster) Unregister(ctx context.Context, node int32) (answer *clusterv1
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
 	var last error
-	for {
+	for retries := c.leaderRetries(); ; {
 		a, err := c.unregisterOnce(ctx, node)
 		if err == nil {
 			c.catchUp(ctx, a.GetIndex())
@@ -32,7 +32,7 @@ func (c *Cluster) Unregister(ctx context.Context, node int32) (answer *clusterv1
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if c.pauseForLeader(ctx, leaderRetry) != nil {
+		if retries.pause(ctx, leaderRetry) != nil {
 			return nil, tried, c.unanswered(ctx, last)
 		}
 	}

@@ -67,7 +67,7 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 	start := time.Now()
 	logged := start
 	var takenSince time.Time // since when another process holds the node id
-	for {
+	for retries := l.c.leaderRetries(); ; {
 		r, err := l.registerOnce(ctx, req)
 		retryAfter := registerRetry
 		if err != nil {
@@ -99,7 +99,7 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 			l.log.Warn("Waiting to be registered as a broker", "node", l.c.o.NodeID, "waited", time.Since(start).Round(time.Second),
 				"leader", leader, "term", term, "error", errorText(err))
 		}
-		if err := l.c.pauseForLeader(ctx, retryAfter); err != nil {
+		if err := retries.pause(ctx, retryAfter); err != nil {
 			return nil, err
 		}
 	}
@@ -147,7 +147,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	for ctx.Err() == nil {
+	for retries := l.c.leaderRetries(); ctx.Err() == nil; {
 		leader, _, leaderCtx := l.c.leader.get()
 		if leader == 0 {
 			select {
@@ -156,7 +156,11 @@ func (l *lifecycle) run(ctx context.Context) error {
 			}
 			continue
 		}
+		answered := l.answered.Load()
 		err := l.session(ctx, leader, leaderCtx)
+		if l.answered.Load() != answered {
+			retries.reset()
+		}
 		if index, ok := asDiverged(err); ok {
 			return l.c.divergenceError(ctx, index, leader)
 		}
@@ -167,7 +171,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 		if err != nil {
 			l.log.Debug("The session with the controller ended", "leader", leader, "error", err)
 		}
-		_ = l.c.pauseForLeader(ctx, leaderRetry)
+		_ = retries.pause(ctx, leaderRetry)
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), goodbyeTimeout)
 	defer cancel()

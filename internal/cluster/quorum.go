@@ -43,7 +43,7 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumInfo, error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
 	var last error
-	for {
+	for retries := c.leaderRetries(); ; {
 		q, err := c.quorumOnce(ctx)
 		if err == nil {
 			return q, nil
@@ -51,7 +51,7 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumInfo, error) {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if c.pauseForLeader(ctx, leaderRetry) != nil {
+		if retries.pause(ctx, leaderRetry) != nil {
 			return QuorumInfo{}, c.unanswered(ctx, last)
 		}
 	}

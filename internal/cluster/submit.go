@@ -49,7 +49,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 	}
 	start := time.Now()
 	var last error
-	for {
+	for retries := c.leaderRetries(); ; {
 		ans, err := c.submitOnce(ctx, cmd)
 		if err == nil {
 			c.m.submitSeconds.Observe(time.Since(start).Seconds())
@@ -65,7 +65,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if c.pauseForLeader(ctx, leaderRetry) != nil {
+		if retries.pause(ctx, leaderRetry) != nil {
 			return nil, c.unanswered(ctx, last)
 		}
 		c.m.submitRetries.Inc()

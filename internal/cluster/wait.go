@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // signal puts a token into a channel of capacity 1, unless it has one: its receiver will see this change too.
@@ -25,21 +27,38 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// pauseForLeader waits for d, or until another leader is known, or returns the
-// context's error.
-func (c *Cluster) pauseForLeader(ctx context.Context, d time.Duration) error {
-	_, _, leaderCtx := c.leader.get()
-	t := time.NewTimer(d)
+// longestRetry bounds the pause between two tries of a call that keeps failing.
+const longestRetry = 250 * time.Millisecond
+
+// leaderRetries paces the retries of a call to the Raft leader.
+type leaderRetries struct {
+	view  *leaderView
+	to    context.Context // of the leader to which the failed calls went
+	since time.Time       // of the first failure
+}
+
+func (c *Cluster) leaderRetries() *leaderRetries { return &leaderRetries{view: c.leader} }
+
+// pause waits before the next try, for shortest at first and longer while calls to the same leader keep failing.
+// It returns early when another leader is known, and with an error when ctx ends.
+func (r *leaderRetries) pause(ctx context.Context, shortest time.Duration) error {
+	if _, _, leaderCtx := r.view.get(); leaderCtx != r.to {
+		r.to, r.since = leaderCtx, time.Now()
+	}
+	t := time.NewTimer(clock.Backoff(time.Since(r.since), shortest, longestRetry))
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return nil
-	case <-leaderCtx.Done():
+	case <-r.to.Done():
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
+
+// reset makes the next pause the shortest one.
+func (r *leaderRetries) reset() { r.to = nil }
 
 // untilEither returns a context that ends when either of two contexts ends.
 func untilEither(ctx, other context.Context) (context.Context, context.CancelFunc) {

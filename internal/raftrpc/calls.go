@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -52,8 +53,9 @@ func (i *Instance) callError(call string, node int32, err error) error {
 }
 
 const (
-	// appendRetry is the pause before a call is repeated.
-	appendRetry = 20 * time.Millisecond
+	// appendRetry is the pause before a call is repeated. While a follower keeps failing, it grows to longestAppendRetry.
+	appendRetry        = 20 * time.Millisecond
+	longestAppendRetry = 100 * time.Millisecond
 	// slowestLink is how many bytes a second entries may take at the least: a call has as much more time, or a node behind a slow link would never get
 	// large ones.
 	slowestLink = 1 << 20
@@ -74,7 +76,7 @@ func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, arg
 	}
 	timeout := i.t.o.CallTimeout + time.Duration(i.trim(args))*time.Second/slowestLink
 	req := encodeAppendRequest(args)
-	for try := 0; ; try++ {
+	for try, began := 0, time.Now(); ; try++ {
 		ctx, cancel := context.WithTimeout(i.ctx, timeout)
 		m, err := c.AppendEntries(ctx, req, waitForReady)
 		cancel()
@@ -90,7 +92,7 @@ func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, arg
 				"node", i.self.NodeID, "peer", node, "error", err)
 		}
 		select {
-		case <-time.After(appendRetry):
+		case <-time.After(clock.Backoff(time.Since(began), appendRetry, longestAppendRetry)):
 		case <-i.ctx.Done():
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
@@ -80,7 +81,7 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 // a follower that is down does not delay the snapshots of others.
 func (i *Instance) awaitFollower(target raft.ServerAddress, c raftv1.RaftClient, args *raft.InstallSnapshotRequest) error {
 	beat := encodeAppendRequest(&raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term, Leader: args.Leader})
-	for {
+	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
 		_, err := c.AppendEntries(ctx, beat, waitForReady)
 		cancel()
@@ -88,7 +89,7 @@ func (i *Instance) awaitFollower(target raft.ServerAddress, c raftv1.RaftClient,
 			return err
 		}
 		select {
-		case <-time.After(appendRetry):
+		case <-time.After(clock.Backoff(time.Since(began), appendRetry, longestAppendRetry)):
 		case <-i.ctx.Done():
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,59 +23,53 @@ const (
 	fallbackDelay = 100 * time.Millisecond
 )
 
-// route is one way to reach a node: a name in the book, and the address that is dialled for it.
-type route struct{ name, address string }
-
-// dial connects to the node, and resolves its names again. It begins with the address that worked last, or else the likeliest. For a
-// name that does not resolve, or not soon, it also tries the address that the name had before.
+// dial makes the next connection of the link's gRPC client.
 func (l *link) dial(ctx context.Context, _ string) (net.Conn, error) {
-	c, _, err := l.dialRoute(ctx)
-	return c, err
-}
-
-// dialRoute is dial, and also returns the way that the connection takes.
-func (l *link) dialRoute(ctx context.Context) (net.Conn, route, error) {
-	names, err := l.peers.o.Book.Addresses(l.key.id)
+	l.mu.Lock()
+	if l.unconfirmed {
+		l.routes.fail(l.dialled)
+		l.unconfirmed = false
+	}
+	l.mu.Unlock()
+	c, by, err := l.dialRoute(ctx)
 	if err != nil {
-		return nil, route{}, err
+		return nil, err
 	}
 	l.mu.Lock()
-	begin, reached, wrong := l.try%len(names), l.reached, l.wrongRoute
-	l.wrongRoute = route{}
-	l.mu.Unlock()
-	var routes []route
-	for i := range names {
-		name := names[(begin+i)%len(names)]
-		routes = append(routes, route{name, name})
-		if reached.name == name && reached.address != name {
-			routes = append(routes, reached)
-		}
-	}
-	if rest := slices.DeleteFunc(slices.Clone(routes), func(w route) bool { return w == wrong }); len(rest) > 0 {
-		routes = rest // otherwise the wrong address would win again against a name that is slow to resolve
+	defer l.mu.Unlock()
+	l.dialled, l.unconfirmed = by, true
+	return c, nil
+}
+
+// dialRoute connects to the node, and resolves its names again. The caller reports to l.routes whether the node
+// has responded.
+func (l *link) dialRoute(ctx context.Context) (net.Conn, attempt, error) {
+	names, err := l.peers.o.Book.Addresses(l.key.id)
+	if err != nil {
+		return nil, attempt{}, err
 	}
 	ended := func(at net.Addr) { l.peers.connectionEnded(l.key.id, at) }
 	if l.key.bulk {
 		ended = nil // streams end in good order too
 	}
-	c, by, err := connect(ctx, routes, func(ctx context.Context, w route) (net.Conn, error) {
+	c, by, err := connect(ctx, l.routes.order(names), func(ctx context.Context, w route) (net.Conn, error) {
 		return l.peers.open(ctx, w.address, ended, l.proves)
 	})
 	if err != nil {
-		return nil, route{}, err
+		l.routes.retryFailed()
+		return nil, attempt{}, err
 	}
-	l.mu.Lock()
-	l.try = slices.Index(names, by.name)
-	l.dialled, l.reached = by, route{by.name, c.RemoteAddr().String()}
-	l.mu.Unlock()
-	return c, by, nil
+	return c, attempt{by, c.RemoteAddr().String(), names[0]}, nil
 }
 
-// avoid leaves a route out of the next dial: it leads to another node.
-func (l *link) avoid(r route) {
+// confirmRoute records that the node has responded on the connection of the gRPC client.
+func (l *link) confirmRoute() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wrongRoute, l.reached = r, route{}
+	if l.unconfirmed {
+		l.routes.confirm(l.dialled)
+		l.unconfirmed = false
+	}
 }
 
 // proves returns an error if a certificate is not that of the link's node.
@@ -144,7 +138,7 @@ func connect[T any](ctx context.Context, targets []T, dial func(context.Context,
 type peerConn struct {
 	net.Conn
 	late     *time.Timer
-	answered bool
+	answered atomic.Bool // the other end has sent something
 
 	plaintext bool // this end speaks no TLS
 
@@ -162,10 +156,10 @@ var errNeedsTLS = errors.New("that node takes only TLS: give this one RAFT:SSL i
 // Read implements net.Conn.
 func (c *peerConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if !c.answered {
-		c.answered = true
+	if n > 0 && !c.answered.Load() {
+		c.answered.Store(true)
 		c.late.Stop()
-		if n > 0 && p[0] == tlsAlert && c.plaintext {
+		if p[0] == tlsAlert && c.plaintext {
 			return 0, errNeedsTLS
 		}
 	}
@@ -180,10 +174,11 @@ func (c *peerConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// note calls ended if err is the work of the other end.
+// note calls ended if err is the work of the other end. A connection that was closed without a single byte does
+// not count: a proxy does that at every dial while its node is down.
 func (c *peerConn) note(err error) {
 	var late net.Error
-	if err == nil || c.ended == nil || errors.Is(err, net.ErrClosed) || errors.As(err, &late) && late.Timeout() {
+	if err == nil || c.ended == nil || !c.answered.Load() || errors.Is(err, net.ErrClosed) || errors.As(err, &late) && late.Timeout() {
 		return
 	}
 	c.once.Do(c.ended)

@@ -27,6 +27,9 @@ const (
 	// firewall or NAT may have lost the state of the connection, and lets only new ones through.
 	deadlinesInARow = 3
 
+	// anonymousInARow is after how many errors without an identity the other end is taken for something else than a node.
+	anonymousInARow = 3
+
 	// refusalHold is how long a node is not called again after it has refused this one.
 	refusalHold = time.Second
 )
@@ -84,7 +87,7 @@ func (p *Peers) Bulk(id int32, directory [16]byte) grpc.ClientConnInterface {
 
 // NoteAlive is called when a node has called this one. If a connection to it waits for its next try, it dials at once.
 func (p *Peers) NoteAlive(id int32) {
-	p.each(id, (*link).resetBackoff)
+	p.each(id, (*link).hurry)
 }
 
 // ForgetRefusal allows calls to a node again that has refused this one. It is called after a new handshake.
@@ -138,16 +141,17 @@ func (p *Peers) link(k linkKey) *link {
 
 // link is one of the connections to a node. When its gRPC connection is given up, the next call makes a new one.
 type link struct {
-	peers *Peers
-	key   linkKey
+	peers  *Peers
+	key    linkKey
+	routes routes
 
 	mu           sync.Mutex
 	cc           *grpc.ClientConn
-	try          int   // which of the book's addresses is dialled first
-	reached      route // where the last connection led
-	dialled      route // how it was made
-	wrongRoute   route // the same of one that led to another node: it is left out of the next dial
-	deadlines    int   // calls in a row without an answer, on an established connection
+	dialled      attempt   // the last connection of cc
+	unconfirmed  bool      // the node has not responded on it
+	anonymous    int       // calls in a row that failed on an established connection, without an identity in the response
+	hurried      time.Time // when a call from the node last cut the backoff short
+	deadlines    int       // calls in a row without an answer, on an established connection
 	lastDeadline time.Time
 	refusal      *RefusedError
 	refusedUntil time.Time // of held
@@ -199,7 +203,7 @@ func (l *link) drop(cc *grpc.ClientConn) {
 		l.mu.Unlock()
 		return
 	}
-	l.cc, l.deadlines = nil, 0
+	l.cc, l.deadlines, l.anonymous = nil, 0, 0
 	l.mu.Unlock()
 	_ = cc.Close()
 }
@@ -223,12 +227,17 @@ func (l *link) close() {
 	}
 }
 
-// resetBackoff makes a connection that waits for its next try dial at once.
-func (l *link) resetBackoff() {
+// hurry makes a connection that waits for its next try dial immediately, but at most once in backoffMax: a node
+// that can call this one, and cannot be reached by it, would otherwise cause one dial for each of its calls.
+func (l *link) hurry() {
 	l.mu.Lock()
 	cc := l.cc
+	due := cc != nil && cc.GetState() == connectivity.TransientFailure && time.Since(l.hurried) >= backoffMax
+	if due {
+		l.hurried = time.Now()
+	}
 	l.mu.Unlock()
-	if cc != nil && cc.GetState() == connectivity.TransientFailure {
+	if due {
 		cc.ResetConnectBackoff()
 	}
 }
@@ -237,7 +246,7 @@ func (l *link) clearRefusal() {
 	l.mu.Lock()
 	l.refusal = nil
 	l.mu.Unlock()
-	l.resetBackoff()
+	l.hurry()
 }
 
 // noteResult handles the result of a call that began at a time: it notes refusals, and replaces a connection without answers. It returns
@@ -282,13 +291,29 @@ func (l *link) answered() {
 	l.deadlines = 0
 }
 
+// noteIdentity records whether the response to a call had an identity, as all responses of nodes have, also
+// errors. It returns true if something else serves HTTP/2 on the connection, such as Envoy without a backend.
+func (l *link) noteIdentity(cc *grpc.ClientConn, shown bool, err error) (foreign bool) {
+	if code := status.Code(err); !shown && (code == codes.DeadlineExceeded || code == codes.Canceled) {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if shown || cc.GetState() != connectivity.Ready {
+		l.anonymous = 0
+		return false
+	}
+	l.anonymous++ // one such error may be that of a connection that is just breaking
+	return l.anonymous >= anonymousInARow
+}
+
 // holdBack suspends calls to the node for refusalHold. If another node has answered, it also excludes the address from the next dial.
 func (l *link) holdBack(cc *grpc.ClientConn, e *RefusedError) {
 	elsewhere := e.elsewhere()
 	l.mu.Lock()
 	l.refusal, l.refusedUntil = e, time.Now().Add(refusalHold)
 	if elsewhere && l.cc == cc {
-		l.wrongRoute, l.reached = l.dialled, route{}
+		l.unconfirmed = true
 	}
 	l.mu.Unlock()
 	l.peers.o.Metrics.refused.WithLabelValues(e.Reason.String()).Inc()
@@ -335,7 +360,7 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 	var header metadata.MD
 	began := time.Now()
 	err = cc.Invoke(ctx, method, args, reply, append(opts, grpc.Header(&header))...)
-	if err == nil {
+	if foreign := c.l.noteIdentity(cc, len(header[keyNode]) > 0, err); foreign || err == nil {
 		err = c.checkAnswer(self, header)
 	}
 	return c.l.noteResult(cc, began, err)
@@ -346,6 +371,7 @@ func (c *conn) checkAnswer(self Identity, header metadata.MD) error {
 	if err := checkAnswer(self, c.l.key.id, c.directory, header); err != nil {
 		return err
 	}
+	c.l.confirmRoute()
 	c.heard(header)
 	return nil
 }

@@ -19,6 +19,8 @@ const (
 	refusalsInARow = 2
 	// refusalPause is the pause between two of these dials.
 	refusalPause = 2 * time.Millisecond
+	// acceptedPause bounds the pause after a dial that was not refused, which doubles each time.
+	acceptedPause = 250 * time.Millisecond
 	// endingTime is how long a process may take to close its port after the first of its connections.
 	endingTime = time.Second
 	// lateCalls is how long after the end of a process its last calls may still be read here.
@@ -165,25 +167,21 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 func (p *Peers) refuses(address net.Addr) bool {
 	ctx, cancel := context.WithTimeout(p.processes.ctx, endingTime)
 	defer cancel()
-	for refused := 0; ctx.Err() == nil; {
+	for refused, backoff := 0, refusalPause; ctx.Err() == nil; {
 		c, err := p.o.Network.DialContext(ctx, address.Network(), address.String())
-		switch {
-		case err == nil:
-			// The system still accepts connections while it ends the process, and resets them when the port is closed.
-			refused = 0
-			if answers(ctx, c) {
-				return false
-			}
-		case !errors.Is(err, errRefused):
-			refused = 0
-		default:
-			if refused++; refused == refusalsInARow {
-				return true
-			}
+		// The system still accepts connections while it ends the process, and resets them when the port is closed.
+		if err == nil && answers(ctx, c) {
+			return false
+		}
+		pause := refusalPause
+		if !errors.Is(err, errRefused) {
+			refused, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)
+		} else if refused++; refused == refusalsInARow {
+			return true
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(refusalPause):
+		case <-time.After(pause):
 		}
 	}
 	return false

@@ -148,11 +148,12 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })()
 	if err := p.introduce(c, id, directory); err != nil {
 		_ = c.Close()
-		if refused, ok := asRefused(id, err); ok && refused.elsewhere() {
-			l.avoid(by)
+		if refused, ok := asRefused(id, err); ok && refused.elsewhere() || !ok && !errors.Is(err, ErrNoStreams) {
+			l.routes.fail(by)
 		}
 		return nil, errors.Join(err, context.Cause(ctx))
 	}
+	l.routes.confirm(by)
 	return c, nil
 }
 
