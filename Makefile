@@ -4,8 +4,8 @@ GO       ?= go
 # invariant: costly checks. synctests: kgo's mutexes are channels, so that its groups run in fake time.
 TAGS     := invariant,synctests
 BIN      := bin/chronik-server
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS  := -s -w -X main.version=$(VERSION)
+# VERSION=... overrides the release number in cmd/chronik-server/main.go.
+LDFLAGS  := -s -w $(if $(VERSION),-X main.version=$(VERSION))
 TOOL     := $(GO) tool -modfile=tools/go.mod
 SYSTEMS  := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 # One for each kind of system that is not the usual one.

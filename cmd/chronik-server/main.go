@@ -15,11 +15,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/node"
 )
 
-// version is set by the linker, in builds of make.
-var version string
+// version is the release number. A packager can override it with -ldflags "-X main.version=...".
+var version = "0.3.0"
 
 func main() {
-	version = cli.BuiltVersion(version)
 	p := cli.Process(version, func(ctx context.Context, cfg *config.Config, logger *slog.Logger, ready func()) error {
 		return node.Run(ctx, cfg, node.Env{Logger: logger, Version: version, Ready: func(*node.Node) { ready() }})
 	})

@@ -272,7 +272,7 @@ func TestUserCommands(t *testing.T) {
 		{args: []string{"user", "create", "eve"}, code: 2, want: "the first line of standard input is the password, and it is empty"},
 		{args: []string{"user", "create", "eve", "--password-file", "/none"}, code: 2, want: "--password-file /none: cannot be read: no such file or directory"},
 		{args: []string{"user", "create", "eve", "--iterations", "1"}, code: 2, want: "--iterations 1: must lie between 4096 and 16384"},
-		{args: []string{"user", "delete", "alice"}, code: 2, want: "give --yes"},
+		{args: []string{"user", "delete", "alice"}, code: 2, want: "confirm with --yes"},
 		{args: []string{"user", "delete", "alice", "eve", "--yes"}, code: 3, want: "there is no user eve with a password"},
 		{input: "secret", args: []string{"user", "create", "alice"}, want: "created alice, for SCRAM-SHA-256, SCRAM-SHA-512\n"},
 		{args: append([]string{"user", "delete", "alice", "--yes"}, login("secret", "SCRAM-SHA-256")[2:]...), want: "deleted alice\n"},

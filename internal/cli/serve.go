@@ -159,11 +159,22 @@ func newLogger(out io.Writer, level, format string) (*slog.Logger, *logging.Writ
 	options := &slog.HandlerOptions{Level: logging.Everything} // package logging filters by level
 	var lines slog.Handler = slog.NewTextHandler(w, options)
 	if format == "json" {
+		options.ReplaceAttr = withMillis
 		lines = slog.NewJSONHandler(w, options)
 	}
 	logger := logging.New(lines, l).Root()
 	w.OnLost = func(n int) { logger.Warn("lines of this log are lost: what reads it had stood still", "lines", n) }
 	return logger, w
+}
+
+// withMillis gives each duration in a JSON log a second field, KEY_ms, whose name shows the unit. The field KEY keeps
+// the nanoseconds that existing log queries read.
+func withMillis(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() != slog.KindDuration {
+		return a
+	}
+	d := a.Value.Duration()
+	return slog.Group("", slog.Int64(a.Key, int64(d)), slog.Float64(a.Key+"_ms", float64(d)/float64(time.Millisecond)))
 }
 
 // flushTimeout is how long the end of the process waits for who reads the log.

@@ -1,10 +1,25 @@
 package cli
 
 import (
+	"bytes"
 	"math"
 	"runtime/debug"
+	"strings"
 	"testing"
+	"time"
 )
+
+func TestDurationsInLogsHaveAUnit(t *testing.T) {
+	for format, want := range map[string]string{"json": `"took":1500000,"took_ms":1.5,"n":3}`, "text": "took=1.5ms n=3"} {
+		var out bytes.Buffer
+		log, w := newLogger(&out, "info", format)
+		log.Info("done", "took", 1500*time.Microsecond, "n", 3)
+		w.Flush(time.Minute)
+		if !strings.HasSuffix(out.String(), want+"\n") {
+			t.Errorf("%s log: got %q, want the suffix %q", format, &out, want)
+		}
+	}
+}
 
 // TestLimitMemory: the property reaches the collector, and gives way to the environment.
 func TestLimitMemory(t *testing.T) {

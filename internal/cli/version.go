@@ -19,26 +19,38 @@ type versionInfo struct {
 	Go      string `json:"go"`
 	OS      string `json:"os"`
 	Arch    string `json:"arch"`
+	Commit  string `json:"commit,omitempty"`
 }
 
 // String returns the version for people.
 func (v versionInfo) String() string {
-	return fmt.Sprintf("chronik-server %s, Kafka %s API, %s %s/%s", v.Version, v.Kafka, v.Go, v.OS, v.Arch)
+	text := fmt.Sprintf("chronik-server %s, Kafka %s API, %s %s/%s", v.Version, v.Kafka, v.Go, v.OS, v.Arch)
+	if v.Commit != "" {
+		text += ", commit " + v.Commit
+	}
+	return text
 }
 
 func (g *globals) versionInfo() versionInfo {
-	return versionInfo{g.Version, kafkaVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH}
+	return versionInfo{g.Version, kafkaVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH, builtCommit()}
 }
 
-// BuiltVersion is the version that the linker was given, else that of the module where 'go install' built it, or of the commit.
-func BuiltVersion(linked string) string {
-	if linked != "" {
-		return linked
+// builtCommit returns the commit that the binary was built from, or "" if the build did not record it.
+func builtCommit() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return ""
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
+	var commit, suffix string
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			commit = s.Value[:min(len(s.Value), 8)]
+		case s.Key == "vcs.modified" && s.Value == "true":
+			suffix = "-dirty"
+		}
 	}
-	return "dev"
+	return commit + suffix
 }
 
 func (g *globals) version() *cobra.Command {

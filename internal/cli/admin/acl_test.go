@@ -52,7 +52,7 @@ User:billing   ALLOW        READ        GROUP      billing   LITERAL   *
 		{"test billing write --topic orders", 3, "no: no ACL allows it\n"},
 		{"test eve read --topic orders --host 10.0.0.7 --format name", 3, "no\n"},
 		{"delete --allow billing --dry-run --topic orders", 0, "2 ACLs would be deleted; nothing was, because of --dry-run"},
-		{"delete --allow billing", 2, "give --yes"},
+		{"delete --allow billing", 2, "confirm with --yes"},
 		{"delete --allow billing --yes --format name", 0, "--allow billing --operation read --topic orders\n--allow billing --operation describe --topic orders\n--allow billing --operation read --group billing\n"},
 		{"delete --allow billing --yes", 3, "there is no such ACL: 'chronik-server acl list' lists those there are"},
 

@@ -39,12 +39,15 @@ type clusterState struct {
 	Term       int32       `json:"term"`
 	Committed  int64       `json:"committed"`
 	Nodes      []nodeState `json:"nodes"`
-	Topics     int         `json:"topics"`
-	Partitions int         `json:"partitions"`
+	Topics     int         `json:"topics"`     // without internal topics, as in topic list
+	Partitions int         `json:"partitions"` // of those topics
 	Leaderless []string    `json:"leaderless"`
 	Offline    []string    `json:"offline"`    // partitions whose leader cannot use their log
 	Unreadable []string    `json:"unreadable"` // partitions whose leader cannot read all records
 	Unclean    []string    `json:"uncleanElections"`
+
+	InternalTopics     int `json:"internalTopics"`
+	InternalPartitions int `json:"internalPartitions"`
 
 	UnderReplicated []string `json:"underReplicated"` // partitions with replicas that are not in sync, but for those that are being added
 	BelowMinISR     []string `json:"belowMinIsr"`     // those of them that take no writes with acks=all
@@ -183,10 +186,16 @@ func (s *clusterState) topics(ctx context.Context, b *kgo.Broker) error {
 		return err
 	}
 	s.Topics, s.Partitions, s.Leaderless, s.lagging, s.led = 0, 0, []string{}, nil, map[int32][]kmsg.ListOffsetsRequestTopic{}
+	s.InternalTopics, s.InternalPartitions = 0, 0
 	var waiting []kmsg.MetadataResponseTopic
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		s.Topics++
-		s.Partitions += len(t.Partitions)
+		if t.IsInternal {
+			s.InternalTopics++
+			s.InternalPartitions += len(t.Partitions)
+		} else {
+			s.Topics++
+			s.Partitions += len(t.Partitions)
+		}
 		if t.Topic == nil {
 			continue
 		}
@@ -442,6 +451,9 @@ func (s *clusterState) table(t *command.Table) {
 	}
 	t.Line("metadata: %s", leader)
 	t.Line("topics: %d with %s", s.Topics, command.Plural(s.Partitions, "partition"))
+	if s.InternalTopics > 0 {
+		t.Line("internal topics: %d with %s", s.InternalTopics, command.Plural(s.InternalPartitions, "partition"))
+	}
 	if len(s.Moving) > 0 {
 		t.Line("moving: %s; 'partition list' shows how far they are", command.Plural(len(s.Moving), "partition"))
 	}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -11,34 +12,47 @@ import (
 )
 
 func (c *client) clusterUnregister() *cobra.Command {
-	return &cobra.Command{
+	var f consent
+	cmd := &cobra.Command{
 		Use:   "unregister ID",
-		Short: "Take a node out of a cluster that does not return",
-		Long: "Takes a node that does not return out of the cluster. It must have no replicas: 'chronik-server partition move --all --from ID'\n" +
-			"gives them to others. Name one of two nodes while it runs: the command says when it can be stopped.",
+		Short: "Unregister a dead or decommissioned node",
+		Long: "Permanently removes a stopped node from the cluster. The node must have no replicas: reassign them first with\n" +
+			"'chronik-server partition move --all --from ID'. In a cluster of two nodes, run this command while the node is\n" +
+			"still running; it reports when you can stop the node.",
 		Example: "  chronik-server cluster unregister 3",
-		Args:    command.RangeArgs(1, 1, "the id of a node"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := strconv.ParseInt(args[0], 10, 32)
-			if err != nil || id < 0 {
-				return command.Usagef("%s: write the id of a node, as 'chronik-server cluster status' lists them", args[0])
-			}
-			c.Alters = true
-			return c.Run(cmd, false, func(ctx context.Context) error {
-				req := kmsg.NewPtrUnregisterBrokerRequest()
-				req.BrokerID = int32(id)
-				resp, err := req.RequestWith(ctx, c.Kafka)
-				if err != nil {
-					return err
-				}
-				if err := command.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-					return err
-				}
-				return c.Print(command.Result{
-					Value: map[string]int64{"id": id}, Names: []string{args[0]},
-					Table: func(t *command.Table) { t.Line("node %d is no longer a member", id) },
-				})
-			})
-		},
+		Args:    command.RangeArgs(1, 1, "a node ID"),
 	}
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask or warn")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		id, err := strconv.ParseInt(args[0], 10, 32)
+		if err != nil || id < 0 {
+			return command.Usagef("invalid node ID %q; 'chronik-server cluster status' lists the nodes", args[0])
+		}
+		c.Alters = true
+		return c.runRisky(cmd, f, func(ctx context.Context) (risks []string, _ error) {
+			for _, n := range c.allNodes(ctx) {
+				if n.ID == int32(id) {
+					risks = append(risks, fmt.Sprintf("unregistering node %d is permanent, and the cluster may then tolerate fewer failures", id))
+				}
+			}
+			return risks, nil
+		}, func(ctx context.Context) error { return c.unregister(ctx, int32(id)) })
+	}
+	return cmd
+}
+
+func (c *client) unregister(ctx context.Context, id int32) error {
+	req := kmsg.NewPtrUnregisterBrokerRequest()
+	req.BrokerID = id
+	resp, err := req.RequestWith(ctx, c.Kafka)
+	if err != nil {
+		return err
+	}
+	if err := command.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return err
+	}
+	return c.Print(command.Result{
+		Value: map[string]int32{"id": id}, Names: []string{fmt.Sprint(id)},
+		Table: func(t *command.Table) { t.Line("node %d is no longer a member", id) },
+	})
 }

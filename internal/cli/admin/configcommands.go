@@ -158,9 +158,9 @@ func (c *client) runOn(cmd *cobra.Command, f *entityFlags, do func(context.Conte
 // alterOn makes cmd change configurations of an entity: parse returns the changes for the arguments.
 func (c *client) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args []string) ([]configChange, error)) {
 	var f entityFlags
-	var dryRun bool
+	var agreed consent
 	f.add(c, cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, dryRunUsage)
+	agreed.add(cmd, dryRunUsage)
 	cmd.ValidArgsFunction = completeConfigNames
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := f.entity(cmd)
@@ -171,7 +171,7 @@ func (c *client) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args
 		if err != nil {
 			return err
 		}
-		return c.Run(cmd, false, func(ctx context.Context) error { return c.alterConfigs(ctx, []entity{e}, changes, dryRun) })
+		return c.runAlterConfigs(cmd, agreed, []entity{e}, changes)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -152,6 +153,13 @@ func unsets(names []string) []configChange {
 		changes = append(changes, configChange{op: kmsg.IncrementalAlterConfigOpDelete, name: name})
 	}
 	return changes
+}
+
+// runAlterConfigs connects, reports the risks of the changes, and applies them.
+func (c *client) runAlterConfigs(cmd *cobra.Command, f consent, entities []entity, changes []configChange) error {
+	return c.runRisky(cmd, f,
+		func(ctx context.Context) ([]string, error) { return c.assessConfigs(ctx, entities, changes), nil },
+		func(ctx context.Context) error { return c.alterConfigs(ctx, entities, changes, f.dryRun) })
 }
 
 // alterConfigs changes configurations of one or more entities, each of them whole or not at all.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,6 +103,18 @@ func TestCancelPartitions(t *testing.T) {
 	}
 	if len(r.asked) != 2 || r.asked[0] != nil || len(r.asked[1]) != 2 {
 		t.Errorf("asked for %v", r.asked)
+	}
+}
+
+func TestCancelWarnsIfItDropsAnInSyncReplica(t *testing.T) {
+	for want, isr := range map[string][]int32{
+		"": {1},
+		"the number of in-sync replicas drops from 2 to 1 for 1 partition: orders-0": {1, 2},
+	} {
+		m := &replicaMap{topics: kadm.TopicDetails{"orders": {Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1, 2, 3}, ISR: isr}}}}}
+		if got := strings.Join(m.risks([]reassignment{{Topic: "orders", To: []int32{1}, cancel: true}}), "; "); got != want {
+			t.Errorf("ISR %v: got %q, want %q", isr, got, want)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -27,7 +28,8 @@ type reassignment struct {
 func (c *client) partitionMove() *cobra.Command {
 	var to []int32
 	var from int32
-	var all, dryRun bool
+	var all bool
+	var f consent
 	cmd := &cobra.Command{
 		Use:   "move " + partitionScope,
 		Short: "Move partitions to other nodes",
@@ -42,7 +44,7 @@ func (c *client) partitionMove() *cobra.Command {
 	cmd.Flags().Int32Var(&from, "from", -1, "move only the replicas on the node with this `id`: to the one node of --to, else each to the best place")
 	cmd.Flags().Lookup("from").DefValue = "0" // which the help leaves out
 	cmd.Flags().BoolVar(&all, "all", false, "all partitions of all topics, internal ones too")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would move, and change nothing")
+	f.add(cmd, "show the plan without applying it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		replaces := cmd.Flags().Changed("from")
 		switch {
@@ -51,7 +53,7 @@ func (c *client) partitionMove() *cobra.Command {
 		case len(slices.Compact(slices.Sorted(slices.Values(to)))) < len(to):
 			return command.Usagef("--to %s: names a node twice", command.IDs(to))
 		}
-		return c.changeReplicas(cmd, args, all, dryRun, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
+		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			for _, id := range to {
 				if !slices.ContainsFunc(m.nodes, func(n nodeState) bool { return n.ID == id }) {
 					return nil, command.NotFoundf("there is no node %d: 'chronik-server cluster status' lists those there are", id)
@@ -130,7 +132,8 @@ func (m *replicaMap) places(ctx context.Context, c *client) (*controller.FactorP
 }
 
 func (c *client) partitionCancel() *cobra.Command {
-	var all, dryRun bool
+	var all bool
+	var f consent
 	cmd := &cobra.Command{
 		Use:               "cancel " + partitionScope,
 		Short:             "Give partitions that are on their way to other nodes back the replicas that they had",
@@ -139,9 +142,9 @@ func (c *client) partitionCancel() *cobra.Command {
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "whatever is on its way")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be cancelled, and change nothing")
+	f.add(cmd, "show the reassignments without canceling them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return c.changeReplicas(cmd, args, all, dryRun, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
+		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			var plan []reassignment
 			for _, p := range partitions {
 				if moving, ok := m.moving[p.Topic][p.Partition]; ok {
@@ -155,8 +158,8 @@ func (c *client) partitionCancel() *cobra.Command {
 }
 
 // setReplicationFactor gives topics another replication factor: those that are named, or all.
-func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bool, factor int, dryRun bool) error {
-	return c.changeReplicas(cmd, names, all, dryRun, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
+func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bool, factor int, f consent) error {
+	return c.changeReplicas(cmd, names, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 		if factor > len(m.nodes) {
 			return nil, fmt.Errorf("a replication factor of %d needs as many nodes, and the cluster has %d", factor, len(m.nodes))
 		}
@@ -186,7 +189,7 @@ func (m *replicaMap) add(plan []reassignment, p kadm.PartitionDetail, to []int32
 }
 
 // changeReplicas makes a plan for the partitions that the command line names, and has it carried out unless it is a dry run.
-func (c *client) changeReplicas(cmd *cobra.Command, args []string, all, dryRun bool, plan func(*replicaMap, []kadm.PartitionDetail) ([]reassignment, error)) error {
+func (c *client) changeReplicas(cmd *cobra.Command, args []string, all bool, f consent, plan func(*replicaMap, []kadm.PartitionDetail) ([]reassignment, error)) error {
 	if all == (len(args) > 0) {
 		return command.Usagef("%s needs either names or --all: %s", command.Path(cmd), cmd.UseLine())
 	}
@@ -194,28 +197,49 @@ func (c *client) changeReplicas(cmd *cobra.Command, args []string, all, dryRun b
 	if err != nil {
 		return err
 	}
-	c.Alters = !dryRun
-	return c.Run(cmd, false, func(ctx context.Context) error {
+	c.Alters = !f.dryRun
+	var list []reassignment
+	return c.runRisky(cmd, f, func(ctx context.Context) ([]string, error) {
 		m, err := c.replicaMap(ctx)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		partitions, err := m.expand(ctx, c, scopes)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		list, err := plan(m, partitions)
-		if err != nil {
-			return err
-		}
+		list, err = plan(m, partitions)
+		return m.risks(list), err
+	}, func(ctx context.Context) error {
 		var failed error
-		if !dryRun {
+		if !f.dryRun {
 			if list, failed = c.reassign(ctx, list); len(list) == 0 && failed != nil && (c.Format == "table" || !errors.Is(failed, command.ErrReported)) {
 				return failed // what was refused is told
 			}
 		}
-		return errors.Join(c.Print(reassignedResult(list, dryRun)), failed)
+		return errors.Join(c.Print(reassignedResult(list, f.dryRun)), failed)
 	})
+}
+
+// risks describes how a plan lowers redundancy, with one line for all partitions that change alike.
+func (m *replicaMap) risks(plan []reassignment) (risks []string) {
+	affected := map[string][]string{}
+	for _, r := range plan {
+		p := m.topics[r.Topic].Partitions[r.Partition]
+		// A move waits until its new replicas are in sync. A cancellation immediately drops those that are.
+		what, before, after := "the replication factor", len(m.target(p)), len(r.To)
+		if r.cancel {
+			what, before, after = "the number of in-sync replicas", len(p.ISR), len(p.ISR)-len(without(p.ISR, r.To))
+		}
+		if after < before {
+			risk := fmt.Sprintf("%s drops from %d to %d", what, before, after)
+			affected[risk] = append(affected[risk], fmt.Sprintf("%s-%d", r.Topic, r.Partition))
+		}
+	}
+	for _, risk := range slices.Sorted(maps.Keys(affected)) {
+		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, command.Plural(len(affected[risk]), "partition"), some(affected[risk])))
+	}
+	return risks
 }
 
 // reassignAtOnce bounds the partitions of one request: an entry of the metadata log has to hold all changes that it asks for.

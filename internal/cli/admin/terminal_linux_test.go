@@ -7,10 +7,12 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
@@ -67,6 +69,51 @@ func TestAPersonMayThink(t *testing.T) {
 	rest, _ := io.ReadAll(asked)
 	if c := <-code; c != command.ExitOK || out.String() != "deleted orders\n" {
 		t.Errorf("exit code %d: %s%s", c, &out, rest)
+	}
+}
+
+func TestLoweringRedundancyAsksOnATerminal(t *testing.T) {
+	for _, tt := range []struct {
+		name, answer string // no answer: there must be no question
+		args         []string
+		captured     bool // standard error is not the terminal
+		code, moves  int
+	}{
+		{name: "declined", answer: "n", args: []string{"--to", "2"}, code: command.ExitFailed},
+		{name: "accepted", answer: "y", args: []string{"--to", "2"}, moves: 1},
+		{name: "with --yes", args: []string{"--to", "2", "--yes"}, moves: 1},
+		{name: "dry run", args: []string{"--to", "2", "--dry-run"}},
+		{name: "same replication factor", args: []string{"--to", "2,1,0"}, moves: 1},
+		{name: "captured", args: []string{"--to", "2"}, captured: true, moves: 1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cluster.Close()
+			if err := cluster.MoveTopicPartition("orders", 0, 0); err != nil {
+				t.Fatal(err)
+			}
+			var moves atomic.Int32
+			cluster.ControlKey(alterReassignmentsKey, func(kmsg.Request) (kmsg.Response, error, bool) {
+				moves.Add(1)
+				return nil, nil, false
+			})
+			keyboard, tty := terminal(t)
+			fmt.Fprintln(keyboard, tt.answer) // an unexpected question reads the empty line as a no
+			env := command.Env{In: tty, Out: io.Discard, Err: tty}
+			if tt.captured {
+				env.Err = io.Discard
+			}
+			code := run(t.Context(), env, append([]string{"partition", "move", "orders", "-b", cluster.ListenAddrs()[0]}, tt.args...)...)
+			tty.Close()
+			screen, _ := io.ReadAll(keyboard)
+			asked := strings.Contains(string(screen), "drops from 3 to 1 for 1 partition: orders-0\r\nContinue? [y/N] ")
+			if code != tt.code || int(moves.Load()) != tt.moves || asked != (tt.answer != "") {
+				t.Errorf("exit code %d after %d moves, want %d after %d; the terminal shows %q", code, moves.Load(), tt.code, tt.moves, screen)
+			}
+		})
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 func (c *client) topicAlter() *cobra.Command {
 	var set, remove []string
 	var factor int
-	var all, dryRun bool
+	var all bool
+	var f consent
 	cmd := &cobra.Command{
 		Use:   "alter NAME...",
 		Short: "Change the configurations of topics, or their replication factor",
@@ -30,7 +31,7 @@ func (c *client) topicAlter() *cobra.Command {
 	cmd.Flags().StringSliceVar(&remove, "delete-config", nil, "take what was set for these `keys` away, so that the cluster's default is in force again")
 	cmd.Flags().IntVarP(&factor, "replication-factor", "r", 0, "`number` of replicas that each partition is to have")
 	cmd.Flags().BoolVar(&all, "all", false, "with --replication-factor: all topics, internal ones too")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "let the cluster check the values, or show the new replicas, and change nothing")
+	f.add(cmd, "validate the values, or show the new replicas, without applying the change")
 	_ = cmd.RegisterFlagCompletionFunc("delete-config", completeConfigNames)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		replicas := cmd.Flags().Changed("replication-factor")
@@ -40,7 +41,7 @@ func (c *client) topicAlter() *cobra.Command {
 		case replicas && (len(set)+len(remove) > 0 || factor < 1):
 			return command.Usagef("--replication-factor %d: must be 1 or more, and changes nothing else at the same time", factor)
 		case replicas:
-			return c.setReplicationFactor(cmd, names, all, factor, dryRun)
+			return c.setReplicationFactor(cmd, names, all, factor, f)
 		case all || len(names) == 0:
 			return command.Usagef("topic alter needs the name of a topic: %s", cmd.UseLine())
 		}
@@ -53,7 +54,7 @@ func (c *client) topicAlter() *cobra.Command {
 		for _, name := range names {
 			topics = append(topics, entity{kmsg.ConfigResourceTypeTopic, name})
 		}
-		return c.Run(cmd, false, func(ctx context.Context) error { return c.alterConfigs(ctx, topics, changes, dryRun) })
+		return c.runAlterConfigs(cmd, f, topics, changes)
 	}
 	return cmd
 }

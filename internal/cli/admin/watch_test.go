@@ -53,6 +53,20 @@ func TestWatch(t *testing.T) {
 	}
 }
 
+// With an explicit --timeout a watch exits by itself, with the exit code of its last result.
+func TestWatchExitsAtItsTimeout(t *testing.T) {
+	t.Parallel()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1)) // unhealthy, because it has no metadata quorum
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	code, out, log := output("cluster", "status", "--watch", "--timeout", "3s", "-b", cluster.ListenAddrs()[0])
+	if code != command.ExitUnhealthy || strings.Count(out, "not healthy") < 2 {
+		t.Errorf("exit code %d: %s%s", code, out, log)
+	}
+}
+
 // TestExitWhenHealthy: a cluster that does not get well in time has the exit code of one that is not, and is shown once.
 func TestExitWhenHealthy(t *testing.T) {
 	t.Parallel()

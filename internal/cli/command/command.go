@@ -17,7 +17,7 @@ import (
 
 // Env is the environment of the program.
 type Env struct {
-	// Version is the version of the source, as git describes it.
+	// Version is the release number.
 	Version string
 
 	In       io.Reader

@@ -13,13 +13,13 @@ import (
 
 // WatchFlags is how often a command looks: once, or again and again.
 type WatchFlags struct {
-	on           bool // until it is interrupted, and each look is shown
+	on           bool // until it is interrupted or an explicit --timeout has passed, and each look is shown
 	UntilHealthy bool // until all is well, or --timeout has passed
 }
 
 // Add adds --watch.
 func (w *WatchFlags) Add(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&w.on, "watch", "w", false, "show it again every second, until interrupted")
+	cmd.Flags().BoolVarP(&w.on, "watch", "w", false, "refresh every second, until interrupted or until an explicit --timeout expires")
 }
 
 // pause is the time between two looks: a person has to read, a script has not.
@@ -34,6 +34,7 @@ func (w *WatchFlags) pause() time.Duration {
 // meanwhile the cluster may lose nodes or be starting.
 func (c *Client) Watch(cmd *cobra.Command, w WatchFlags, see func(ctx context.Context) (r Result, well bool, err error)) error {
 	ctx, end := cmd.Context(), time.Now().Add(c.Timeout)
+	timed := w.UntilHealthy || cmd.Flags().Changed("timeout")
 	for first := true; ; first = false {
 		var r Result
 		var well bool
@@ -42,7 +43,7 @@ func (c *Client) Watch(cmd *cobra.Command, w WatchFlags, see func(ctx context.Co
 			return err
 		})
 		var refused refusal // the next look would get it too
-		last := !w.on && !w.UntilHealthy || w.UntilHealthy && (well || time.Now().After(end))
+		last := !w.on && !w.UntilHealthy || w.UntilHealthy && well || timed && !time.Now().Before(end)
 		switch {
 		case ctx.Err() != nil && w.on && !w.UntilHealthy:
 			return nil // that is how it ends
@@ -61,9 +62,13 @@ func (c *Client) Watch(cmd *cobra.Command, w WatchFlags, see func(ctx context.Co
 		if last {
 			return nil
 		}
+		pause := w.pause()
+		if timed {
+			pause = min(pause, time.Until(end))
+		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(w.pause()):
+		case <-time.After(pause):
 		}
 	}
 }

@@ -76,7 +76,7 @@ func TestRecoverCluster(t *testing.T) {
 	leftNode(t)
 	const before = `node id=1 cluster=abc generation=1 voters="[1 2 3]" lastTerm=7 lastIndex=2 lastChange=2025-11-24T16:00:00.000Z inSync=1 behind=1 absent=1` + "\n"
 	golden(t, 0, before, "recover-cluster", ".", "--dry-run")
-	if code, out, log := run("recover-cluster", "."); code != command.ExitUsage || out != before || !strings.Contains(log, "give --yes") {
+	if code, out, log := run("recover-cluster", "."); code != command.ExitUsage || out != before || !strings.Contains(log, "confirm with --yes") {
 		t.Errorf("nobody can be asked: exit code %d, %s%s", code, out, log)
 	}
 	golden(t, 0, "1\n", "recover-cluster", ".", "--dry-run", "--format", "name")
