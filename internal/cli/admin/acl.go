@@ -117,6 +117,7 @@ func (c *client) aclList() *cobra.Command {
 	f.addResources(c, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f.allow = users
+		f.splitLists(true)
 		filters, err := f.filters()
 		if err != nil {
 			return err
@@ -159,6 +160,9 @@ func (c *client) aclCreate() *cobra.Command {
 		list, err := f.bindings()
 		if err != nil {
 			return err
+		}
+		for _, flag := range f.possibleLists() {
+			c.Notef("chronik-server: warning: %s is one name that contains a comma; repeat the flag for several names", flag)
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			if dryRun {
@@ -217,6 +221,7 @@ func (c *client) aclDelete() *cobra.Command {
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		f.splitLists(true)
 		filters, err := f.filters()
 		if err != nil {
 			return err

@@ -55,6 +55,12 @@ User:billing   ALLOW        READ        GROUP      billing   LITERAL   *
 		{"delete --allow billing", 2, "confirm with --yes"},
 		{"delete --allow billing --yes --format name", 0, "--allow billing --operation read --topic orders\n--allow billing --operation describe --topic orders\n--allow billing --operation read --group billing\n"},
 		{"delete --allow billing --yes", 3, "there is no such ACL: 'chronik-server acl list' lists those there are"},
+		{"create --deny guest --operation read --topic wages,staff --format name", 0, "--deny guest --operation read --topic wages\n--deny guest --operation read --topic staff\n"},
+		{"list --user guest --topic staff --format name", 0, "--deny guest --operation read --topic staff\n"},
+		{"delete --deny guest --topic wages,staff --yes", 0, "deleted 2 ACLs"},
+		{"create --deny guest --operation read --topic a --host 10.0.0.1,10.0.0.2 --dry-run", 0, "2 ACLs would be created"},
+		{"create --deny guest --operation read --topic wages,", 2, "--topic is empty"},
+		{"create --deny guest --operation read --topic wages;staff", 2, `--topic "wages;staff" would match no topic`},
 
 		{"delete --yes", 2, "acl delete needs to know which: give --allow or --deny with a user, or a resource"},
 		{"create --topic a --operation read", 2, "for whom: give --allow or --deny with a user"},
@@ -77,5 +83,16 @@ User:billing   ALLOW        READ        GROUP      billing   LITERAL   *
 		if code != tt.code || code == 0 && !strings.HasPrefix(out, tt.want) || !strings.Contains(out+errs, tt.want) || code == command.ExitUsage && strings.Count(errs, "\n") != 1 {
 			t.Errorf("%s: exit code %d: %s%swant %d, %s", tt.line, code, out, errs, tt.code, tt.want)
 		}
+	}
+}
+
+func TestACLFlagsWithCommas(t *testing.T) {
+	f := aclFlags{topics: []string{"a, b", "c"}, deny: []string{"eve,bob", "CN=eve,O=Example"}, groups: []string{"x,y"}}
+	if got, want := strings.Join(f.possibleLists(), " "), `--deny "eve,bob" --group "x,y"`; got != want {
+		t.Errorf("warnings about %s, want %s", got, want)
+	}
+	f.splitLists(true) // an ACL for the literal name can still be deleted
+	if got, want := strings.Join(f.topics, "|"), "a, b|a|b|c"; got != want {
+		t.Errorf("filters for %s, want %s", got, want)
 	}
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,7 +32,7 @@ var aclOperations = map[acl.ResourceType][]acl.Operation{
 // addResources adds the flags that name resources.
 func (f *aclFlags) addResources(c *client, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "this `topic`, '*' for all; may be given again, like the others")
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a `topic`, several separated by commas, or '*' for all; may be repeated, like the other flags")
 	flags.StringArrayVarP(&f.groups, "group", "g", nil, "this consumer `group`")
 	flags.StringArrayVar(&f.ids, "transactional-id", nil, "the producers with this transactional `id`")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster as a whole")
@@ -98,6 +99,47 @@ type aclResource struct {
 	on   acl.ResourceType
 	name string
 }
+
+// splitLists expands the comma-separated lists of --topic and --host, whose items cannot contain commas. With
+// keepWhole a list also stays as it is, so that an ACL for that literal name, which clients can create, is found.
+func (f *aclFlags) splitLists(keepWhole bool) {
+	for _, values := range []*[]string{&f.topics, &f.hosts} {
+		var items []string
+		for _, value := range *values {
+			if keepWhole || !strings.Contains(value, ",") {
+				items = append(items, value)
+			}
+			if !strings.Contains(value, ",") {
+				continue
+			}
+			for item := range strings.SplitSeq(value, ",") {
+				if item = strings.TrimSpace(item); item != "" || !keepWhole {
+					items = append(items, item)
+				}
+			}
+		}
+		*values = items
+	}
+}
+
+// possibleLists returns the flags whose values look like lists but are single names: groups, transactional ids and
+// users may contain commas.
+func (f *aclFlags) possibleLists() (flags []string) {
+	for _, of := range []struct {
+		flag  string
+		names []string
+	}{{"--allow", f.allow}, {"--deny", f.deny}, {"--group", f.groups}, {"--transactional-id", f.ids}} {
+		for _, name := range of.names {
+			if strings.Contains(name, ",") && !strings.Contains(name, "=") { // not the subject of a certificate
+				flags = append(flags, fmt.Sprintf("%s %q", of.flag, name))
+			}
+		}
+	}
+	return flags
+}
+
+// topicPattern matches the names of topics, their prefixes, and the wildcard.
+var topicPattern = regexp.MustCompile(`^([A-Za-z0-9._-]+|\*)$`)
 
 // resources lists what the flags name.
 func (f *aclFlags) resources() ([]aclResource, error) {
@@ -255,6 +297,7 @@ func (f *aclFlags) bindings() ([]acl.Binding, error) {
 	if len(f.operations) == 0 && !f.producer && !f.consumer {
 		return nil, command.Usagef("this needs to know what may be done: give --producer, --consumer, or --operation with one or more of %s", strings.Join(operationNames(), ", "))
 	}
+	f.splitLists(false)
 	filters, err := f.filters()
 	if err != nil {
 		return nil, err
@@ -267,6 +310,9 @@ func (f *aclFlags) bindings() ([]acl.Binding, error) {
 		}
 		if err := b.Check(); err != nil {
 			return nil, command.Usagef("%v", err)
+		}
+		if b.Resource == acl.Topic && !topicPattern.MatchString(b.Name) {
+			return nil, command.Usagef("--topic %q would match no topic: names consist of ASCII letters, digits, '.', '_' and '-'; separate several with commas", b.Name)
 		}
 		if !acl.IsHost(b.Host) {
 			return nil, command.Usagef("--host %s: names are not looked up, so it would match nobody: give an address, or a network as 10.0.0.0/8", b.Host)

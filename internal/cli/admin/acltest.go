@@ -43,6 +43,7 @@ func (c *client) aclTest() *cobra.Command {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f.splitLists(false)
 		on, err := f.resources()
 		if err == nil && len(on) != 1 {
 			err = command.Usagef("acl test needs one resource: give --topic, --group, --transactional-id or --cluster")
