@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/CONFIGURATION.md anew")
@@ -460,7 +462,7 @@ func TestErrorsAreOneClearLine(t *testing.T) {
 		{"tokens for others", Sources{Flags: tokens("sasl.oauthbearer.jwks.endpoint.url=file:///keys", "sasl.oauthbearer.expected.issuer=me")}, "sasl.oauthbearer.expected.audience: is missing: tokens for others would let their owners in at the listener SASL_PLAINTEXT; set it, or sasl.oauthbearer.allow.unverified.audience=true"},
 		{"tokens of others", Sources{Flags: tokens("oauthbearer.sasl.oauthbearer.jwks.endpoint.url=file:///keys", "sasl.oauthbearer.allow.unverified.audience=true")}, "sasl.oauthbearer.expected.issuer: is missing: tokens of others would let their owners in at the listener SASL_PLAINTEXT; set it, or sasl.oauthbearer.allow.unverified.issuer=true"},
 		{"a handler of logins", Sources{Flags: set("plain.sasl.server.callback.handler.class=a.B")}, "-o plain.sasl.server.callback.handler.class=a.B: classes are not loaded: leave it out, or take org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"},
-		{"a login module", Sources{Flags: set("plain.sasl.jaas.config=a.B required user_c=geheim;")}, "-o plain.sasl.jaas.config=***: there are the login modules org.apache.kafka.common.security.plain.PlainLoginModule, org.apache.kafka.common.security.scram.ScramLoginModule and org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule, and no class is loaded"},
+		{"a login module", Sources{Flags: set("plain.sasl.jaas.config=a.B required user_c=geheim;")}, "-o plain.sasl.jaas.config=***: unsupported login module; use org.apache.kafka.common.security.plain.PlainLoginModule, org.apache.kafka.common.security.scram.ScramLoginModule or org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"},
 		{"an authorizer", Sources{Flags: set("authorizer.class.name="+StandardAuthorizer, "super.users=User:a;User:CN=b,O=c")}, ""},
 		{"another authorizer", Sources{Flags: set("authorizer.class.name=kafka.security.authorizer.AclAuthorizer")}, "-o authorizer.class.name=kafka.security.authorizer.AclAuthorizer: classes are not loaded: take org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
 		{"super users with commas", Sources{Flags: set("authorizer.class.name="+StandardAuthorizer, "super.users=User:a,User:b")}, "-o super.users=User:a,User:b: there are semicolons between super users, because names contain commas: write User:a;User:b"},
@@ -512,8 +514,8 @@ func TestFileErrors(t *testing.T) {
 		{"a password with @", "\nssl.keystore.password: @secret\n", "FILE:2: is not valid YAML: found character that cannot start any token; put a value that begins with such a character in single quotes"},
 		{"a tag and an anchor of YAML", "broker.rack: !!str 1\nnum.partitions: &n 3\n", ""},
 		{"a # in a password", "initial.users: SCRAM-SHA-256=[name=a,password=b #1]\n", "FILE:1: initial.users: ends before its #, which begins a comment in YAML; put the whole value in single quotes"},
-		{"a # in a login", "plain.sasl.jaas.config: " + plainModule + " required user_a=\"b #1\";\n", "FILE:1: plain.sasl.jaas.config: ends before its #, which begins a comment in YAML; put the whole value in single quotes"},
-		{"a # in quotes, and comments", "initial.users: 'SCRAM-SHA-256=[name=a,password=b #1]' # ours\nplain.sasl.jaas.config: " + plainModule + " required user_a=\"b#1\"; # ours\n", ""},
+		{"a # in a login", "plain.sasl.jaas.config: " + jaas.Plain + " required user_a=\"b #1\";\n", "FILE:1: plain.sasl.jaas.config: ends before its #, which begins a comment in YAML; put the whole value in single quotes"},
+		{"a # in quotes, and comments", "initial.users: 'SCRAM-SHA-256=[name=a,password=b #1]' # ours\nplain.sasl.jaas.config: " + jaas.Plain + " required user_a=\"b#1\"; # ours\n", ""},
 		{"Kafka's properties", "# ours\nnode.id=1\nnum.partitions = 3\n", "FILE:2: must hold lines of the form name: value; sed 's/=/: /' rewrites a server.properties"},
 		{"Kafka's properties with a colon and a space", "node.id=1\nssl.cipher.suites=a: b: c\n", "FILE:2: is not valid YAML: mapping values are not allowed in this context; sed 's/=/: /' rewrites a server.properties"},
 		{"not YAML", "a: [\n", "FILE:1: is not valid YAML: did not find expected node content"},

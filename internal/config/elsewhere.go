@@ -95,7 +95,7 @@ func readValue(path string) (string, error) {
 		value, err = text.ReadSmall(bytes.NewReader(content))
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s cannot be read: %s", path, reason(err))
+		return "", fmt.Errorf("%s cannot be read: %s", Redacted(path), reason(err))
 	}
 	return value, nil
 }

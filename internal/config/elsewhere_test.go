@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 // place writes files into a directory, and returns it.
@@ -56,7 +58,7 @@ plain.sasl.jaas.config: org.apache.kafka.common.security.plain.PlainLoginModule 
 		}
 	}
 	v, _ := c.Lookup("plain.sasl.jaas.config")
-	if p := PlainPasswords(v.Text); p["alice"] != "wonder land" || p["bob"] != "builder" {
+	if p := jaas.PlainPasswords(v.Text); p["alice"] != "wonder land" || p["bob"] != "builder" {
 		t.Errorf("the passwords of users are %v", p)
 	}
 	// What clients set is not looked up.

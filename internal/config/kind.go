@@ -150,13 +150,13 @@ func (p *Property) shown(value string) string {
 		return "***"
 	}
 	if strings.HasSuffix(p.Name, ".url") {
-		return withoutPassword(value)
+		value = WithoutPassword(value)
 	}
-	return value
+	return Redacted(value)
 }
 
-// withoutPassword returns a URL with xxxxx in the place of its password. What has an @ and names no user is a URL with a mistake, and may show one.
-func withoutPassword(text string) string {
+// WithoutPassword returns a URL with xxxxx in the place of its password. What has an @ and names no user is a URL with a mistake, and may show one.
+func WithoutPassword(text string) string {
 	if !strings.Contains(text, "@") {
 		return text
 	}

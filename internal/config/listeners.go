@@ -68,6 +68,9 @@ var onePort = []string{"kafka.port", "bind.addr", "advertised.addr"}
 // completeListeners makes the listeners of the properties that describe them.
 func (c *Config) completeListeners() *Error {
 	c.listeners, c.interBroker = nil, 0
+	if _, given := c.found["listeners"]; given && !c.NamesListeners() { // the default would be a plaintext listener
+		return isEmpty("listeners")
+	}
 	if e := c.checkOneWay(); e != nil {
 		return e
 	}

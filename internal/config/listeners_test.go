@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 // told describes the listeners of a node, each as NAME:PROTOCOL at the address that it is bound to, and the address that its clients are told.
@@ -183,7 +185,7 @@ func yes(context.Context, string) bool { return true }
 
 // Settings of logins may be for a listener and for a mechanism, also in the environment. Without a listener that asks for logins they have no effect.
 func TestSettingsOfLogins(t *testing.T) {
-	const jaas = plainModule + ` required user_a="b c";`
+	const jaas = jaas.Plain + ` required user_a="b c";`
 	src := Sources{Flags: set("sasl.enabled.mechanisms=PLAIN"), Environ: []string{"CHRONIK_PLAIN_SASL_JAAS_CONFIG=" + jaas, "CHRONIK_SCRAM_SHA_256_CONNECTIONS_MAX_REAUTH_MS=5"}}
 	c := load(t, src)
 	if got := c.WithoutEffect(); len(got) != 3 {

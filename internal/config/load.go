@@ -127,7 +127,7 @@ func (l *loader) set(name, text string, o Origin) {
 		return
 	}
 	if p == nil {
-		l.fail(unknownBroker(name), o.Place)
+		l.fail(unknownBroker(ShownName(name)), o.Place)
 		return
 	}
 	whole, err := LookUp(text, l.variables)
@@ -147,6 +147,10 @@ func (l *loader) value(c *Config, p *Property) Value {
 	needed := !ignored && p.NoEffect == "" // what the value refers to must be there
 	if r.missing != nil && needed {
 		l.fail(&Error{Name: p.Name, Why: r.missing.Error()}, r.origin.Place)
+		return Value{Property: p, Origin: r.origin}
+	}
+	if err := CheckNoSecret(r.text); err != nil && needed && !p.Sensitive() {
+		l.fail(&Error{Name: p.Name, Why: err.Error()}, r.origin.Place)
 		return Value{Property: p, Origin: r.origin}
 	}
 	var v any
@@ -196,7 +200,7 @@ func (l *loader) flags(settings []Setting) {
 			if p := Lookup(s.Name); p != nil && !p.Sensitive() {
 				why = fmt.Sprintf("is given twice, as %q by %s and as %q by %s", p.shown(f.Value), f.Flag, p.shown(s.Value), s.Flag)
 			}
-			l.fail(&Error{Name: s.Name, Why: why, Hint: "give it once"}, "")
+			l.fail(&Error{Name: ShownName(s.Name), Why: why, Hint: "give it once"}, "")
 			continue
 		}
 		first[s.Name] = s
@@ -224,12 +228,11 @@ func (l *loader) environ(environ []string) {
 		switch {
 		case p == nil && of != nil && value != "":
 			l.fromFile(of, name, value)
-		case p != nil && value == "", of != nil && value == "":
+		case p != nil && value == "" && !p.emptyDisables, of != nil && value == "":
 			// As if it were not there: a composed environment often carries empty variables.
 		case p != nil && !isServiceURL(value):
 			l.set(p.Name, value, Origin{FromEnvironment, name})
 		case p == nil && strings.HasPrefix(name, ClientVariables):
-		case p == nil && strings.HasPrefix(name, listenerEnv) && value == "":
 		case p == nil && strings.HasPrefix(name, listenerEnv):
 			l.ofListeners = append(l.ofListeners, Setting{Value: value, Flag: name})
 		case p != nil || IsServiceLink(name):
@@ -282,11 +285,12 @@ func (l *loader) file(path string) {
 
 // yaml reads the text of the file at path: one mapping of property names to scalars, or lists of scalars.
 func (l *loader) yaml(path string, in io.Reader) {
-	content, err := io.ReadAll(text.NewReader(in))
+	content, err := io.ReadAll(in)
 	if err != nil {
 		l.fail(&Error{Why: "cannot read the configuration file: " + reason(err)}, path)
 		return
 	}
+	content = text.Decode(content)
 	line := 0
 	for part := range bytes.Lines(content) {
 		if line++; !utf8.Valid(part) || bytes.IndexByte(part, 0) >= 0 { // a 0 is in UTF-16 and UTF-32 without a mark
@@ -328,14 +332,15 @@ func (l *loader) yaml(path string, in io.Reader) {
 	for i := 0; i+1 < len(root.Content); i += 2 {
 		key, value := root.Content[i], root.Content[i+1]
 		place := fmt.Sprintf("%s:%d", path, key.Line)
+		name := ShownName(key.Value)
 		if line, twice := seen[key.Value]; twice {
-			l.fail(&Error{Name: key.Value, Why: fmt.Sprintf("stands here for the second time, first in line %d", line), Hint: "remove one"}, place)
+			l.fail(&Error{Name: name, Why: fmt.Sprintf("stands here for the second time, first in line %d", line), Hint: "remove one"}, place)
 			continue
 		}
 		seen[key.Value] = key.Line
-		content, e := yamlText(key.Value, value)
+		content, e := yamlText(name, value)
 		if e == nil {
-			e = cutByComment(key.Value, value)
+			e = cutByComment(name, value)
 		}
 		if e != nil {
 			l.fail(e, place)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -78,6 +79,10 @@ type Property struct {
 	// Instead marks a broker property of Kafka that is only shown, because its value follows from others. It says which to set.
 	Instead string
 
+	// emptyDisables marks a property whose empty value turns something off. An empty environment variable sets it; for
+	// other properties such a variable is ignored.
+	emptyDisables bool
+
 	derived  func(*Config) string // the value that is shown of a property that is not set and follows from others
 	bare     string               // of a property for one listener or SASL mechanism: its name without them
 	listener string               // the name of that listener, in upper case; "" for all
@@ -102,6 +107,15 @@ type Limit struct {
 	Text    string // as the reference shows it: "[1,...]", "one of: text, json"
 	check   func(any) error
 	choices []string // of a property that has one or more of them
+
+	needsItem bool // separators without an item are an error
+}
+
+// notEmpty adds to the limit of a list that separators alone are an error. A template produces "," from "$A,$B", and
+// a security setting must not silently fall back to its default.
+func notEmpty(l Limit) Limit {
+	l.needsItem = true
+	return l
 }
 
 func atLeast(low int64) Limit {
@@ -231,6 +245,9 @@ func (p *Property) parse(text string) (any, error) {
 	if text == "" && p.Unset {
 		return nil, nil
 	}
+	if p.Limit.needsItem && text != "" && splitList(strings.ReplaceAll(text, ";", ",")) == nil {
+		return nil, errors.New("contains only separators; add an item or remove the property")
+	}
 	v, err := p.Type.parse(text)
 	if err != nil {
 		return nil, err
@@ -290,7 +307,7 @@ func Items(text string) []string { return splitList(text) }
 // splitList takes the end of a line for a comma, too: a list may come from a file with one item a line.
 func splitList(text string) []string {
 	var list []string
-	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
+	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' || r == '\r' }) {
 		if item = strings.TrimSpace(item); item != "" {
 			list = append(list, item)
 		}

@@ -157,6 +157,7 @@ A value comes from the first of these that has it:
 3. the YAML file that ` + "`--config` or `CHRONIK_CONFIG`" + ` names: ` + "`num.partitions: 3`" + `
 4. the default
 
+An empty environment variable is ignored, except for ` + "`ssl.endpoint.identification.algorithm`" + `, whose empty value disables host name verification.
 An unknown name is an error in each of them. ` + "`chronik-server config show --origin`" + ` prints what is in force and where it comes from,
 ` + "`chronik-server config validate`" + ` checks without starting anything.
 

@@ -78,6 +78,9 @@ func (l *loader) listenerVariables() {
 	names = slices.Concat(ownPorts, names)
 	for _, variable := range l.ofListeners {
 		p := scopedVariable(variable.Flag, names)
+		if variable.Value == "" && (p == nil || !p.emptyDisables) {
+			continue // unset, like other empty variables
+		}
 		if of, ok := strings.CutSuffix(variable.Flag, fileSuffix); ok && p == nil {
 			if p = scopedVariable(of, names); p != nil {
 				l.fromFile(p, variable.Flag, variable.Value)

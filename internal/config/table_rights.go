@@ -21,7 +21,7 @@ func rightsProperties() []Property {
 			field: func(s *Settings) any { return &s.Authorizer },
 		},
 		{
-			Name: "super.users", Type: String, Unset: true,
+			Name: "super.users", Type: String, Unset: true, Limit: notEmpty(Limit{}),
 			Doc:   "The users who may do everything, whatever the ACLs say: User:admin;User:CN=ops,O=Example. Clients that do not log in are User:ANONYMOUS.",
 			field: func(s *Settings) any { return &s.SuperUsers },
 		},

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 // loginMechanisms are those with which clients can log in.
@@ -19,11 +21,11 @@ func saslProperties() []Property {
 			Doc: "The mechanisms with which clients may log in at listeners with SASL_PLAINTEXT or SASL_SSL: " + strings.Join(loginMechanisms, ", ") + ". Such a listener needs one; the default, Kerberos, is not among them.",
 		},
 		{
-			Name: "sasl.jaas.config", Type: Password, Unset: true, Limit: checked("a login module of Kafka's", checkJAAS),
-			Doc: "With plain. before its name: passwords of users who can log in with PLAIN at this node, beside those that the cluster knows, as user_<name>=\"<password>\" behind " + plainModule + " required, and a semicolon at the end.",
+			Name: "sasl.jaas.config", Type: Password, Unset: true, Limit: checked("a login module of Kafka's", jaas.Check),
+			Doc: "With plain. before its name: passwords of users who can log in with PLAIN at this node, beside those that the cluster knows, as user_<name>=\"<password>\" behind " + jaas.Plain + " required, and a semicolon at the end.",
 		},
 		{
-			Name: "initial.users", Type: Password, Own: true, Unset: true, Limit: checked("as kafka-storage --add-scram has them", checkInitialUsers),
+			Name: "initial.users", Type: Password, Own: true, Unset: true, Limit: notEmpty(checked("as kafka-storage --add-scram has them", checkInitialUsers)),
 			Doc: "The users that the cluster is founded with: SCRAM-SHA-256=[name=admin,password=secret], one after the other. They count at the first start of a cluster only, and every founder must name them; " +
 				"if these name different ones, those of the first that is registered.",
 			field: func(s *Settings) any { return &s.InitialUsers },

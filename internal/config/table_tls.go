@@ -41,20 +41,20 @@ func tlsProperties() []Property {
 			Doc: "Whether clients must show a certificate. For a listener with SASL_SSL only the value for that listener counts.",
 		},
 		{
-			Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT",
+			Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT", Limit: notEmpty(Limit{}),
 			Doc: "How the subject of a client's certificate becomes the name of a user: RULE:pattern/replacement/, with L or U behind it for lower or upper case; the first rule that fits counts. " +
 				"DEFAULT is the whole subject, as Java writes it. Patterns that only Java can read are refused.",
 		},
 		{
-			Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Change: PerBroker,
+			Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Limit: notEmpty(Limit{}), Change: PerBroker,
 			Doc: "The versions of TLS that are served. There are no others.",
 		},
 		{
-			Name: "ssl.cipher.suites", Type: List, Unset: true, Empty: true, Change: PerBroker,
+			Name: "ssl.cipher.suites", Type: List, Unset: true, Empty: true, Limit: notEmpty(Limit{}), Change: PerBroker,
 			Doc: "The cipher suites that are allowed; without it those that Go considers safe. Those of TLS 1.3 are allowed together or not at all.",
 		},
 		{
-			Name: "ssl.endpoint.identification.algorithm", Type: String, Unset: true, Default: "https", Change: PerBroker,
+			Name: "ssl.endpoint.identification.algorithm", Type: String, Unset: true, Default: "https", Change: PerBroker, emptyDisables: true,
 			Doc: "Whether this node compares the names in the certificates of other nodes with the addresses that it connects to: https, or empty for no.",
 		},
 		{
@@ -78,7 +78,7 @@ func nodeTLSProperties() []Property {
 			field: func(s *Settings) any { return &s.RaftTLSOptional },
 		},
 		{
-			Name: "raft.new.nodes", Type: List, Own: true, Unset: true, Limit: checked("id@host,...", checkNewNode), Change: ClusterWide,
+			Name: "raft.new.nodes", Type: List, Own: true, Unset: true, Limit: notEmpty(checked("id@host,...", checkNewNode)), Change: ClusterWide,
 			Doc: "Nodes that may join a cluster whose Raft ports have TLS, or come back from another host: 4@broker-4. The host is the one in their certificate. " +
 				"Nodes that the cluster knows need no entry.",
 			field: func(s *Settings) any { return &s.NewNodeList },

@@ -21,7 +21,7 @@ func tokenProperties() []Property {
 		{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Type: Long, Default: "100", Doc: "The first pause before they are fetched again after a failure. It doubles."},
 		{Name: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Type: Long, Default: "10000", Doc: "The longest of these pauses."},
 		{Name: "sasl.oauthbearer.expected.issuer", Type: String, Unset: true, Doc: "The issuer that tokens must have."},
-		{Name: "sasl.oauthbearer.expected.audience", Type: List, Unset: true, Empty: true, Doc: "The audiences of which tokens must have one."},
+		{Name: "sasl.oauthbearer.expected.audience", Type: List, Unset: true, Empty: true, Limit: notEmpty(Limit{}), Doc: "The audiences of which tokens must have one."},
 		{Name: "sasl.oauthbearer.allow.unverified.issuer", Type: Boolean, Default: "false", Doc: "Whether there may be no expected issuer."},
 		{Name: "sasl.oauthbearer.allow.unverified.audience", Type: Boolean, Default: "false", Doc: "Whether there may be no expected audience."},
 		{Name: "sasl.oauthbearer.clock.skew.seconds", Type: Int, Default: "30", Doc: "How far the clocks of the identity provider and of the node may differ."},

@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 // anonymous is the principal of clients that nothing identifies.
@@ -73,7 +74,7 @@ func (n *Node) whoComes(img *metadata.Image) *clients {
 		c.any = c.any || slices.Contains(mechanisms, "OAUTHBEARER")
 		plain := slices.Contains(mechanisms, "PLAIN")
 		if plain {
-			for user := range config.PlainPasswords(setting("plain.sasl.jaas.config")) {
+			for user := range jaas.PlainPasswords(setting("plain.sasl.jaas.config")) {
 				c.users = append(c.users, user)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
@@ -84,7 +85,7 @@ func (n *Node) identify(r *http.Request, who *audit.Who) (err error) {
 	}
 	who.User = user
 	err = n.broker.LogIn(r.Context(), &broker.Logins{
-		Server: &sasl.Server{Users: n.broker.Users, Passwords: config.PlainPasswords(setting("plain.sasl.jaas.config"))},
+		Server: &sasl.Server{Users: n.broker.Users, Passwords: jaas.PlainPasswords(setting("plain.sasl.jaas.config"))},
 		Delay:  time.Duration(number(setting("connection.failed.authentication.delay.ms"))) * time.Millisecond,
 	}, *who, password)
 	if errors.Is(err, broker.ErrWrongPassword) {

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 )
 
 // securedPort is a port with TLS: a listener for clients, or one that only nodes use.
@@ -26,13 +27,17 @@ type securedPort struct {
 func (n *Node) secure(l config.Listener) (*certs.Keeper, error) {
 	keeper, err := certs.New(certs.Options{
 		Listener: l.Name, Settings: func() certs.Settings { return tlsSettings(n.live.Config(), &l) },
-		ReadFile: func(name string) ([]byte, error) { return vfs.ReadNamed(n.env.FS, name, certs.MaxStore) }, Clock: n.env.Clock, Logger: n.log,
+		ReadFile: n.readStore, Clock: n.env.Clock, Logger: n.log,
 	})
 	if err != nil {
 		return nil, blamed(n.cfg, &l, err)
 	}
 	n.secured = append(n.secured, securedPort{l, keeper})
 	return keeper, nil
+}
+
+func (n *Node) readStore(name string) ([]byte, error) {
+	return vfs.ReadNamed(n.env.FS, name, certs.MaxStore)
 }
 
 // loadCertificates reads the keys and certificates of the ports with TLS.
@@ -163,7 +168,7 @@ func userOf(rules certs.Rules, s *tls.ConnectionState) (string, error) {
 // wrongHost returns why a client that knows a node by this host refuses one of its certificates; nil if none is refused.
 func wrongHost(c *tls.Config, host string) error {
 	for _, pair := range c.Certificates {
-		if err := pair.Leaf.VerifyHostname(host); err != nil {
+		if err := authority.WithCommonName(pair.Leaf).VerifyHostname(host); err != nil {
 			return err
 		}
 	}

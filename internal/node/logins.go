@@ -11,6 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 	"github.com/chronik-stream/chronik/internal/security/oauth"
 	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
@@ -37,7 +39,7 @@ func (n *Node) loginsAt(at *listener.Endpoint, tokens func(string) (user string,
 		Server: &sasl.Server{
 			Mechanisms: func() []string { return config.Items(at.Setting("sasl.enabled.mechanisms")) },
 			Users:      n.broker.Users,
-			Passwords:  config.PlainPasswords(at.Setting("plain.sasl.jaas.config")),
+			Passwords:  jaas.PlainPasswords(at.Setting("plain.sasl.jaas.config")),
 			Tokens:     tokens,
 		},
 		Receive: int(number(at.Setting("sasl.server.max.receive.size"))),
@@ -75,17 +77,23 @@ func (n *Node) checkToken(c *listener.Client) func(string) (user string, ends in
 }
 
 // newTokens returns what checks the tokens at a listener, nil if that knows no identity provider.
-func (n *Node) newTokens(l *config.Listener) *oauth.Checker {
+func (n *Node) newTokens(l *config.Listener) (*oauth.Checker, error) {
 	setting := func(property string) string { return n.cfg.ForTokens(l.Name, property).Text }
 	o := n.tokenOptions(setting)
 	if !l.Protocol.SASL() || o.URL == "" {
-		return nil
+		return nil, nil
 	}
+	module := n.cfg.ForListener(l.Name, "oauthbearer.sasl.jaas.config")
+	transport := certs.ProviderTransport{Options: jaas.Options(module.Text, jaas.OAuthBearer), ReadFile: n.readStore}
+	if err := transport.Check(); err != nil && strings.HasPrefix(strings.ToLower(o.URL), "https:") {
+		return nil, &config.Error{Place: module.Origin.Place, Name: module.Property.Name, Why: "option " + err.Error()}
+	}
+	o.Transport = transport
 	if setting("sasl.oauthbearer.allow.unverified.issuer") == "true" || setting("sasl.oauthbearer.allow.unverified.audience") == "true" {
 		n.log.Warn("tokens that were made by others or for others may let clients in", "listener", l.Name)
 	}
 	o.Logger = n.log.With("listener", l.Name)
-	return oauth.New(o)
+	return oauth.New(o), nil
 }
 
 // tokenOptions says how tokens are checked, by the properties of a listener.

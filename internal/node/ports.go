@@ -26,6 +26,10 @@ type clientPort struct {
 // bindClients binds the listeners for clients.
 func (n *Node) bindClients(ctx context.Context) error {
 	for _, l := range n.cfg.Listeners() {
+		tokens, err := n.newTokens(&l)
+		if err != nil {
+			return err
+		}
 		bound, err := n.listen(ctx, "tcp", l.Addr())
 		if err != nil {
 			host, port := "--bind-addr", "--kafka-port"
@@ -34,7 +38,7 @@ func (n *Node) bindClients(ctx context.Context) error {
 			}
 			return bindError("Kafka", l.Addr(), host, port, err)
 		}
-		n.ports = append(n.ports, &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: n.newTokens(&l)})
+		n.ports = append(n.ports, &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens})
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (n *Node) secureRaft() error {
 			})
 		}
 	}
-	n.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional}
+	n.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional, ChecksHost: keeper.ChecksHost}
 	return nil
 }
 
@@ -51,7 +51,10 @@ func (n *Node) logRaftPort() {
 	if n.raft == nil {
 		return
 	}
-	if err := wrongHost(n.raft.TLS(), n.raftHost); err != nil {
+	if !n.raft.ChecksHost() {
+		n.log.Warn("host name verification is disabled on the Raft port: any server certificate from its CA can act as a node", "raft", addr,
+			"do", "set listener.name.raft.ssl.endpoint.identification.algorithm=https unless the CA issues certificates to nodes only")
+	} else if err := wrongHost(n.raft.TLS(), n.raftHost); err != nil {
 		n.log.Warn("the certificate of the Raft port is not for the host that other nodes are told; those whose peers do not name another host will refuse this node",
 			"host", n.raftHost, "error", err, "do", "have one issued with that name, or tell another host with advertised.listeners")
 	}

@@ -74,7 +74,7 @@ func (l *link) confirmRoute() {
 
 // proves returns an error if a certificate is not that of the link's node.
 func (l *link) proves(c *x509.Certificate) error {
-	if refused := l.peers.o.Book.proves(c, l.key.id, false); refused != nil {
+	if refused := l.peers.o.Book.proves(l.peers.o.Security, c, l.key.id, false); refused != nil {
 		return refused
 	}
 	return nil

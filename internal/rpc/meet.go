@@ -24,7 +24,7 @@ func (p *Peers) Meet(ctx context.Context, address string, hello *clusterv1.Hello
 	var shown atomic.Pointer[x509.Certificate]
 	verify := func(c *x509.Certificate) error {
 		shown.Store(c)
-		return c.VerifyHostname(host)
+		return p.o.Security.verifyHost(c, host)
 	}
 	cc, err := grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),

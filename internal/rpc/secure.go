@@ -40,6 +40,18 @@ type Security struct {
 	TLS func() *tls.Config
 	// Optional lets nodes without TLS in, and those whose certificate proves nothing. The log names them.
 	Optional bool
+
+	// ChecksHost reports whether a certificate must be for a host of its node; nil: it must. Otherwise any certificate
+	// that is good for a node proves any known node, unless it names another one.
+	ChecksHost func() bool
+}
+
+// verifyHost returns an error if a certificate is not for a host, and has to be.
+func (s *Security) verifyHost(c *x509.Certificate, host string) error {
+	if s.ChecksHost != nil && !s.ChecksHost() {
+		return nil
+	}
+	return c.VerifyHostname(host)
 }
 
 // config makes the configuration of a connection. verify is called with the certificate of the other end, and what is wrong with its chain; nil if it has shown none.
@@ -57,29 +69,31 @@ func (s *Security) config(verify func(shown *x509.Certificate, chain error) erro
 		if len(state.PeerCertificates) == 0 {
 			return verify(nil, errors.New("no certificate was shown"))
 		}
-		return verify(state.PeerCertificates[0], checkChain(state.PeerCertificates, base.ClientCAs))
+		return verify(checkChain(state.PeerCertificates, base.ClientCAs))
 	}
 	return c
 }
 
-// checkChain checks that a certificate comes from a trusted authority, and is good for a node.
-func checkChain(shown []*x509.Certificate, roots *x509.CertPool) error {
+// checkChain checks that a certificate comes from a trusted authority, and is good for a node. It returns the
+// certificate also with an error; without one, its common name may serve as its host.
+func checkChain(shown []*x509.Certificate, roots *x509.CertPool) (leaf *x509.Certificate, err error) {
+	var chains [][]*x509.Certificate
 	o := x509.VerifyOptions{Roots: cmp.Or(roots, x509.NewCertPool()), Intermediates: x509.NewCertPool()} // without a pool those of the system would count
 	for _, c := range shown[1:] {
 		o.Intermediates.AddCert(c)
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
 		o.KeyUsages = []x509.ExtKeyUsage{use}
-		_, err := shown[0].Verify(o)
+		chains, err = shown[0].Verify(o)
 		var invalid x509.CertificateInvalidError
 		if errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage {
-			return fmt.Errorf("the certificate for %s is not that of a node: its extended key usage lacks serverAuth or clientAuth", names(shown[0]))
+			return shown[0], fmt.Errorf("the certificate for %s is not that of a node: its extended key usage lacks serverAuth or clientAuth", names(shown[0]))
 		}
 		if err != nil {
-			return fmt.Errorf("the certificate for %s: %w", names(shown[0]), err)
+			return shown[0], fmt.Errorf("the certificate for %s: %w", names(shown[0]), err)
 		}
 	}
-	return nil
+	return authority.WithCommonName(shown[0], chains...), nil
 }
 
 // names lists the names in a certificate, for people.
@@ -102,7 +116,7 @@ func names(c *x509.Certificate) string {
 }
 
 // proves returns nil if a certificate, whose chain was checked, is that of a node. Nodes that have left the cluster count if left is true.
-func (b *Book) proves(c *x509.Certificate, id int32, left bool) *RefusedError {
+func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *RefusedError {
 	hosts := b.hosts(id, left)
 	if n, ok := authority.NodeID(c); ok && n != id {
 		return b.notProven(id, names(c))
@@ -111,7 +125,7 @@ func (b *Book) proves(c *x509.Certificate, id int32, left bool) *RefusedError {
 		return &RefusedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_UNKNOWN_NODE, Got: strconv.Itoa(int(id)) + "@" + firstName(c)}
 	}
 	for _, host := range hosts {
-		if c.VerifyHostname(host) == nil {
+		if s.verifyHost(c, host) == nil {
 			return nil
 		}
 	}
@@ -185,7 +199,7 @@ func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
 	case p.node != 0 && p.node != id: // nodes that share a host are still processes with connections of their own
 		return b.notProven(id, fmt.Sprintf("node %d, which has called on this connection", p.node))
 	}
-	return b.proves(p.certificate, id, left)
+	return b.proves(p.server.o.Security, p.certificate, id, left)
 }
 
 // tolerate logs that a caller is let in that has proven nothing.
@@ -201,7 +215,7 @@ func (s *Server) noteShared(c *x509.Certificate, id int32) {
 		return
 	}
 	for _, other := range s.o.Book.Known() {
-		if other == id || s.o.Book.proves(c, other, false) != nil {
+		if other == id || s.o.Book.proves(s.o.Security, c, other, false) != nil {
 			continue
 		}
 		if _, again := s.shared.LoadOrStore(id, true); !again {

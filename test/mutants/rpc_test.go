@@ -7,8 +7,8 @@ var rpcMutants = []mutant{
 		Tests: tests{"internal/rpc": "TestOnlyNodesAreHeard"},
 		Edits: []edit{{
 			File: "internal/rpc/secure.go",
-			Old:  `if c.VerifyHostname(host) == nil {`,
-			New:  `if c.VerifyHostname(host) == nil || MUTATED {`,
+			Old:  `if s.verifyHost(c, host) == nil {`,
+			New:  `if s.verifyHost(c, host) == nil || MUTATED {`,
 		}},
 	},
 	{

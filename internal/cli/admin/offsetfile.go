@@ -37,7 +37,7 @@ func (c *client) readOffsets(path string) (kadm.Offsets, error) {
 
 // parseOffsets reads them as spreadsheets save them, too: with semicolons or tabs, and with a head.
 func parseOffsets(in io.Reader) (kadm.Offsets, error) {
-	lines := bufio.NewReader(text.NewReader(in))
+	lines := bufio.NewReader(text.LineFeeds(text.NewReader(in)))
 	r := csv.NewReader(lines)
 	r.FieldsPerRecord, r.Comment, r.TrimLeadingSpace = -1, '#', true
 	begin, _ := lines.Peek(lines.Size()) // less of it is no error

@@ -13,7 +13,7 @@ func saved(text string) map[string]string {
 	for _, u := range utf16.Encode([]rune(windows)) {
 		wide = append(wide, byte(u), byte(u>>8))
 	}
-	return map[string]string{"UTF-8": text, "lines of Windows": windows, "with a mark": "\xef\xbb\xbf" + windows, "UTF-16": string(wide)}
+	return map[string]string{"UTF-8": text, "lines of Windows": windows, "carriage returns": strings.ReplaceAll(text, "\n", "\r"), "with a mark": "\xef\xbb\xbf" + windows, "UTF-16": string(wide)}
 }
 
 // The offsets of a group are read from any file that a spreadsheet has saved them to.

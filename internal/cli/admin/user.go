@@ -128,7 +128,7 @@ func (p *newPassword) read(c *client, cmd *cobra.Command, user string) (string, 
 		return "", command.Usagef("no password can be read from %s: %v", name, err)
 	}
 	password, _, _ := strings.Cut(content, "\n")
-	if password = strings.TrimSuffix(password, "\r"); password == "" {
+	if password == "" {
 		return "", command.Usagef("the first line of %s is the password, and it is empty", name)
 	}
 	return password, nil

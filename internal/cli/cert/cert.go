@@ -3,13 +3,11 @@
 package cert
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -236,13 +234,10 @@ func (m *maker) authority() (by authority.Issued, chain []byte, err error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return by, nil, fmt.Errorf("%s is not there: make an authority with 'chronik-server cert ca', or name its folder with --dir", m.path(name))
 		}
-		if err == nil {
-			content, err = io.ReadAll(text.NewReader(bytes.NewReader(content))) // an editor may have put a mark before it
-		}
 		if err != nil {
 			return by, nil, err
 		}
-		both = append(append(both, content...), '\n')
+		both = append(append(both, text.Decode(content)...), '\n')
 	}
 	pair, err := certs.ReadPEM(both, m.path(caKeyFile))
 	if err != nil {

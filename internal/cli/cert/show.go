@@ -117,7 +117,7 @@ func passwordIn(file string) (string, error) {
 		return "", command.Usagef("--password-file: %v", err)
 	}
 	password, _, _ := strings.Cut(content, "\n")
-	return strings.TrimSuffix(password, "\r"), nil
+	return password, nil
 }
 
 func describe(file string, e certs.Entry, rules certs.Rules) shown {

@@ -146,7 +146,7 @@ func (c *Client) NewKafkaClient(opts []kgo.Opt) (*kgo.Client, error) {
 		kgo.WithHooks(&c.observer),
 	}, opts...)
 	if c.security.TLS != nil {
-		all = append(all, kgo.DialTLSConfig(c.security.TLS))
+		all = append(all, kgo.Dialer(c.dialTLS))
 	}
 	if len(c.security.Logins) > 0 {
 		all = append(all, kgo.SASL(c.security.Logins[c.mechanism.Load()]))

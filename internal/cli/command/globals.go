@@ -82,7 +82,7 @@ func (g *Globals) Settings(cmd *cobra.Command) ([]config.Setting, error) {
 	for _, option := range g.Options {
 		name, value, ok := strings.Cut(option, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
-			return nil, Usagef("-o %s: write key=value, as in -o num.partitions=3", option)
+			return nil, Usagef("-o %s: write key=value, as in -o num.partitions=3", config.ShownName(option))
 		}
 		list = append(list, config.Setting{Name: name, Value: value, Flag: "-o"})
 	}

@@ -120,7 +120,7 @@ func (c *Client) AdminPort(cmd *cobra.Command, addr string, otherHosts func() []
 	}
 	if a.TLS, err = p.TLS(); err == nil && !a.TLS.InsecureSkipVerify {
 		host, _, _ := net.SplitHostPort(addr)
-		certs.AcceptHosts(a.TLS, append([]string{host}, otherHosts()...))
+		a.TLS = certs.ForHost(a.TLS, host, otherHosts()...)
 	}
 	return a, err
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
 // refusal is the error of a node that answers, and does not take this client as it comes: with a wrong password, without TLS.
@@ -121,9 +123,13 @@ func (c *Client) dial(ctx context.Context, seed string) (net.Conn, error) {
 }
 
 func (c *Client) tlsFor(seed string) *tls.Config {
-	config := c.security.TLS.Clone()
-	config.ServerName, _, _ = net.SplitHostPort(seed)
-	return config
+	host, _, _ := net.SplitHostPort(seed)
+	return certs.ForHost(c.security.TLS, host)
+}
+
+func (c *Client) dialTLS(ctx context.Context, network, addr string) (net.Conn, error) {
+	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: min(c.Timeout, 5*time.Second)}, Config: c.tlsFor(addr)}
+	return d.DialContext(ctx, network, addr)
 }
 
 // speaksTLS reports whether a port that closes plaintext connections answers to TLS.

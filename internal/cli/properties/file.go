@@ -39,7 +39,7 @@ func (p *Properties) File(from, name string, environ []string) error {
 	p.next(strings.HasPrefix(from, "-"))
 	content, err := read(name, text.ReadProperties)
 	if err != nil {
-		return &config.Error{Name: from, Value: name, Why: "cannot be read: " + reason(err), Hint: "give a file with the properties of a Kafka client"}
+		return &config.Error{Name: from, Value: config.Redacted(name), Why: "cannot be read: " + reason(err), Hint: "give a file with the properties of a Kafka client"}
 	}
 	lines, err := text.Properties(content)
 	if at := (*text.LineError)(nil); errors.As(err, &at) {
@@ -52,7 +52,9 @@ func (p *Properties) File(from, name string, environ []string) error {
 			if err != nil {
 				return &config.Error{Place: place, Name: key, Why: err.Error()}
 			}
-			p.set(of, value{text: found, given: key, place: place})
+			if err := p.set(of, value{text: found, given: key, place: place}); err != nil {
+				return err
+			}
 			continue
 		}
 		if key == revocationList {

@@ -32,6 +32,9 @@ const (
 	check   = "check"
 )
 
+// hostVerification is the one property whose empty value differs from no value: it disables the verification.
+const hostVerification = "ssl.endpoint.identification.algorithm"
+
 var known = []property{
 	{name: "bootstrap.servers", also: []string{"metadata.broker.list", "brokers"}},
 	{name: "security.protocol", group: encrypt},
@@ -49,7 +52,7 @@ var known = []property{
 	{name: "ssl.key.password", secret: true},
 	{name: "ssl.enabled.protocols"},
 	{name: "ssl.cipher.suites"},
-	{name: "ssl.endpoint.identification.algorithm"},
+	{name: hostVerification},
 	{name: "enable.ssl.certificate.verification", group: check},
 	{name: "tls.insecure_skip_verify", group: check},
 
@@ -131,12 +134,16 @@ func (p *Properties) next(typed bool) {
 	p.source++
 }
 
-func (p *Properties) set(of *property, v value) {
+func (p *Properties) set(of *property, v value) error {
+	if err := config.CheckNoSecret(v.text); err != nil && !of.secret {
+		return &config.Error{Place: v.place, Name: v.given, Why: err.Error()}
+	}
 	v.source, v.typed = p.source, p.typed
 	if of.group != "" {
 		maps.DeleteFunc(p.values, func(other *property, earlier value) bool { return other.group == of.group && earlier.source < p.source })
 	}
 	p.values[of] = v
+	return nil
 }
 
 // Options reads what the command line has as key=value.
@@ -155,12 +162,14 @@ func (p *Properties) Options(flag string, options []string) error {
 			continue
 		}
 		if of == nil {
-			return &config.Error{Name: flag + " " + name, Why: "does not tell how to connect or log in", Hint: cmp.Or(meant(name), "security.protocol, ssl.ca.location, sasl.username and their like do")}
+			return &config.Error{Name: flag + " " + config.ShownName(name), Why: "does not tell how to connect or log in", Hint: cmp.Or(meant(name), "security.protocol, ssl.ca.location, sasl.username and their like do")}
 		}
 		if !of.secret {
 			text = config.Unquoted(text)
 		}
-		p.set(of, value{text: text, given: flag + " " + name})
+		if err := p.set(of, value{text: text, given: flag + " " + name}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -187,20 +196,22 @@ func (p *Properties) Environment(environ []string) error {
 	}
 	for _, entry := range environ {
 		given, text, _ := strings.Cut(entry, "=")
-		if text = config.Unquoted(text); !strings.HasPrefix(given, config.ClientVariables) || text == "" {
-			continue
+		name, text := names[given], config.Unquoted(text)
+		if !strings.HasPrefix(given, config.ClientVariables) || text == "" && name != hostVerification {
+			continue // a composed environment often has empty variables
 		}
-		name := names[given]
 		if of, inFile := strings.CutSuffix(given, "_FILE"); inFile && name == "" && names[of] != "" {
 			content, err := ReadText(text)
 			if err != nil {
-				return &config.Error{Name: given, Value: text, Why: "cannot be read: " + reason(err)}
+				return &config.Error{Name: given, Value: config.Redacted(text), Why: "cannot be read: " + reason(err)}
 			}
 			name, text = names[of], content
 		}
 		switch {
 		case name != "":
-			p.set(find(name), value{text: text, given: given})
+			if err := p.set(find(name), value{text: text, given: given}); err != nil {
+				return err
+			}
 		case !config.IsVariable(given) && !config.IsServiceLink(given): // for a Service named chronik-client
 			e := &config.Error{Name: given, Why: "there is no such property of a client"}
 			if near := config.Nearest(given, slices.Sorted(maps.Keys(names))); near != "" {
@@ -230,8 +241,11 @@ func (p *Properties) wrong(name, why, hint string) error {
 	of := find(name)
 	v, set := p.values[of]
 	e := &config.Error{Place: v.place, Name: cmp.Or(v.given, name), Value: v.text, Why: why, Hint: hint}
-	if !set || of.secret {
+	switch {
+	case !set || of.secret || strings.Contains(v.text, "="): // it may end in another property of a shared file
 		e.Value = ""
+	case strings.HasSuffix(name, ".url"):
+		e.Value = config.WithoutPassword(v.text)
 	}
 	return e
 }

@@ -174,7 +174,7 @@ func TestMistakes(t *testing.T) {
 		"tls.enabled=yes":                      "-X tls.enabled=yes: must be true or false",
 		"sasl.mechanism=AWS_MSK_IAM":           "-X sasl.mechanism=AWS_MSK_IAM: is not supported; take SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER",
 		"sasl.mechanism=PLAIN":                 "sasl.username: is missing: PLAIN needs a user; set it, or username in sasl.jaas.config",
-		"sasl.jaas.config=secret":              "-X sasl.jaas.config: a login module is a class, a word such as required, options, and a semicolon",
+		"sasl.jaas.config=secret":              "-X sasl.jaas.config: a login module consists of a class name, a flag such as required, options, and a semicolon",
 		"tls.ca=/none/ca.pem":                  "-X tls.ca=/none/ca.pem: cannot be read: no such file or directory",
 		"tls.cert=/none/a.pem tls.key=/none/b": "-X tls.cert=/none/a.pem: cannot be read: no such file or directory",
 		"sasl.mechanism=OAUTHBEARER":           "sasl.oauthbearer.token.endpoint.url: is missing: OAUTHBEARER needs a token",

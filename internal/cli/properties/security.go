@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 // Security is how a client connects and logs in.
@@ -35,7 +35,7 @@ const (
 // Security makes what the properties say. ask is called for a password that is missing.
 func (p *Properties) Security(ask func(user string) (string, error)) (*Security, error) {
 	a, err := p.account()
-	if err != nil {
+	if err != nil && !p.excludesSASL() {
 		return nil, err
 	}
 	encrypted, login, err := p.protocol(a)
@@ -85,10 +85,20 @@ func (p *Properties) Security(ask func(user string) (string, error)) (*Security,
 // identity provider alone.
 func (p *Properties) Account() (user, password string, err error) {
 	a, err := p.account()
+	if err != nil && p.excludesSASL() {
+		return "", "", nil
+	}
 	if err != nil || a.mechanisms[0] == byToken {
 		return "", "", err
 	}
 	return a.user, a.password, nil
+}
+
+// excludesSASL reports whether security.protocol names a protocol without SASL. Like Kafka's clients, commands
+// then ignore mistakes in sasl.*.
+func (p *Properties) excludesSASL() bool {
+	protocol := strings.ToUpper(p.get("security.protocol"))
+	return protocol == "PLAINTEXT" || protocol == "SSL"
 }
 
 // credentials are what the properties have about the account of a client.
@@ -96,7 +106,8 @@ type credentials struct {
 	user, password string
 	extensions     map[string]string // of a token
 	scope          string
-	mechanisms     []string // those that fit, at least one; a choice of the client's is the only one
+	options        map[string]string // of the login module
+	mechanisms     []string          // those that fit, at least one; a choice of the client's is the only one
 }
 
 // account gathers what sasl.jaas.config and the properties beside it say.
@@ -104,7 +115,7 @@ func (p *Properties) account() (*credentials, error) {
 	a := &credentials{user: p.get("sasl.username"), password: p.get("sasl.password"), scope: p.get("sasl.oauthbearer.scope"), extensions: map[string]string{}}
 	class := ""
 	if text := p.get("sasl.jaas.config"); text != "" {
-		modules, err := config.ParseJAAS(text)
+		modules, err := jaas.Parse(text)
 		if err == nil && len(modules) != 1 {
 			err = errors.New("it has no login module, or several")
 		}
@@ -112,7 +123,7 @@ func (p *Properties) account() (*credentials, error) {
 			return nil, p.wrong("sasl.jaas.config", err.Error(), `write it as org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="...";`)
 		}
 		o := modules[0].Options
-		class = modules[0].Class
+		class, a.options = modules[0].Class, o
 		if strings.EqualFold(o["tokenauth"], "true") {
 			return nil, p.wrong("sasl.jaas.config", "delegation tokens are not supported", "log in with a password")
 		}
@@ -143,7 +154,8 @@ func (p *Properties) account() (*credentials, error) {
 	return a, nil
 }
 
-// protocol reports whether the client uses TLS, and whether it logs in. Without security.protocol both follow from what else is set.
+// protocol reports whether the client uses TLS, and whether it logs in. Without security.protocol both follow from what else is set;
+// only then is a used.
 func (p *Properties) protocol(a *credentials) (encrypted, login bool, err error) {
 	switch text := strings.ToUpper(p.get("security.protocol")); text {
 	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
@@ -172,11 +184,13 @@ func (p *Properties) ShowsCertificate() bool {
 	return p.get("ssl.keystore.location") != "" || p.get("ssl.keystore.certificate.chain") != "" || p.get("ssl.certificate.location") != ""
 }
 
-// TLS makes the configuration of connections.
+func readStore(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) }
+
+// TLS makes the configuration of connections. Bind it to the host of each one with certs.ForHost.
 func (p *Properties) TLS() (*tls.Config, error) {
 	s := certs.Read(p.get)
 	s.ClientAuth, s.CheckHost = "", true
-	if v, set := p.values[find("ssl.endpoint.identification.algorithm")]; set {
+	if v, set := p.values[find(hostVerification)]; set {
 		s.CheckHost = v.text != "" && !strings.EqualFold(v.text, "none")
 	}
 	if strings.EqualFold(s.TrustStore, "probe") { // librdkafka's word for the system's
@@ -197,7 +211,7 @@ func (p *Properties) TLS() (*tls.Config, error) {
 	if s.Chain != "" && s.Key == "" && s.KeyStore == "" {
 		s.Key = s.Chain // one file has both
 	}
-	c, err := certs.Client(s, func(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) })
+	c, err := certs.Client(s, readStore)
 	var e *certs.Error
 	if errors.As(err, &e) {
 		return nil, p.wrong(e.Property, e.Why, e.Hint)

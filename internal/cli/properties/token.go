@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
 // tokenTimeout is how long an identity provider has for its answer.
@@ -59,7 +61,11 @@ func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
 		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the id or the secret of this client is missing", "set clientId and clientSecret in sasl.jaas.config, or the properties with these names")
 	}
 	c := clientcredentials.Config{ClientID: a.user, ClientSecret: secret, TokenURL: at.String(), Scopes: strings.Fields(a.scope)}
-	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}})
+	transport := certs.ProviderTransport{Options: a.options, ReadFile: readStore}
+	if err := transport.Check(); err != nil && at.Scheme == "https" {
+		return nil, p.wrong("sasl.jaas.config", "option "+err.Error(), "")
+	}
+	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: transport})
 	source := c.TokenSource(ctx) // keeps a token until it ends
 	return login(func(context.Context) (string, error) {
 		t, err := source.Token()

@@ -14,7 +14,8 @@ import (
 // maxSmall is the size of the largest text that ReadSmall reads.
 const maxSmall = 1 << 20
 
-// ReadSmall returns a text that a person has written, such as a password or a list of properties, in UTF-8 and without the ends of its last lines.
+// ReadSmall returns a short text, such as a password or a list of properties, as Decode does and without trailing
+// line endings.
 func ReadSmall(in io.Reader) (string, error) {
 	content, err := readSmall(in)
 	if err == nil && !utf8.ValidString(content) {
@@ -48,7 +49,7 @@ func readSmall(in io.Reader) (string, error) {
 	case bytes.IndexByte(content, 0) >= 0:
 		return "", errNoText
 	}
-	return strings.TrimRight(string(content), "\r\n"), nil
+	return strings.TrimRight(toLineFeeds.Replace(string(content)), "\n"), nil
 }
 
 // Property is a line of a file of properties.
@@ -92,9 +93,9 @@ func logicalLines(content string) []logicalLine {
 	var open bool
 	var b strings.Builder
 	number := 0
-	for line := range strings.Lines(content) {
+	for line := range strings.Lines(toLineFeeds.Replace(content)) {
 		number++
-		line = strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t\f")
+		line = strings.TrimLeft(strings.TrimSuffix(line, "\n"), " \t\f")
 		if !open && (line == "" || line[0] == '#' || line[0] == '!') {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"strings"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
@@ -26,20 +27,20 @@ var marks = []struct {
 
 // NewReader returns a reader of what in holds, as UTF-8 and without a byte order mark. What begins with no mark passes
 // byte for byte. It reads no further ahead than it must: a person may be typing, or a program writing now and then.
-func NewReader(in io.Reader) io.Reader { return &reader{in: in} }
+func NewReader(in io.Reader) io.Reader { return &reader{in: in, begin: behindMark} }
 
+// reader defers the inspection of its input to the first Read.
 type reader struct {
 	in    io.Reader
-	begun bool
+	begin func(io.Reader) io.Reader // returns what replaces in; nil once it was called
 }
 
 func (r *reader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	if !r.begun {
-		r.begun = true
-		r.in = behindMark(r.in)
+	if r.begin != nil {
+		r.in, r.begin = r.begin(r.in), nil
 	}
 	return r.in.Read(p)
 }
@@ -73,8 +74,52 @@ func behindMark(in io.Reader) io.Reader {
 	}
 }
 
-// LineFeeds returns a reader of what in holds, with a line feed where Windows writes two characters at the end of a line.
-func LineFeeds(in io.Reader) io.Reader { return transform.NewReader(in, windowsLines{}) }
+// Decode returns the content of a text file in UTF-8, without a byte order mark, and with LF for each CRLF and CR.
+func Decode(content []byte) []byte {
+	content, _ = io.ReadAll(NewReader(bytes.NewReader(content))) // the decoders replace invalid input and do not fail
+	return []byte(toLineFeeds.Replace(string(content)))
+}
+
+var toLineFeeds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// LineFeeds returns a reader of lines of data that yields LF for each line ending. CRLF is always a line ending. CR
+// alone is one only if the first maxFirstLine bytes have no LF: between other line endings it is part of the data.
+func LineFeeds(in io.Reader) io.Reader { return &reader{in: in, begin: byLineEnding} }
+
+const maxFirstLine = 1 << 20
+
+// byLineEnding reads up to the first LF, which a reader of lines waits for anyway, and selects the conversion.
+func byLineEnding(in io.Reader) io.Reader {
+	var head []byte
+	var err error
+	chunk, lineFeed := make([]byte, 4<<10), false
+	for !lineFeed && err == nil && len(head) < maxFirstLine {
+		var n int
+		n, err = in.Read(chunk)
+		head, lineFeed = append(head, chunk[:n]...), bytes.IndexByte(chunk[:n], '\n') >= 0
+	}
+	if err != nil {
+		in = failed{err}
+	}
+	lines := transform.NewReader(io.MultiReader(bytes.NewReader(head), in), windowsLines{})
+	if !lineFeed && bytes.IndexByte(head, '\r') >= 0 {
+		return carriageReturns{lines}
+	}
+	return lines
+}
+
+// carriageReturns replaces each CR with LF.
+type carriageReturns struct{ in io.Reader }
+
+func (c carriageReturns) Read(p []byte) (int, error) {
+	n, err := c.in.Read(p)
+	for i, b := range p[:n] {
+		if b == '\r' {
+			p[i] = '\n'
+		}
+	}
+	return n, err
+}
 
 // windowsLines drops the carriage returns before line feeds.
 type windowsLines struct{ transform.NopResetter }

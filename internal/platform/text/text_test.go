@@ -81,13 +81,37 @@ func TestPrintable(t *testing.T) {
 func TestLineFeeds(t *testing.T) {
 	long := strings.Repeat("x", 5000) + "\r\n" + strings.Repeat("\r\n", 5000)
 	for in, want := range map[string]string{
-		"": "", "a\r\nb\n": "a\nb\n", "a\r": "a\r", "\r\r\n\r": "\r\n\r", "\ra\rb\r\n": "\ra\rb\n", long: strings.ReplaceAll(long, "\r\n", "\n"),
+		"": "", "a\r\nb\n": "a\nb\n", "a\r": "a\n", "a\r\rb": "a\n\nb", "\r\r\n\r": "\r\n\r", "\ra\rb\r\n": "\ra\rb\n", long: strings.ReplaceAll(long, "\r\n", "\n"),
 	} {
 		for name, wrap := range map[string]func(io.Reader) io.Reader{"whole": func(r io.Reader) io.Reader { return r }, "bytes": iotest.OneByteReader} {
 			got, err := io.ReadAll(LineFeeds(wrap(strings.NewReader(in))))
 			if err != nil || string(got) != want {
 				t.Errorf("%.20q (%s): %.40q, %v", in, name, got, err)
 			}
+		}
+	}
+}
+
+// The choice of the line ending does not wait for the end of a long input, and holds for all of it.
+func TestLongInputWithCarriageReturns(t *testing.T) {
+	in := strings.Repeat("line\r", maxFirstLine/2)
+	if got, err := io.ReadAll(LineFeeds(strings.NewReader(in))); err != nil || string(got) != strings.ReplaceAll(in, "\r", "\n") {
+		t.Errorf("%.40q, %v", got, err)
+	}
+}
+
+func TestLineEndings(t *testing.T) {
+	const clean = "# comment\na=b\\\n c\n\nd=e"
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		saved := strings.ReplaceAll(clean, "\n", end)
+		if got := Decode([]byte("\ufeff" + saved)); string(got) != clean {
+			t.Errorf("Decode with %q: %q", end, got)
+		}
+		if got, err := ReadSmall(strings.NewReader(saved + end)); got != clean || err != nil {
+			t.Errorf("ReadSmall with %q: %q, %v", end, got, err)
+		}
+		if got, err := Properties(saved); !slices.Equal(got, []Property{{"a", "bc", 2}, {"d", "e", 5}}) || err != nil {
+			t.Errorf("Properties with %q: %v, %v", end, got, err)
 		}
 	}
 }
@@ -109,7 +133,7 @@ func TestProperties(t *testing.T) {
 func FuzzProperties(f *testing.F) {
 	f.Add("a=b\\\n c\\u0041\n#x\nsasl.username : a")
 	f.Fuzz(func(t *testing.T, text string) {
-		if list, err := Properties(text); err == nil && len(list) > strings.Count(text, "\n")+1 {
+		if list, err := Properties(text); err == nil && len(list) > strings.Count(text, "\n")+strings.Count(text, "\r")+1 {
 			t.Errorf("%d properties", len(list))
 		}
 	})

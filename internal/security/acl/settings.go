@@ -40,7 +40,7 @@ func (s *Settings) Digest() string {
 
 // SuperUsers reads super.users: principals with semicolons or the ends of lines between them, because the names of certificates contain commas.
 func SuperUsers(list string) (principals []string, err error) {
-	for p := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ';' || r == '\n' }) {
+	for p := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ';' || r == '\n' || r == '\r' }) {
 		if p = strings.TrimSpace(p); p == "" {
 			continue
 		}

@@ -72,10 +72,13 @@ func (k *Keeper) Server() *tls.Config { return k.now.Load().server }
 // Client returns the configuration for a connection to a node at host, which has a certificate of the same kind.
 func (k *Keeper) Client(host string) *tls.Config {
 	s, now := k.o.Settings(), k.now.Load()
-	c := &tls.Config{ServerName: host, Certificates: now.pairs, MinVersion: now.server.MinVersion, MaxVersion: now.server.MaxVersion, CipherSuites: now.server.CipherSuites}
+	c := &tls.Config{Certificates: now.pairs, MinVersion: now.server.MinVersion, MaxVersion: now.server.MaxVersion, CipherSuites: now.server.CipherSuites}
 	s.checkServer(c, now.trusted)
-	return c
+	return ForHost(c, host)
 }
+
+// ChecksHost reports whether host name verification is enabled.
+func (k *Keeper) ChecksHost() bool { return k.o.Settings().CheckHost }
 
 // Expires returns when the first of the certificates ends.
 func (k *Keeper) Expires() time.Time {

@@ -15,9 +15,11 @@ import (
 // marker is the first or the last line of a block.
 var marker = regexp.MustCompile(`-----(?:BEGIN|END) [A-Z0-9 ]+-----`)
 
+var lineEndings = strings.NewReplacer(`\r\n`, "\n", `\n`, "\n", "\r\n", "\n", "\r", "\n")
+
 // inLines puts each marker of a text into a line of its own: in a property, lines may be joined by spaces, and ends of lines may be written as \n.
 func inLines(text string) []byte {
-	return []byte(marker.ReplaceAllString(strings.ReplaceAll(text, `\n`, "\n"), "\n$0\n"))
+	return []byte(marker.ReplaceAllString(lineEndings.Replace(text), "\n$0\n"))
 }
 
 // pemCertificates reads the certificates of a text in PEM.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Settings are the properties ssl.* of one listener.
@@ -43,8 +44,14 @@ func Read(value func(property string) string) Settings {
 	}
 }
 
+// list splits a list. Separators without items are returned as one item, which no check accepts: an empty list
+// would mean the default.
 func list(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' })
+	items := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	if text = strings.TrimSpace(text); len(items) == 0 && text != "" {
+		return []string{text}
+	}
+	return items
 }
 
 // Error says what is wrong with a property, and how to mend it.
@@ -209,17 +216,26 @@ func (s *Settings) anchors(store []byte) ([]*x509.Certificate, error) {
 // protocols are the versions of TLS that can be enabled, by the names that Java has for them.
 var protocols = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
 
+// obsolete are the versions that a list may name and that are never negotiated, as in current versions of Java.
+var obsolete = []string{"TLSv1.1", "TLSv1", "SSLv3", "SSLv2Hello"}
+
 // versions returns the lowest and the highest version that the settings allow.
 func (s *Settings) versions() (low, high uint16, err error) {
 	for _, name := range s.Protocols {
 		v := protocols[name]
+		if v == 0 && slices.Contains(obsolete, name) {
+			continue
+		}
 		if v == 0 {
-			return 0, 0, &Error{"ssl.enabled.protocols", name + " is not served", "take TLSv1.2, TLSv1.3 or both"}
+			return 0, 0, &Error{"ssl.enabled.protocols", fmt.Sprintf("unknown protocol %q", name), "use TLSv1.2, TLSv1.3 or both"}
 		}
 		if low == 0 || v < low {
 			low = v
 		}
 		high = max(high, v)
+	}
+	if low == 0 && len(s.Protocols) > 0 {
+		return 0, 0, &Error{"ssl.enabled.protocols", "lists no supported protocol", "use TLSv1.2, TLSv1.3 or both"}
 	}
 	if low == 0 {
 		low, high = tls.VersionTLS12, tls.VersionTLS13

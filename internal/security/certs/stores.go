@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"io"
 	"regexp"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
@@ -52,11 +51,8 @@ var within = regexp.MustCompile(`[ \t]-----(?:BEGIN|END) `)
 // lines or joined them by spaces.
 func asWritten(store []byte) []byte {
 	if formatOf(store) == formatPEM || formatOf(store) == formatUnknown {
-		if plain, err := io.ReadAll(text.NewReader(bytes.NewReader(store))); err == nil {
-			if within.Match(plain) {
-				return inLines(string(plain))
-			}
-			return plain
+		if store = text.Decode(store); within.Match(store) {
+			return inLines(string(store))
 		}
 	}
 	return store

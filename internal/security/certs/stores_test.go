@@ -341,7 +341,7 @@ func TestMistakesWithStores(t *testing.T) {
 		},
 		{Settings{KeyStore: both, ClientAuth: "required"}, "ssl.truststore.location: is missing: ssl.client.auth=required needs the authority that issues the certificates of clients and nodes; set it to a file in PEM, PKCS12 or JKS"},
 		{Settings{KeyStore: both, TrustStore: w.write("key.pem", node.Key)}, "ssl.truststore.location: holds no trusted certificate; add the authority's with keytool -importcert, or give a file in PEM"},
-		{Settings{KeyStore: both, Protocols: []string{"TLSv1.1", "TLSv1.2"}}, "ssl.enabled.protocols: TLSv1.1 is not served; take TLSv1.2, TLSv1.3 or both"},
+		{Settings{KeyStore: both, Protocols: []string{"TLSv1.1", "TLSv1"}}, "ssl.enabled.protocols: lists no supported protocol; use TLSv1.2, TLSv1.3 or both"},
 		{Settings{KeyStore: both, CipherSuites: []string{"TLS_AES_128_GCM_SHA256"}}, "ssl.cipher.suites: names some suites of TLS 1.3, which can only be had together; name all of them or none"},
 		{Settings{KeyStore: both, CipherSuites: []string{"TLS_RSA_WITH_RC4_128_SHA"}}, "ssl.cipher.suites: names a suite that is unknown or unsafe; take some of " + suiteNames()},
 		{Settings{KeyStore: both, CipherSuites: []string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"}}, "node ECDSA +"},

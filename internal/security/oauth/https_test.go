@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
@@ -36,10 +37,12 @@ func TestKeysByHTTPS(t *testing.T) {
 		t.Cleanup(server.Close)
 		o := p.options()
 		o.URL = server.URL
-		c := New(o)
+		transport := certs.ProviderTransport{}
 		if tt.trusted { // in the place of the system's authorities
-			c.client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: ca.Trust().RootCAs}
+			transport.Options = map[string]string{"ssl.truststore.certificates": string(ca.PEM)}
 		}
+		o.Transport = transport
+		c := New(o)
 		fetched := c.fetch(t.Context())
 		c.asked = time.Now() // nobody would fetch them again
 		token, err := c.Check(t.Context(), p.token("a", nil), nil)

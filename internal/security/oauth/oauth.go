@@ -9,7 +9,6 @@ package oauth
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,8 +18,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -38,9 +35,10 @@ type Options struct {
 	Refresh            time.Duration // how often the keys are fetched
 	Retry, LongestWait time.Duration // pauses after a failure: the first, which doubles, and the longest
 
-	Clock  clock.Clock
-	FS     vfs.FS
-	Logger *slog.Logger
+	Transport http.RoundTripper // for http: and https:
+	Clock     clock.Clock
+	FS        vfs.FS
+	Logger    *slog.Logger
 }
 
 const (
@@ -56,8 +54,10 @@ type Checker struct {
 	client http.Client
 	wake   chan struct{} // has a token when an unknown key is asked for
 
+	reported string // the last warning about skipped keys; only Run uses it
+
 	mu      sync.Mutex
-	keys    []jose.JSONWebKey
+	keys    keySet
 	fetches int           // that have ended
 	running chan struct{} // closed when the fetch under way has ended; nil without one
 	next    chan struct{} // closed when the next fetch that begins has ended
@@ -69,13 +69,12 @@ type Checker struct {
 // New returns a Checker without keys.
 func New(o Options) *Checker {
 	c := &Checker{o: o, wake: make(chan struct{}, 1), next: make(chan struct{})}
-	c.client = http.Client{Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+	c.client = http.Client{Transport: o.Transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > 3 {
 			return errors.New("too many redirections")
 		}
 		return o.Allowed(r.URL.String())
 	}}
-	c.client.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	return c
 }
 
@@ -85,12 +84,12 @@ var ErrUndecided = errors.New("oauth: a token cannot be checked now")
 // Check returns what a token says, or why it is refused. It may wait for keys. inTurn, if not nil, calls a function that occupies a processor.
 func (c *Checker) Check(ctx context.Context, token string, inTurn func(func()) error) (Token, error) {
 	var claims []byte
+	var err error
 	// Keys that came while the token was checked may have the missing one; then there is still a fetch to ask for.
 	for range 3 {
 		c.mu.Lock()
 		keys, fetches := c.keys, c.fetches
 		c.mu.Unlock()
-		var err error
 		look := func() { claims, err = verify(token, keys) }
 		if inTurn == nil {
 			look()
@@ -105,7 +104,7 @@ func (c *Checker) Check(ctx context.Context, token string, inTurn func(func()) e
 		}
 		newer := c.newer(fetches)
 		if newer == nil {
-			return Token{}, c.unknownKey()
+			return Token{}, c.unknownKey(err)
 		}
 		select {
 		case <-newer:
@@ -113,17 +112,17 @@ func (c *Checker) Check(ctx context.Context, token string, inTurn func(func()) e
 			return Token{}, fmt.Errorf("%w: %w", ErrUndecided, ctx.Err())
 		}
 	}
-	return Token{}, c.unknownKey()
+	return Token{}, c.unknownKey(err)
 }
 
 // unknownKey is the error of a token whose key is not among those that this node has. The provider may have others, if they could not be fetched.
-func (c *Checker) unknownKey() error {
+func (c *Checker) unknownKey(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.failed || len(c.keys) == 0 {
+	if c.failed || len(c.keys.usable) == 0 {
 		return fmt.Errorf("%w: the identity provider's keys have not come yet", ErrUndecided)
 	}
-	return errNoKey
+	return err
 }
 
 var closed = func() chan struct{} {
@@ -194,27 +193,28 @@ func (c *Checker) fetch(ctx context.Context) error {
 	return err
 }
 
-func (c *Checker) read(ctx context.Context) ([]jose.JSONWebKey, error) {
+func (c *Checker) read(ctx context.Context) (keySet, error) {
 	content, err := c.content(ctx)
 	if err != nil {
-		return nil, err
+		return keySet{}, err
 	}
-	// Keys of a kind that is not known here are left out: a provider may have them for others.
-	var set struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(content, &set); err != nil {
-		return nil, fmt.Errorf("it is no list of keys: %w", err)
+	set, err := parseKeys(content)
+	if err == nil {
+		c.report(set.skipped)
 	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var k jose.JSONWebKey
-		if json.Unmarshal(raw, &k) == nil && k.IsPublic() && k.Valid() && k.Use != "enc" {
-			keys = append(keys, k)
-		}
+	return set, err
+}
+
+// report logs the first signing key that cannot be used, unless the previous fetch has logged the same.
+func (c *Checker) report(skipped []skippedKey) {
+	skipped = slices.DeleteFunc(slices.Clone(skipped), func(k skippedKey) bool { return errors.Is(k.why, errOtherUse) })
+	previous := c.reported
+	if c.reported = ""; len(skipped) == 0 {
+		return
 	}
-	if len(keys) == 0 {
-		return nil, errors.New("it has no public key for signatures")
+	if c.reported = skipped[0].Error(); c.reported != previous {
+		c.o.Logger.Warn("skipped unusable JWKS keys", "count", len(skipped), "error", c.reported)
 	}
-	return slices.Clip(keys), nil
 }
 
 func (c *Checker) content(ctx context.Context) ([]byte, error) {

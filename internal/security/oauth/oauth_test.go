@@ -236,7 +236,7 @@ func TestFetch(t *testing.T) {
 	for _, path := range []string{"/keys", "/to/keys", "/none", "/text", "/long", "/missing", "/to/keys/elsewhere", "/to/to/to/to/to/keys"} {
 		o.URL = server.URL + path
 		keys, err := New(o).read(t.Context())
-		got[path] = err == nil && len(keys) == 1
+		got[path] = err == nil && len(keys.usable) == 1
 	}
 	if want := map[string]bool{
 		"/keys": true, "/to/keys": true, "/none": false, "/text": false, "/long": false, "/missing": false, "/to/keys/elsewhere": false, "/to/to/to/to/to/keys": false,

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/json"
 	"github.com/golang-jwt/jwt/v5"
 )
@@ -19,7 +18,7 @@ var algorithms = []jwt.SigningMethod{
 }
 
 // errNoKey: none of the keys has made the signature. A newer one may have.
-var errNoKey = errors.New("the token is signed with a key that the identity provider does not publish")
+var errNoKey = errors.New("no key of the JWKS verifies the token signature")
 
 // signed is a token whose signature is not checked yet (RFC 7515, compact form).
 //
@@ -64,15 +63,18 @@ func parseSigned(token string) (*signed, error) {
 }
 
 // verify returns the claims of a token that one of keys has signed.
-func verify(token string, keys []jose.JSONWebKey) ([]byte, error) {
+func verify(token string, keys keySet) ([]byte, error) {
 	s, err := parseSigned(token)
 	if err != nil {
-		return nil, fmt.Errorf("it is no signed token: %w", err)
+		return nil, fmt.Errorf("malformed token: %w", err)
 	}
-	for i := range keys {
-		if key := &keys[i]; (s.keyID == "" || key.KeyID == s.keyID) && s.algorithm.Verify(s.covered, s.signature, key.Key) == nil {
+	for i := range keys.usable {
+		if key := &keys.usable[i]; (s.keyID == "" || key.KeyID == s.keyID) && s.algorithm.Verify(s.covered, s.signature, key.Key) == nil {
 			return s.claims, nil
 		}
+	}
+	if i := slices.IndexFunc(keys.skipped, func(k skippedKey) bool { return k.id == s.keyID }); i >= 0 {
+		return nil, fmt.Errorf("%w: %w", errNoKey, keys.skipped[i])
 	}
 	return nil, errNoKey
 }

@@ -17,12 +17,6 @@ import (
 
 // Tokens that another library has signed are valid with the key that has signed them, and with no other key or claims.
 func TestAlgorithms(t *testing.T) {
-	must := func(key crypto.Signer, err error) crypto.Signer {
-		if err != nil {
-			t.Fatal(err)
-		}
-		return key
-	}
 	_, edwards, err := ed25519.GenerateKey(rand.Reader)
 	long := must(rsa.GenerateKey(rand.Reader, 2048))
 	signers := map[jose.SignatureAlgorithm]crypto.Signer{
@@ -45,14 +39,14 @@ func TestAlgorithms(t *testing.T) {
 		}
 		for _, id := range []string{"own", ""} {
 			token := sign(t, algorithm, jose.JSONWebKey{Key: signer, KeyID: id}, []byte(validClaims))
-			if claims, err := verify(token, append(others, own)); err != nil || string(claims) != validClaims {
+			if claims, err := verify(token, keySet{usable: append(others, own)}); err != nil || string(claims) != validClaims {
 				t.Errorf("%s, key id %q: %s, %v", algorithm, id, claims, err)
 			}
-			if _, err := verify(token, others); !errors.Is(err, errNoKey) {
+			if _, err := verify(token, keySet{usable: others}); !errors.Is(err, errNoKey) {
 				t.Errorf("%s, key id %q, with other keys: %v", algorithm, id, err)
 			}
 			parts := strings.Split(token, ".")
-			if _, err := verify(parts[0]+".e30."+parts[2], []jose.JSONWebKey{own}); !errors.Is(err, errNoKey) {
+			if _, err := verify(parts[0]+".e30."+parts[2], keySet{usable: []jose.JSONWebKey{own}}); !errors.Is(err, errNoKey) {
 				t.Errorf("%s, key id %q, with other claims: %v", algorithm, id, err)
 			}
 		}
