@@ -1,39 +1,37 @@
-// Package coordinator runs replicated state machines over the partitions of an internal topic, such as consumer groups over
-// __consumer_offsets.
+// Package coordinator runs replicated state machines on the partitions of an internal topic, such as consumer groups
+// on __consumer_offsets.
 //
-// A shard is a partition of the topic together with the state that its records amount to. The broker that leads the partition
-// owns the shard: one goroutine, one mailbox, one Machine. The shard hands an event (a request, a timer) to the machine, which
-// returns records, replies and timers (Result). The records are applied to the machine at once, by the same Apply that loads a
-// shard from its log, and are appended to the Log. A reply is sent only after the high watermark has passed every record that
-// it may depend on. So clients learn only of state that is in the log below the high watermark, and another broker that loads
-// the shard has the same state.
+// A shard is one partition of the topic together with the state that its records produce. The partition's leader owns
+// the shard: one goroutine, one mailbox and one Machine. The shard passes each event (a request or a timer) to the
+// machine, which returns records, replies and timers in a Result. The shard applies the records to the machine
+// immediately, through the same Apply that loads the log, and appends them to the Log. It sends a reply only after the
+// high watermark has passed every record that the reply may depend on. Clients therefore see only committed state,
+// which any other broker that loads the shard also has.
 //
 // # When the log does not commit
 //
-// A new leader may have records above the high watermark, and while too few replicas are in sync the watermark stands still. Clients
-// must be able to go on with what they do. So the replies of a Result that is marked Reads do not wait then, and tell of what the log
-// holds. If such records are truncated later, another broker leads, and this shard has ended with its leadership; clients see an
-// older state then, as if the write that they have seen had never been asked for.
+// Below the min ISR the high watermark stalls. Events marked Writes then fail and timers are postponed, so that no
+// change starts that cannot finish. Records that are produced anyway wait until the log accepts them.
 //
-// While too few replicas are in sync, events that are marked Writes fail, and timers wait, so that no change begins which could not be
-// finished. Records that are made nevertheless wait until the log takes them.
+// Reads must keep working. The replies of a Result marked Reads get ErrUncommitted instead of waiting, and the machine
+// then responds from its committed state. For that purpose every record carries a Position, the shard reports which
+// positions have committed, and the machine keeps a Journal of what the others overwrote.
 //
 // # Group commit
 //
-// A shard has one append under way at a time. Records of events that come meanwhile gather in the next batch, so all of them
-// together cost one flush.
+// A shard has one append in flight at a time. Records of events that arrive meanwhile form the next batch and share
+// one flush.
 //
 // # When an append fails
 //
-// The state is then ahead of the log by the records that failed. It is not rolled back piece by piece: all replies that wait
-// get the error, the machine is dropped, and a new one is loaded from the log. When leadership is lost the same happens,
-// without the loading.
+// The state is then ahead of the log. It is not rolled back: all waiting replies get the error, the machine is
+// discarded, and a new one is loaded from the log. The loss of leadership has the same effect, without the reload.
 //
-// # State and goroutines
+// # Concurrency
 //
-// Runtime holds the table of shards under one mutex. The state of a shard belongs to its goroutine (shard.run), which Load
-// starts on behalf of Run. It ends with Unload, with a Load for a newer epoch, or with Run. Submit puts an event into the
-// bounded mailbox and never blocks. Replies run on the shard's goroutine and must not block.
+// Runtime guards the table of shards with one mutex. A shard's state belongs to its goroutine (shard.run), which Load
+// starts on behalf of Run. The goroutine exits on Unload, on a Load for a newer epoch, or when Run returns. Submit
+// puts an event into the bounded mailbox and never blocks. Replies run on the shard's goroutine and must not block.
 package coordinator
 
 import (
@@ -46,25 +44,29 @@ import (
 // Errors that Runtime hands to Event.Fail and to replies. A Log wraps its own errors in one of the first three, so that the
 // shard knows how to go on.
 var (
-	// ErrNotCoordinator says that this broker does not lead the partition.
-	ErrNotCoordinator = errors.New("this broker does not coordinate the shard")
-	// ErrLoading says that the shard is still reading its log.
-	ErrLoading = errors.New("the shard is loading its state from the log")
-	// ErrUnavailable says that the shard cannot write at the moment: too few replicas are in sync, and the log holds none of the records.
-	ErrUnavailable = errors.New("the shard cannot write to its log at the moment")
-	// ErrTimedOut says that the records were not below the high watermark in time. They may be later.
-	ErrTimedOut = errors.New("the write of the shard was not committed in time")
-	// ErrOverloaded says that the shard's mailbox is full.
-	ErrOverloaded = errors.New("the shard has too many events waiting")
-	// ErrTooLarge says that the records of one event exceed what one batch may hold; nothing was applied.
-	ErrTooLarge = errors.New("the records of one event exceed the largest batch of the log")
-	// ErrLoadFailed is the ErrNotCoordinator of a shard that could not load its state, and tries again.
-	ErrLoadFailed = fmt.Errorf("%w: its state cannot be read from the log", ErrNotCoordinator)
+	// ErrNotCoordinator means that this broker does not lead the partition.
+	ErrNotCoordinator = errors.New("this broker is not the coordinator")
+	// ErrLoading means that the shard is still reading its log.
+	ErrLoading = errors.New("the coordinator is loading its state; retry")
+	// ErrUnavailable means that the partition is below its min ISR. None of the records were appended.
+	ErrUnavailable = errors.New("the coordinator's partition has too few in-sync replicas")
+	// ErrTimedOut means that the records did not commit in time. They may still commit later.
+	ErrTimedOut = errors.New("the coordinator timed out waiting for its write to commit")
+	// ErrUncommitted is what a reply marked Reads gets if records that it depends on do not commit in time.
+	ErrUncommitted = fmt.Errorf("%w to commit the latest changes", ErrUnavailable)
+	// ErrOverloaded means that the shard's mailbox is full.
+	ErrOverloaded = errors.New("the coordinator's request queue is full; retry")
+	// ErrTooLarge means that the records of one event do not fit into one batch. None were applied.
+	ErrTooLarge = errors.New("the request's records exceed the maximum batch size of the coordinator's topic")
+	// ErrLoadFailed is the ErrNotCoordinator of a shard that failed to load its state and will retry.
+	ErrLoadFailed = fmt.Errorf("%w: it failed to load its state from the log", ErrNotCoordinator)
 )
 
 // Record is one record of an internal topic. A nil Value is a tombstone.
 type Record struct {
 	Key, Value []byte
+	// Position is set by the Log for a loaded record, and by the shard for a record of an event.
+	Position Position
 }
 
 // recordOverhead bounds the bytes that a record takes in a batch beside key and value: length, attributes, deltas, two lengths
@@ -85,6 +87,8 @@ type Log interface {
 	// Load calls apply with the records in the order of offsets, from the start of the log to the end that it has when Load is called. It
 	// may leave out records that a later one of their key replaces, as compaction does. The error wraps ErrNotCoordinator if this
 	// broker does not lead the partition in epoch; an error of apply is returned as it is.
+	//
+	// Records above the high watermark have the position Inherited, and do not replace records below it.
 	//
 	// If there is no error, committed is called once: with nil when the high watermark has passed that end, else with an error. It may be
 	// called before Load returns, from any goroutine, and does not block.
@@ -107,7 +111,7 @@ type Now struct {
 }
 
 // Reply sends a response. err is nil when all records that the response depends on are below the high watermark. Otherwise it
-// is one of the errors above, and the response must be that error. A reply is called once, on the shard's goroutine, and does
+// is one of the errors above, and the response must be that error (but see Result.Reads). A reply is called once, on the shard's goroutine, and does
 // not block.
 type Reply func(err error)
 
@@ -131,10 +135,11 @@ type Result struct {
 	Replies []Reply
 	// Timers are set at once.
 	Timers []Timer
-	// Reads marks an event without records whose replies may tell of records that are not committed, where that takes long.
+	// Reads marks an event without records that can also be served from committed state. If the log cannot commit,
+	// or does not within the write timeout, its replies get ErrUncommitted. They may then read the machine.
 	Reads bool
-	// Stateless marks an event whose replies tell nothing of the state. They never wait.
-	Stateless bool
+	// NoWait marks an event whose replies depend on no uncommitted record. They are called immediately.
+	NoWait bool
 }
 
 // Machine is the state of one shard. All its methods run on the shard's goroutine. The state has two parts: one that is in the
@@ -148,6 +153,9 @@ type Machine interface {
 	// Apply ignores records of a kind that it does not know. An error means that a record of a known kind cannot be read, and
 	// ends the loading.
 	Apply(Record) error
+	// Committed reports that the high watermark has passed all records up to and including a position. It is called
+	// before the replies that waited for them.
+	Committed(upTo Position)
 	// Loaded is called once, after the last record of the log and before the first event.
 	Loaded(now Now) Result
 	// Expire is called when a timer of a Result fires.

@@ -70,6 +70,9 @@ func (l *memLog) Load(ctx context.Context, epoch int32, apply func(Record) error
 		committed(nil)
 	}
 	for _, r := range records {
+		if tail {
+			r.Position = Inherited
+		}
 		if err := apply(r); err != nil {
 			return err
 		}
@@ -116,14 +119,20 @@ func (l *memLog) commitLocked(err error) {
 
 // kv is a machine of keys and values. A value "!" is refused by Apply.
 type kv struct {
-	state  map[string]string
-	parked []Reply
-	fired  []string
+	state   map[string]string
+	parked  []Reply
+	fired   []string
+	journal Journal[string, string] // the values that uncommitted records overwrote
 }
 
 func newKV(int32) *kv { return &kv{state: map[string]string{}} }
 
 func (m *kv) Apply(r Record) error {
+	if r.Position != Committed {
+		if before, first := m.journal.Entry(string(r.Key), r.Position); first {
+			*before = m.state[string(r.Key)]
+		}
+	}
 	switch {
 	case r.Value == nil:
 		delete(m.state, string(r.Key))
@@ -134,6 +143,8 @@ func (m *kv) Apply(r Record) error {
 	}
 	return nil
 }
+
+func (m *kv) Committed(upTo Position) { m.journal.Commit(upTo) }
 
 func (m *kv) Loaded(Now) Result { return Result{} }
 
@@ -149,7 +160,7 @@ func (m *kv) Dump() string { return fmt.Sprint(m.state) }
 func set(key, value string, reply Reply) Event[*kv] {
 	return Event[*kv]{
 		Run: func(*kv, Now) Result {
-			return Result{Key: key, Records: []Record{{[]byte(key), []byte(value)}}, Replies: []Reply{reply}}
+			return Result{Key: key, Records: []Record{{Key: []byte(key), Value: []byte(value)}}, Replies: []Reply{reply}}
 		},
 		Fail: reply,
 	}
@@ -381,16 +392,48 @@ func TestAFailedAppendLoadsTheShardAgain(t *testing.T) {
 	})
 }
 
-// look is get, for an event whose answer need not be committed.
+// look is get, with a fallback to the committed value.
 func look(key string, answer func(string, error)) Event[*kv] {
 	ev := get(key, answer)
-	run := ev.Run
-	ev.Run = func(m *kv, now Now) Result {
-		res := run(m, now)
-		res.Reads = true
-		return res
+	ev.Run = func(m *kv, _ Now) Result {
+		v := m.state[key]
+		return Result{Key: key, Reads: true, Replies: []Reply{func(err error) {
+			if changes := m.journal.Of(key); errors.Is(err, ErrUncommitted) && changes[0].Position != Inherited {
+				v, err = changes[0].Undo, nil
+			}
+			if err != nil {
+				v = ""
+			}
+			answer(v, err)
+		}}}
 	}
 	return ev
+}
+
+func TestAStalledReadGetsTheCommittedValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, tr := &memLog{records: []Record{{Key: []byte("a"), Value: []byte("1")}}}, &transcript{}
+		r := run(t, Options[*kv]{WriteTimeout: time.Second})
+		r.Load(0, 1, log)
+		synctest.Wait()
+		for _, value := range []string{"2", "3"} { // one batch each
+			r.Submit(0, set("a", value, tr.reply("set "+value)))
+			synctest.Wait()
+		}
+		r.Submit(0, look("a", tr.read("look")))
+		time.Sleep(2 * time.Second)
+		want(t, tr.take(), "set 2: timed out, set 3: timed out, look: 1 ok")
+
+		r.Submit(0, look("a", tr.read("look")))
+		log.commit(nil)
+		time.Sleep(2 * time.Second)
+		want(t, tr.take(), "look: 2 ok")
+
+		r.Submit(0, look("a", tr.read("look")))
+		log.commit(nil)
+		synctest.Wait()
+		want(t, tr.take(), "look: 3 ok")
+	})
 }
 
 // offer is set, for an event that fails while the log does not commit.
@@ -402,17 +445,25 @@ func offer(key, value string, reply Reply) Event[*kv] {
 
 func TestRecordsThatWereLoadedMayNotBeCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, tr := &memLog{tail: true, records: []Record{{[]byte("a"), []byte("1")}}}, &transcript{}
+		log, tr := &memLog{tail: true, records: []Record{{Key: []byte("a"), Value: []byte("1")}}}, &transcript{}
 		r := run(t, Options[*kv]{})
 		r.Load(0, 1, log)
 		synctest.Wait()
 		r.Submit(0, look("a", tr.read("look")))
+		time.Sleep(time.Minute)
+		want(t, tr.take(), "look:  unavailable")
+		r.Submit(0, look("a", tr.read("look")))
 		r.Submit(0, get("a", tr.read("get")))
 		synctest.Wait()
-		want(t, tr.take(), "look: 1 ok")
+		want(t, tr.take(), "")
 		log.loaded(nil)
 		synctest.Wait()
-		want(t, tr.take(), "get: 1 ok")
+		want(t, tr.take(), "look: 1 ok, get: 1 ok")
+		r.Submit(0, set("a", "2", func(error) {}))
+		r.Submit(0, look("a", tr.read("look")))
+		time.Sleep(time.Minute)
+		want(t, tr.take(), "look: 1 ok")
+		log.commit(errors.New("truncated"))
 
 		// A later record is committed: then those before it are.
 		r.Load(0, 2, log)
@@ -449,7 +500,7 @@ func TestTooFewReplicasInSync(t *testing.T) {
 		r.Submit(0, offer("a", "2", tr.reply("offer")))
 		r.Submit(0, look("a", tr.read("look")))
 		synctest.Wait()
-		want(t, tr.take(), "look: 1 ok, offer: unavailable, look: 1 ok")
+		want(t, tr.take(), "look:  ok, offer: unavailable, look:  ok")
 		log.commit(nil) // the watermark has just passed it
 		r.Submit(0, Event[*kv]{Run: func(*kv, Now) Result { return Result{Timers: []Timer{{"held", time.Second}}} }})
 		r.Submit(0, set("b", "3", tr.reply("set")))
@@ -526,7 +577,7 @@ func TestALostLeadershipAnswersNotCoordinator(t *testing.T) {
 func TestWhileItLoadsTheShardSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, tr := &memLog{loadWait: make(chan struct{})}, &transcript{}
-		log.records = []Record{{[]byte("a"), []byte("1")}}
+		log.records = []Record{{Key: []byte("a"), Value: []byte("1")}}
 		r := run(t, Options[*kv]{})
 		r.Submit(0, get("a", tr.read("before")))
 		r.Load(0, 1, log)
@@ -545,7 +596,7 @@ func TestWhileItLoadsTheShardSaysSo(t *testing.T) {
 func TestARecordThatCannotBeReadKeepsTheShardFromServing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, tr := &memLog{}, &transcript{}
-		log.records = []Record{{[]byte("a"), []byte("!")}}
+		log.records = []Record{{Key: []byte("a"), Value: []byte("!")}}
 		r := run(t, Options[*kv]{})
 		r.Load(0, 1, log)
 		time.Sleep(10 * time.Second)
@@ -805,7 +856,7 @@ func TestTheAuditSeesAStateThatIsNotInTheLog(t *testing.T) {
 	}
 	audit := func(change func(m *kv)) (violation any) {
 		defer func() { violation = recover() }()
-		s := newShard(New(Options[*kv]{Machine: newKV}), 0, 1, &memLog{records: []Record{{[]byte("a"), []byte("1")}}})
+		s := newShard(New(Options[*kv]{Machine: newKV}), 0, 1, &memLog{records: []Record{{Key: []byte("a"), Value: []byte("1")}}})
 		if err := s.load(t.Context()); err != nil {
 			t.Fatal(err)
 		}

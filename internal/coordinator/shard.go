@@ -47,7 +47,7 @@ type shard[M Machine] struct {
 	// key; keyless is the last batch with such records.
 	lastBatch map[string]*batch
 	keyless   *batch
-	seq       uint64 // of the last batch
+	position  Position // of the last batch
 	// committed gets the result of the append in flight. Each machine has its own, so that it does not get the result of an
 	// append of the machine before.
 	committed chan error
@@ -62,12 +62,12 @@ type shard[M Machine] struct {
 
 // batch holds records for one append, and the replies that wait for it.
 type batch struct {
-	seq     uint64
-	records []Record
-	size    int
-	keys    []string
-	replies []waitingReply
-	sent    time.Time // when it was appended
+	position Position
+	records  []Record
+	size     int
+	keys     []string
+	replies  []waitingReply
+	sent     time.Time // when it was appended
 }
 
 type waitingReply struct {
@@ -180,7 +180,7 @@ func (s *shard[M]) logFailure(err error, retry time.Duration) {
 		level = slog.LevelDebug
 	}
 	s.lastFailure = err.Error()
-	s.logger.Log(context.Background(), level, "the shard has no state now and loads it from the log", "cause", err, "in", retry)
+	s.logger.Log(context.Background(), level, "coordinator unavailable, reloading its state", "cause", err, "retry_in", retry)
 }
 
 // load makes a new machine and applies the log to it.
@@ -201,25 +201,26 @@ func (s *shard[M]) load(ctx context.Context) error {
 		return m.Apply(rec)
 	}, func(err error) { tail <- err })
 	if err != nil {
-		return fmt.Errorf("loading the shard: %w", err)
+		return fmt.Errorf("loading coordinator state: %w", err)
 	}
 	s.machine, s.loaded = m, true
 	s.timers = newTimers()
 	s.lastBatch = map[string]*batch{}
 	s.committed = make(chan error, 1)
 	s.refused = time.Time{}
-	s.tail, s.tailCommitted = &batch{}, tail
+	s.position = Inherited
+	s.tail, s.tailCommitted = &batch{position: Inherited}, tail
 	select {
 	case err := <-tail:
 		if err != nil {
-			return fmt.Errorf("loading the shard: %w", err)
+			return fmt.Errorf("loading coordinator state: %w", err)
 		}
-		s.tail = nil
+		s.commitTail()
 	default:
 	}
 	took := time.Since(began)
 	s.r.metrics.loadSeconds.Observe(took.Seconds())
-	s.logger.Debug("the shard is loaded", "records", n, "took", took)
+	s.logger.Debug("loaded coordinator state", "records", n, "took", took)
 	return nil
 }
 
@@ -279,7 +280,7 @@ func (s *shard[M]) advance() error {
 	for taken := false; ; {
 		if len(s.batches) >= maxBatches {
 			if !s.log.Commits() {
-				return fmt.Errorf("%w: too much waits for it", ErrUnavailable)
+				return fmt.Errorf("%w, and too many writes are queued", ErrUnavailable)
 			}
 			return nil
 		}
@@ -316,18 +317,23 @@ func (s *shard[M]) carryOut(now Now, res Result) error {
 		release(res.Replies, ErrTooLarge)
 		return nil
 	}
+	b := s.addToBatch(res)
 	for i, rec := range res.Records {
+		rec.Position = b.position
 		if err := s.machine.Apply(rec); err != nil {
-			err = fmt.Errorf("applying a record of this shard's own making: %w", err)
+			err = fmt.Errorf("applying a record that this coordinator created: %w", err)
 			invariant.Check(false, "state-follows-log", "%v", err)
 			release(res.Replies, err)
-			s.logger.Error("the machine cannot read what it wrote", "record", i, "error", err)
+			s.logger.Error("coordinator cannot apply its own record", "record", i, "error", err)
 			return err
 		}
 	}
-	b := s.addToBatch(res)
-	if b == nil || res.Stateless || res.Reads && (b == s.tail || !s.log.Commits()) {
+	switch {
+	case b == nil || res.NoWait:
 		release(res.Replies, nil)
+		return nil
+	case res.Reads && !s.log.Commits():
+		release(res.Replies, ErrUncommitted)
 		return nil
 	}
 	deadline := now.Time.Add(s.r.o.WriteTimeout)
@@ -349,8 +355,8 @@ func (s *shard[M]) addToBatch(res Result) *batch {
 	}
 	n := len(s.batches)
 	if n == 0 || n == 1 && s.inflight || s.batches[n-1].size+size > s.r.o.GatherBytes {
-		s.seq++
-		s.batches = append(s.batches, &batch{seq: s.seq})
+		s.position++
+		s.batches = append(s.batches, &batch{position: s.position})
 		n++
 	}
 	b := s.batches[n-1]
@@ -372,7 +378,7 @@ func (s *shard[M]) replace(res Result, size int) *batch {
 	b := s.lastBatch[res.Key]
 	switch {
 	case b == nil, b.size <= s.r.o.GatherBytes, len(b.records) != 1, len(res.Records) != 1, !bytes.Equal(b.records[0].Key, res.Records[0].Key),
-		s.inflight && b == s.batches[0], s.keyless != nil && s.keyless.seq >= b.seq:
+		s.inflight && b == s.batches[0], s.keyless != nil && s.keyless.position >= b.position:
 		return nil
 	}
 	b.records[0], b.size = res.Records[0], size
@@ -384,7 +390,7 @@ func (s *shard[M]) batchOf(key string) *batch {
 	var b *batch
 	if key != "" {
 		b = s.lastBatch[key]
-		if s.keyless != nil && (b == nil || b.seq < s.keyless.seq) {
+		if s.keyless != nil && (b == nil || b.position < s.keyless.position) {
 			b = s.keyless
 		}
 	} else if n := len(s.batches); n > 0 {
@@ -413,6 +419,7 @@ func (s *shard[M]) commitTail() {
 	tail := s.tail
 	s.tail, s.tailCommitted = nil, nil
 	if tail != nil {
+		s.machine.Committed(Inherited)
 		tail.release(nil)
 	}
 }
@@ -444,6 +451,7 @@ func (s *shard[M]) commit() {
 	s.batches = slices.Delete(s.batches, 0, 1)
 	s.inflight = false
 	s.commits++
+	s.machine.Committed(b.position)
 	for _, key := range b.keys {
 		if s.lastBatch[key] == b {
 			delete(s.lastBatch, key)
@@ -473,14 +481,14 @@ func (s *shard[M]) nextDeadline() time.Time {
 	return at
 }
 
-// expireReplies calls the replies that have waited too long, with ErrTimedOut unless they only read. Their records may still be committed.
+// expireReplies calls the replies that have waited too long. Their records may still commit.
 func (s *shard[M]) expireReplies(now time.Time) {
 	for b := range s.uncommitted {
 		for len(b.replies) > 0 && !b.replies[0].deadline.After(now) {
 			late := b.replies[0]
 			b.replies = b.replies[1:]
 			if late.reads {
-				late.reply(nil)
+				late.reply(ErrUncommitted)
 				continue
 			}
 			s.r.metrics.timeouts.Inc()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
@@ -61,7 +62,7 @@ type served struct {
 	listed    bool               // in due
 	rest      *time.Timer        // until it is looked at again, because it is throttled; else nil
 	rose      bool               // in rose
-	watched   bool               // consumers read at the follower
+	watched   bool               // the follower needs the high watermark promptly: consumers read there, or the topic is internal
 	replaced  bool               // the follower has announced it on another stream
 	forgotten bool
 }
@@ -160,13 +161,15 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 		End: q.GetEnd(), Flushed: q.GetFlushed(), Start: q.GetStart(), LastEpoch: q.GetLastEpoch(), Damaged: q.GetDamaged(),
 	}
 	var log replica.LeaderLog
-	err := s.find(p)
+	err, watched := s.find(p), q.GetWatched()
 	if err == nil {
 		log, err = p.partition.Fetched(&f, n)
+		// A coordinator that takes over below the min ISR serves only what is below its high watermark.
+		watched = watched || metadata.IsInternalTopic(p.partition.Topic)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.epoch, p.end, p.refusal, p.change, p.watched = f.LeaderEpoch, f.End, refusal(err), nil, q.GetWatched()
+	p.epoch, p.end, p.refusal, p.change, p.watched = f.LeaderEpoch, f.End, refusal(err), nil, watched
 	if p.replaced {
 		p.refusal = replicav1.Records_REFUSAL_NOT_LEADER
 	}

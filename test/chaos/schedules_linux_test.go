@@ -72,7 +72,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
 		Kinds: []history.Kind{{Replicas: 3, MinISR: 2}, {Replicas: 3, MinISR: 2, Caching: true}}, FlushWithin: flushWithin,
-		Tails: 1, Members: 2, Clients: m.client,
+		Tails: 1, Members: 2, PollOffsets: true, Clients: m.client,
 	}
 	m.load = w
 	events.add("a write every %v; %v", w.Pace, settings)
@@ -337,7 +337,7 @@ func (m *machines) check(t *testing.T, w *history.Workload, events *timeline) {
 	for _, wrong := range s.Wrong {
 		t.Error(wrong)
 	}
-	if s.Acked == 0 || s.Commits == 0 {
+	if s.Acked == 0 || s.Commits == 0 || s.Polls == 0 {
 		t.Error("nothing was acknowledged: this seed shows nothing")
 	}
 	if t.Failed() {

@@ -46,6 +46,8 @@ type Workload struct {
 	FlushWithin time.Duration
 	// Tails is how many consumers follow all partitions, Members how many read them as a group and commit by hand.
 	Tails, Members int
+	// PollOffsets adds clients that commit and poll an offset, and checks that it never goes back.
+	PollOffsets bool
 
 	serial atomic.Int64
 
@@ -63,6 +65,7 @@ type Workload struct {
 	cut     bool     // see Cut
 
 	observed *observed
+	offsets  *offsetHistory
 }
 
 // ack is a record that was acknowledged.
@@ -84,7 +87,7 @@ func (w *Workload) Load(ctx context.Context) {
 	})
 	w.kindOf = map[string]Kind{}
 	w.trims.asked, w.trims.done = map[partition]int64{}, map[partition]int64{}
-	w.observed = newObserved()
+	w.observed, w.offsets = newObserved(), newOffsetHistory()
 	k := w.Clients(nil)
 	defer k.Close()
 	adm := kadm.NewClient(k)
@@ -125,6 +128,9 @@ func (w *Workload) Load(ctx context.Context) {
 		wg.Go(func() { w.member(ctx, i) })
 	}
 	wg.Go(func() { w.commit(ctx, adm) })
+	if w.PollOffsets {
+		wg.Go(func() { w.commitAndPoll(ctx) })
+	}
 	wg.Go(func() { w.create(ctx, k) })
 	if slices.ContainsFunc(w.Kinds, func(k Kind) bool { return k.Trims }) {
 		wg.Go(func() { w.trim(ctx, adm) })
@@ -332,12 +338,13 @@ type Summary struct {
 	Seen, Starts       int      // records that consumers saw while it ran; partitions that members of the group began to read
 	Late               int      // records that were appended during the check
 	Commits, Topics    int      // partitions with acknowledged commits; acknowledged topics
+	Polls              int      // responses to polls of a committed offset
 	Wrong              []string // what must not be, in words; the first ones of each kind
 }
 
 // String is one line.
 func (s *Summary) String() string {
-	return fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d late, %d starts of members; %d commits and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Late, s.Starts, s.Commits, s.Topics)
+	return fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d late, %d starts of members; %d commits, %d polls and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Late, s.Starts, s.Commits, s.Polls, s.Topics)
 }
 
 const wrongLimit = 20
@@ -381,6 +388,9 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 	}
 	w.checkOrder(s)
 	if err := w.checkCommits(ctx, s); err != nil {
+		return s, err
+	}
+	if err := w.checkPolls(ctx, s); err != nil {
 		return s, err
 	}
 	return s, w.checkTopics(ctx, s, addrs)
@@ -489,15 +499,9 @@ func (w *Workload) checkCommits(ctx context.Context, s *Summary) error {
 	if len(w.commits) == 0 {
 		return nil
 	}
-	k := w.Clients(nil)
-	defer k.Close()
-	offsets, err := kadm.NewClient(k).FetchOffsets(ctx, w.group())
-	for err != nil && ctx.Err() == nil { // of a node that does not run
-		w.pause(ctx, 50*time.Millisecond)
-		offsets, err = kadm.NewClient(k).FetchOffsets(ctx, w.group())
-	}
+	offsets, err := w.fetchOffsets(ctx, w.group())
 	if err != nil {
-		return fmt.Errorf("offsets of group %s: %w", w.group(), err)
+		return err
 	}
 	for topic, parts := range w.commits {
 		for p, at := range parts {

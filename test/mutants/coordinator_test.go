@@ -49,8 +49,49 @@ var coordinatorMutants = []mutant{
 		Tests: tests{"internal/coordinator": "TestReplyWaitsForTheHighWatermark"},
 		Edits: []edit{{
 			File: "internal/coordinator/shard.go",
-			Old:  `if b == nil || res.Stateless || res.Reads && (b == s.tail || !s.log.Commits()) {`,
-			New:  `if b == nil || res.Stateless || res.Reads && (b == s.tail || !s.log.Commits()) || MUTATED {`,
+			Old:  `case b == nil || res.NoWait:`,
+			New:  `case b == nil || res.NoWait || MUTATED:`,
+		}},
+	},
+	{
+		Name: "offset-fetch-returns-uncommitted",
+		Bug:  "OffsetFetch returns offsets above the high watermark while the log does not commit",
+		Tests: tests{
+			"internal/coordinator/group": "TestReadsReturnCommittedState",
+			"test/replication":           "TestUncommittedOffsetsAreNotReturned",
+			"test/sim":                   "TestSchedules",
+		},
+		Edits: []edit{{
+			File: "internal/coordinator/group/committed.go",
+			Old:  `if !changes.hasOffsets() {`,
+			New:  `if !changes.hasOffsets() || MUTATED {`,
+		}},
+	},
+	{
+		Name: "coordinator-trusts-inherited-records",
+		Bug:  "a new coordinator treats records above its high watermark as committed",
+		Tests: tests{
+			"internal/coordinator/binding": "TestRecordsAboveTheHighWatermarkAreInherited",
+			"test/replication":             "TestInheritedOffsetsAreNotReturned",
+		},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/log.go",
+			Old:  `if offset >= highWatermark && position == coordinator.Committed {`,
+			New:  `if offset >= highWatermark && position == coordinator.Committed && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "offset-fetch-omits-inherited",
+		Bug:   "a new coordinator omits offsets above its high watermark, which its predecessor may have acknowledged",
+		Tests: tests{"internal/coordinator/group": "TestReadsReturnCommittedState"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/committed.go",
+			Old:  `if in := changes.inherited(); in != nil && in.hasOffsets {`,
+			New:  `if in := changes.inherited(); in != nil && in.hasOffsets && !MUTATED {`,
+		}, {
+			File: "internal/coordinator/group/committed.go",
+			Old:  `if r.Position != coordinator.Inherited {`,
+			New:  `if r.Position != coordinator.Inherited || MUTATED {`,
 		}},
 	},
 	{

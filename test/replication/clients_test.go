@@ -191,6 +191,7 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 		}
 		read(10)
 		c.must(member.CommitUncommittedOffsets(c.ctx))
+		time.Sleep(10 * time.Millisecond) // the followers learn that the commit is below the high watermark
 		id, dead := c.id("t"), c.partition(group.Topic).Leader
 		c.Nodes[dead-1].Kill()
 		commit := func(offset int64) int16 {

@@ -169,6 +169,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: members, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
+		PollOffsets: true,
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
 				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
@@ -246,6 +247,9 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	events.add(s.String())
 	if err != nil {
 		t.Errorf("reading back: %v", err)
+	}
+	if err == nil && s.Polls == 0 {
+		t.Error("void: no poll of the committed offset succeeded")
 	}
 	for _, wrong := range s.Wrong {
 		t.Error(wrong)

@@ -3,7 +3,9 @@ package binding
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -29,6 +31,7 @@ func (m table) Apply(r coordinator.Record) error {
 	return nil
 }
 
+func (table) Committed(coordinator.Position)                 {}
 func (table) Loaded(coordinator.Now) coordinator.Result      { return coordinator.Result{} }
 func (table) Expire(coordinator.Now, any) coordinator.Result { return coordinator.Result{} }
 func (table) Unload() []coordinator.Reply                    { return nil }
@@ -91,10 +94,12 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 			running.Wait()
 			b.must(dir.Close(context.Background()))
 		}()
-		b.publish(metadata.BrokerRecord(&metadata.Broker{
-			ID: 1, Epoch: 1, Incarnation: metadata.ID{1}, Directories: []metadata.ID{{15: 200}},
-			Listeners: []metadata.Listener{{Host: "h", Port: 1}},
-		}))
+		for id := range int32(2) {
+			b.publish(metadata.BrokerRecord(&metadata.Broker{
+				ID: 1 + id, Epoch: 1, Incarnation: metadata.ID{1}, Directories: []metadata.ID{{15: 200 + byte(id)}},
+				Listeners: []metadata.Listener{{Host: "h", Port: 1 + id}},
+			}))
+		}
 		test(t, b)
 	})
 }
@@ -216,6 +221,26 @@ func TestOnlyTheCurrentEpochLoadsAndAppends(t *testing.T) {
 		}
 		if end := log.End(); end != 1 {
 			t.Errorf("the log ends at %d, want 1", end)
+		}
+	})
+}
+
+func TestRecordsAboveTheHighWatermarkAreInherited(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.create(tableID)
+		b.must(b.put("k", "replaced"))
+		b.must(b.put("k", "committed"))
+		b.publish(b.leadership(tableID, 1, 2)) // broker 2 never fetches
+		if err := b.put("k", "stalled"); !errors.Is(err, coordinator.ErrTimedOut) {
+			t.Fatalf("a write that the follower does not fetch: %v", err)
+		}
+		var got []string
+		b.must(b.tables.logOf(tableID, 0).Load(t.Context(), b.epoch, func(r coordinator.Record) error {
+			got = append(got, fmt.Sprint(string(r.Value), " ", r.Position == coordinator.Inherited))
+			return nil
+		}, func(error) {}))
+		if want := []string{"committed false", "stalled true"}; !slices.Equal(got, want) {
+			t.Errorf("loaded %q, want %q", got, want)
 		}
 	})
 }

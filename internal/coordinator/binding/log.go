@@ -36,7 +36,7 @@ func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordin
 		return logError(err)
 	}
 	end := log.End()
-	if err := replay(ctx, log, end, apply); err != nil {
+	if err := replay(ctx, log, p.HighWatermark(), end, apply); err != nil {
 		return err
 	}
 	w := make(flushed, 1)
@@ -86,10 +86,24 @@ func (l *partitionLog) leaderLog(ctx context.Context, epoch int32) (*replica.Par
 	return p, log, err
 }
 
-// replay calls apply with the records of the log below end, except for some that latestByKey leaves out.
-func replay(ctx context.Context, log *storage.Log, end int64, apply func(coordinator.Record) error) error {
+// replay calls apply with the records of the log below end, except for some that latestByKey leaves out. Records from
+// highWatermark on have the position coordinator.Inherited.
+func replay(ctx context.Context, log *storage.Log, highWatermark, end int64, apply func(coordinator.Record) error) error {
 	var buf []byte
-	last := newLatestByKey(latestKeys, apply)
+	position := coordinator.Committed
+	last := newLatestByKey(latestKeys, func(r coordinator.Record) error {
+		r.Position = position
+		return apply(r)
+	})
+	add := func(offset int64, r coordinator.Record) error {
+		if offset >= highWatermark && position == coordinator.Committed {
+			if err := last.flush(); err != nil { // an uncommitted record must not hide a committed one
+				return err
+			}
+			position = coordinator.Inherited
+		}
+		return last.add(offset, r)
+	}
 	start := log.Start()
 	for offset := start; offset < end; {
 		if err := ctx.Err(); err != nil {
@@ -107,7 +121,7 @@ func replay(ctx context.Context, log *storage.Log, end int64, apply func(coordin
 		if len(buf) == 0 {
 			break // compaction has left no record up to the end
 		}
-		if offset, err = replayBatches(buf, offset, start, last.add); err != nil {
+		if offset, err = replayBatches(buf, offset, start, add); err != nil {
 			log.Suspect(offset) // another replica may have it whole
 			return err
 		}
@@ -124,7 +138,7 @@ func replayBatches(p []byte, next, start int64, add func(offset int64, r coordin
 			err = b.Check()
 		}
 		if err != nil {
-			return next, fmt.Errorf("reading the log of a coordinator at offset %d: %w", next, err)
+			return next, fmt.Errorf("reading the coordinator log at offset %d: %w", next, err)
 		}
 		// Transactional records were written by another broker; none was committed here.
 		if !b.IsControl() && !b.IsTransactional() {
@@ -147,7 +161,7 @@ func replayBatch(b record.Batch, start int64, add func(offset int64, r coordinat
 		return refused
 	})
 	if refused == nil && err != nil {
-		err = fmt.Errorf("reading the log of a coordinator at offset %d: %w", base, err)
+		err = fmt.Errorf("reading the coordinator log at offset %d: %w", base, err)
 	}
 	return err
 }

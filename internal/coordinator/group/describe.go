@@ -1,18 +1,27 @@
 package group
 
 import (
+	"errors"
+
 	"github.com/chronik-stream/chronik/internal/coordinator"
 )
 
 // Describe describes one group. A group that does not exist is Dead, with ErrGroupNotFound.
 func (m *Machine) Describe(_ coordinator.Now, id string, answer func(Description)) coordinator.Result {
 	d := m.describe(id)
-	return coordinator.Result{Key: id, Reads: true, Replies: []coordinator.Reply{func(err error) {
+	reply := func(err error) {
+		if errors.Is(err, coordinator.ErrUncommitted) {
+			changes := m.uncommitted(id)
+			if in := changes.inherited(); in == nil || !in.hasMetadata && !changes.existenceUnknown() {
+				d, err = m.describeCommitted(id), nil
+			}
+		}
 		if err != nil {
 			d = Description{Err: err, Group: id, State: Dead}
 		}
 		answer(d)
-	}}}
+	}
+	return coordinator.Result{Key: id, Reads: true, NoWait: len(m.uncommitted(id)) == 0, Replies: []coordinator.Reply{reply}}
 }
 
 func (m *Machine) describe(id string) Description {
@@ -42,9 +51,27 @@ func (m *Machine) List(_ coordinator.Now, answer func(ListAnswer)) coordinator.R
 		a.Groups = append(a.Groups, Listed{Group: id, ProtocolType: g.protocolType, State: g.state})
 	}
 	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) {
-		if err != nil {
+		switch {
+		case errors.Is(err, coordinator.ErrUncommitted):
+			a = m.listCommitted()
+		case err != nil:
 			a = ListAnswer{Err: err}
 		}
 		answer(a)
 	}}}
+}
+
+// listCommitted lists the groups without the effects of uncommitted records. It fails instead of omitting a group
+// that may exist, because clients would take a partial list for the complete one.
+func (m *Machine) listCommitted() ListAnswer {
+	var a ListAnswer
+	for _, id := range m.sortedWithDeleted() {
+		if m.uncommitted(id).existenceUnknown() {
+			return ListAnswer{Err: coordinator.ErrUncommitted}
+		}
+		if d := m.describeCommitted(id); d.Err == nil {
+			a.Groups = append(a.Groups, Listed{Group: id, ProtocolType: d.ProtocolType, State: d.State})
+		}
+	}
+	return a
 }

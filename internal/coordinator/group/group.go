@@ -310,11 +310,15 @@ func (mb *member) matches(protocols []Protocol) bool {
 
 // sortedOffsets returns the committed offsets that are wanted; nil wants all.
 func (g *group) sortedOffsets(wanted func(*Committed) bool) []Committed {
+	return sortOffsets(g.offsets, wanted)
+}
+
+func sortOffsets(offsets map[TopicPartition]Committed, wanted func(*Committed) bool) []Committed {
 	var list []Committed
 	if wanted == nil {
-		list = make([]Committed, 0, len(g.offsets))
+		list = make([]Committed, 0, len(offsets))
 	}
-	for _, c := range g.offsets {
+	for _, c := range offsets {
 		if wanted == nil || wanted(&c) {
 			list = append(list, c)
 		}

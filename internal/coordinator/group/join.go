@@ -123,7 +123,7 @@ func (m *Machine) joinNew(now coordinator.Now, g *group, req JoinRequest, answer
 	g.addPending(id)
 	res.Timers = append(res.Timers, coordinator.Timer{ID: timerID{sessionTimer, g.id, id}, After: req.SessionTimeout})
 	replyJoin(answer, JoinAnswer{Err: ErrMemberIDRequired, MemberID: id, Generation: -1}, res)
-	res.Stateless = true
+	res.NoWait = true
 }
 
 // joinKnown handles a JoinGroup with a member id.

@@ -50,9 +50,10 @@ type Options struct {
 type Machine struct {
 	o                  Options
 	groups             map[string]*group
-	loading            bool            // until Loaded
-	lastRetentionCheck coordinator.Now // the last search for expired offsets
-	deleted            []DeletedTopic  // that may still have offsets, until the deletionTimer
+	journal            coordinator.Journal[string, undo] // by group id
+	loading            bool                              // until Loaded
+	lastRetentionCheck coordinator.Now                   // the last search for expired offsets
+	deleted            []DeletedTopic                    // that may still have offsets, until the deletionTimer
 }
 
 var _ coordinator.Machine = (*Machine)(nil)
@@ -105,14 +106,16 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
-	switch key.Kind {
-	case KeyOffset:
-		return m.applyOffset(key, r.Value)
-	case KeyGroup:
-		return m.applyGroup(key, r.Value)
-	default:
+	if key.Kind != KeyOffset && key.Kind != KeyGroup {
 		return nil
 	}
+	if r.Position != coordinator.Committed {
+		m.remember(key, r)
+	}
+	if key.Kind == KeyOffset {
+		return m.applyOffset(key, r.Value)
+	}
+	return m.applyGroup(key, r.Value)
 }
 
 func (m *Machine) applyOffset(key Key, value []byte) error {
@@ -199,17 +202,23 @@ func (m *Machine) restore(now coordinator.Now, g *group, res *coordinator.Result
 		g.renewSession(now, mb, mb.session, res)
 	}
 	g.leader = md.Leader
-	switch {
-	case len(g.members) == 0:
-		g.state = Empty
-	case md.AwaitsSync:
-		g.state = CompletingRebalance
+	if g.state = md.state(); g.state == CompletingRebalance {
 		m.awaitSync(now, g, res)
-	default:
-		g.state = Stable
 	}
 	if m.o.MaxSize > 0 && len(g.members) > m.o.MaxSize {
 		m.prepare(now, g, "the group has more members than group.max.size allows", res)
+	}
+}
+
+// state returns the state of the group that a metadata record describes.
+func (md *Metadata) state() State {
+	switch {
+	case len(md.Members) == 0:
+		return Empty
+	case md.AwaitsSync:
+		return CompletingRebalance
+	default:
+		return Stable
 	}
 }
 
@@ -285,7 +294,7 @@ func (m *Machine) ensure(id string) *group {
 
 // dropIfUnused removes a group that has nothing left, neither in the log nor in memory.
 func (m *Machine) dropIfUnused(g *group) {
-	if g.saved != nil || len(g.offsets) > 0 || len(g.members) > 0 || len(g.pendingJoin) > 0 || m.groups[g.id] != g {
+	if g.hasRecords() || len(g.members) > 0 || len(g.pendingJoin) > 0 || m.groups[g.id] != g {
 		return
 	}
 	delete(m.groups, g.id)
@@ -310,7 +319,7 @@ func (m *Machine) Dump() string {
 	var b strings.Builder
 	for _, id := range m.sorted() {
 		g := m.groups[id]
-		if g.saved == nil && len(g.offsets) == 0 {
+		if !g.hasRecords() {
 			continue
 		}
 		fmt.Fprintf(&b, "group %q", id)

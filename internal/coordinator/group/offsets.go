@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -86,33 +87,38 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 	return nil
 }
 
-// Fetch handles an OffsetFetch of one group. A partition without a commit, or a group
-// that does not exist, is answered with offset -1.
+// Fetch handles an OffsetFetch of one group. A partition without a committed offset, or a group that does not exist,
+// gets offset -1. The response waits for the group's commits in flight, and omits them if they stall.
 func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAnswer)) coordinator.Result {
-	var a FetchAnswer
-	var offsets map[TopicPartition]Committed
-	if g := m.groups[req.Group]; g != nil {
-		offsets = g.offsets
-		if req.All {
-			a.Offsets = g.sortedOffsets(nil)
-		}
-	}
-	if !req.All {
-		a.Offsets = make([]Committed, len(req.Partitions))
-		for i, tp := range req.Partitions {
-			c, ok := offsets[tp]
-			if !ok {
-				c = Committed{TopicPartition: tp, Offset: -1, LeaderEpoch: -1, ExpireMillis: -1}
+	a := fetch(req, m.latestOffsets(req.Group))
+	reply := func(err error) {
+		if errors.Is(err, coordinator.ErrUncommitted) {
+			if offsets, known := m.committedOffsets(req.Group); known {
+				a, err = fetch(req, offsets), nil
 			}
-			a.Offsets[i] = c
 		}
-	}
-	return coordinator.Result{Key: req.Group, Reads: true, Replies: []coordinator.Reply{func(err error) {
 		if err != nil {
 			a = FetchAnswer{Err: err}
 		}
 		answer(a)
-	}}}
+	}
+	noWait := !m.uncommitted(req.Group).hasOffsets()
+	return coordinator.Result{Key: req.Group, Reads: true, NoWait: noWait, Replies: []coordinator.Reply{reply}}
+}
+
+func fetch(req FetchRequest, offsets map[TopicPartition]Committed) FetchAnswer {
+	if req.All {
+		return FetchAnswer{Offsets: sortOffsets(offsets, nil)}
+	}
+	a := FetchAnswer{Offsets: make([]Committed, len(req.Partitions))}
+	for i, tp := range req.Partitions {
+		c, ok := offsets[tp]
+		if !ok {
+			c = Committed{TopicPartition: tp, Offset: -1, LeaderEpoch: -1, ExpireMillis: -1}
+		}
+		a.Offsets[i] = c
+	}
+	return a
 }
 
 // DeletedTopic is a topic that is there no more.

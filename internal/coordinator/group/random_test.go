@@ -50,6 +50,9 @@ type slowLog struct {
 func (l *slowLog) Load(_ context.Context, epoch int32, apply func(coordinator.Record) error, committed func(error)) error {
 	l.mu.Lock()
 	records, leader := slices.Clone(l.records), l.epoch
+	for i := l.committed; i < len(records); i++ {
+		records[i].Position = coordinator.Inherited
+	}
 	l.mu.Unlock()
 	if epoch != leader {
 		return coordinator.ErrNotCoordinator

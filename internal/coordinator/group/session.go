@@ -12,9 +12,9 @@ import (
 func (m *Machine) Heartbeat(now coordinator.Now, req HeartbeatRequest, answer func(error)) coordinator.Result {
 	res := coordinator.Result{Key: req.Group, Reads: true}
 	err := m.heartbeat(now, req, &res)
-	// A member of this generation can go on, or has to join again, also if the group's last commits are lost. Many clients leave the group when a heartbeat
-	// is late, so it does not wait for a slow disk.
-	res.Stateless = err == nil || errors.Is(err, ErrRebalanceInProgress)
+	// Many clients leave the group when a heartbeat is late, so it waits only if it rejects the member and an
+	// uncommitted record of the group may be the reason.
+	res.NoWait = err == nil || errors.Is(err, ErrRebalanceInProgress) || !m.uncommitted(req.Group).hasMetadata()
 	replyError(answer, err, &res)
 	return res
 }

@@ -1,23 +1,35 @@
 package group
 
-// Usage has the members and offsets of a group, for metrics.
+// Usage has the members and the committed offsets of a group, for metrics.
 type Usage struct {
 	Group   string
 	Members int
 	Offsets []Committed // sorted by topic and partition
+
+	// Incomplete reports that Offsets is empty because the committed offsets are unknown: the shard has loaded records
+	// of the group that are still above the high watermark.
+	Incomplete bool
 }
 
-// Usage returns the usage of the groups of the shard, in the order of their names. limit bounds the number of groups and offsets
-// together; groups that do not fit are left out and counted. The result may have commits that are not in the log yet.
+// Usage returns the usage of the shard's groups, sorted by name. limit bounds the number of groups and offsets
+// together. Groups that do not fit are left out and counted.
 func (m *Machine) Usage(limit int) (list []Usage, leftOut int) {
-	for _, id := range m.sorted() {
-		g := m.groups[id]
-		if limit -= 1 + len(g.offsets); limit < 0 {
-			limit += 1 + len(g.offsets)
+	for _, id := range m.sortedWithDeleted() {
+		u := Usage{Group: id}
+		if g := m.groups[id]; g != nil {
+			u.Members = len(g.members)
+		}
+		offsets, known := m.committedOffsets(id)
+		if changes := m.uncommitted(id); known && u.Members == 0 && len(changes) > 0 && !changes[0].Undo.existed {
+			continue // only uncommitted records create it
+		}
+		if 1+len(offsets) > limit {
 			leftOut++
 			continue
 		}
-		list = append(list, Usage{Group: id, Members: len(g.members), Offsets: g.sortedOffsets(nil)})
+		limit -= 1 + len(offsets)
+		u.Offsets, u.Incomplete = sortOffsets(offsets, nil), !known
+		list = append(list, u)
 	}
 	return list, leftOut
 }

@@ -1,0 +1,263 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+)
+
+// offsetHistory checks that a committed offset never goes back. One client commits the offsets 1, 2, 3... of one
+// partition and never sends an offset twice. Other clients poll it.
+//
+// Two things look like an offset that goes back and are not. A commit without a response may be applied after later
+// ones. And a coordinator that is cut off does not know that it has a successor, so its responses can be stale.
+type offsetHistory struct {
+	mu       sync.Mutex
+	lastSent int64
+	highest  map[int32]int64 // that was returned or acknowledged, by the coordinator's leader epoch
+	// unacknowledged maps offsets that were sent and not acknowledged to the value of lastSent when a poll first
+	// returned them, or to 0. They were applied before all later offsets.
+	unacknowledged map[int64]int64
+	polls          int
+	wrong          []string
+}
+
+// lastEpoch stands for a leader epoch that is unknown, and for the end of the run.
+const lastEpoch = math.MaxInt32
+
+func newOffsetHistory() *offsetHistory {
+	return &offsetHistory{highest: map[int32]int64{}, unacknowledged: map[int64]int64{}}
+}
+
+// next returns the offset to commit next.
+func (h *offsetHistory) next() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lastSent++
+	h.unacknowledged[h.lastSent] = 0
+	return h.lastSent
+}
+
+// acknowledged records a successful commit at a coordinator whose leader epoch was at most epoch.
+func (h *offsetHistory) acknowledged(epoch int32, offset int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.unacknowledged, offset)
+	h.highest[epoch] = max(h.highest[epoch], offset)
+}
+
+// floor returns the lowest offset that a coordinator of a leader epoch may return from now on.
+func (h *offsetHistory) floor(epoch int32) int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	floor := int64(-1)
+	for e, offset := range h.highest {
+		if e <= epoch {
+			floor = max(floor, offset)
+		}
+	}
+	return floor
+}
+
+// polled records that a coordinator returned an offset. floor is the floor of its epoch before the request was sent.
+func (h *offsetHistory) polled(epoch int32, floor, offset int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.polls++
+	if seenAt, ok := h.unacknowledged[offset]; ok && seenAt == 0 {
+		h.unacknowledged[offset] = h.lastSent
+	}
+	if offset < floor && h.unacknowledged[offset] < floor && len(h.wrong) < wrongLimit {
+		h.wrong = append(h.wrong, fmt.Sprintf("the committed offset went back from %d to %d, in leader epoch %d at %s",
+			floor, offset, epoch, time.Now().Format("04:05.000")))
+	}
+	if offset > 0 {
+		h.highest[epoch] = max(h.highest[epoch], offset)
+	}
+}
+
+// pollTimeout is longer than offsets.commit.timeout.ms, for which a coordinator may hold a request.
+const pollTimeout = 7 * time.Second
+
+// offsetClient talks to one broker, and only while that broker claims to be the group's coordinator.
+type offsetClient struct {
+	broker       *kgo.Broker
+	node         int32
+	group, topic string
+	topicID      [16]byte
+}
+
+var errNotCoordinator = errors.New("the broker is not the coordinator")
+
+// epoch returns the leader epoch in which the broker leads the group's partition, by its own metadata.
+func (c *offsetClient) epoch(ctx context.Context) (int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(group.Topic)}}
+	resp, err := req.RequestWith(ctx, c.broker)
+	if err != nil {
+		return 0, err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.Partition == coordinator.PartitionFor(c.group, int32(len(t.Partitions))) && p.Leader == c.node {
+				return p.LeaderEpoch, nil
+			}
+		}
+	}
+	return 0, errNotCoordinator
+}
+
+func (c *offsetClient) commit(ctx context.Context, offset int64) error {
+	p := kmsg.NewOffsetCommitRequestTopicPartition()
+	p.Offset = offset
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group = c.group
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: c.topic, TopicID: c.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
+	resp, err := req.RequestWith(ctx, c.broker)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+func (c *offsetClient) fetch(ctx context.Context) (int64, error) {
+	g := kmsg.NewOffsetFetchRequestGroup()
+	g.Group = c.group
+	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: c.topic, TopicID: c.topicID, Partitions: []int32{0}}}
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Groups = append(req.Groups, g)
+	resp, err := req.RequestWith(ctx, c.broker)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.Groups[0].ErrorCode)
+	}
+	if err != nil {
+		return 0, err
+	}
+	p := resp.Groups[0].Topics[0].Partitions[0]
+	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
+}
+
+func (w *Workload) polledGroup() string { return "polled-" + w.Run }
+
+func (w *Workload) offsetClient(k *kgo.Client, node int32) *offsetClient {
+	c := &offsetClient{broker: k.Broker(int(node)), node: node, group: w.polledGroup(), topic: w.topics[0]}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c.topicID = w.created[c.topic]
+	return c
+}
+
+func (w *Workload) offsetPace() time.Duration { return max(w.Pace, 10*time.Millisecond) }
+
+// commitAndPoll commits until ctx ends, and starts a poller for each broker that has been the coordinator.
+func (w *Workload) commitAndPoll(ctx context.Context) {
+	k := w.Clients(nil)
+	defer k.Close()
+	var pollers sync.WaitGroup
+	defer pollers.Wait()
+	polled := map[int32]bool{}
+	for ; ctx.Err() == nil; w.pause(ctx, w.offsetPace()) {
+		find := kmsg.NewPtrFindCoordinatorRequest()
+		find.CoordinatorKey = w.polledGroup()
+		found, err := find.RequestWith(ctx, k)
+		if err != nil || found.ErrorCode != 0 {
+			continue
+		}
+		if node := found.NodeID; !polled[node] {
+			polled[node] = true
+			pollers.Go(func() { w.poll(ctx, node) })
+		}
+		for c := w.offsetClient(k, found.NodeID); w.commitOnce(ctx, c) == nil; {
+			w.pause(ctx, w.offsetPace())
+		}
+	}
+}
+
+func (w *Workload) commitOnce(ctx context.Context, c *offsetClient) error {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	offset := w.offsets.next()
+	if err := c.commit(ctx, offset); err != nil {
+		return err
+	}
+	epoch, err := c.epoch(ctx)
+	if err != nil {
+		epoch = lastEpoch
+	}
+	w.told(func() { w.offsets.acknowledged(epoch, offset) })
+	return err
+}
+
+// poll polls one broker until ctx ends. It has its own client, so that it does not queue behind a stalled commit.
+func (w *Workload) poll(ctx context.Context, node int32) {
+	k := w.Clients(nil)
+	defer k.Close()
+	for c := w.offsetClient(k, node); ctx.Err() == nil; w.pause(ctx, 2*w.offsetPace()) {
+		w.pollOnce(ctx, c)
+	}
+}
+
+// pollOnce fetches the offset. The response counts only if the broker reports the same leader epoch before and after.
+func (w *Workload) pollOnce(ctx context.Context, c *offsetClient) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	epoch, err := c.epoch(ctx)
+	if err != nil {
+		return
+	}
+	floor := w.offsets.floor(epoch)
+	offset, err := c.fetch(ctx)
+	if err != nil {
+		return
+	}
+	if after, err := c.epoch(ctx); err == nil && after == epoch {
+		w.told(func() { w.offsets.polled(epoch, floor, offset) })
+	}
+}
+
+// checkPolls compares the offset in the healed cluster with everything that was returned or acknowledged before.
+func (w *Workload) checkPolls(ctx context.Context, s *Summary) error {
+	h := w.offsets
+	if s.Polls = h.polls; h.lastSent == 0 {
+		return nil
+	}
+	offsets, err := w.fetchOffsets(ctx, w.polledGroup())
+	if err != nil {
+		return err
+	}
+	final, ok := offsets.Lookup(w.topics[0], 0)
+	if !ok {
+		final.At = -1
+	}
+	h.polled(lastEpoch, h.floor(lastEpoch), final.At)
+	for _, line := range h.wrong {
+		s.wrong("%s", line)
+	}
+	return nil
+}
+
+// fetchOffsets returns the offsets of a group, and retries until ctx ends.
+func (w *Workload) fetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+	k := w.Clients(nil)
+	defer k.Close()
+	for {
+		offsets, err := kadm.NewClient(k).FetchOffsets(ctx, group)
+		if err == nil {
+			return offsets, nil
+		}
+		if w.pause(ctx, 50*time.Millisecond); ctx.Err() != nil {
+			return nil, fmt.Errorf("offsets of group %s: %w", group, err)
+		}
+	}
+}
