@@ -25,16 +25,16 @@ func newMetrics(topic string, reg prometheus.Registerer) *metrics {
 		})
 	}
 	m := &metrics{
-		active:        gauge("active_shards", "Shards that take events."),
-		loading:       gauge("loading_shards", "Shards that read their log."),
-		failed:        gauge("failed_shards", "Shards whose state could not be read from the log at the last attempt."),
-		events:        counter("events_total", "Events handed to the machines of all shards."),
-		appends:       counter("appends_total", "Batches appended by all shards."),
-		records:       counter("records_total", "Records appended by all shards."),
-		timeouts:      counter("write_timeouts_total", "Replies given up because their records were not committed in time."),
-		overloaded:    counter("overloaded_total", "Events refused because a shard's mailbox was full."),
+		active:        gauge("active_shards", "Coordinator partitions that are loaded and serving requests."),
+		loading:       gauge("loading_shards", "Coordinator partitions that are loading their state."),
+		failed:        gauge("failed_shards", "Coordinator partitions whose last attempt to load their state failed."),
+		events:        counter("events_total", "Events processed by the coordinator, such as requests."),
+		appends:       counter("appends_total", "Record batches committed by the coordinator."),
+		records:       counter("records_total", "Records committed by the coordinator."),
+		timeouts:      counter("write_timeouts_total", "Requests that timed out waiting for their records to commit."),
+		overloaded:    counter("overloaded_total", "Events rejected because a coordinator partition's queue was full."),
 		commitSeconds: histogram("commit_seconds", "Time from the append of a batch until the high watermark passed it."),
-		loadSeconds:   histogram("load_seconds", "Time a shard took to load its state from the log."),
+		loadSeconds:   histogram("load_seconds", "Time to load the state of a coordinator partition from its log."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.active, m.loading, m.failed, m.events, m.appends, m.records, m.timeouts, m.overloaded, m.commitSeconds, m.loadSeconds)

@@ -30,11 +30,11 @@ func NewAccount(maxPending, maxBytes int64, reg prometheus.Registerer) *Account 
 		maxPending: maxPending, maxBytes: maxBytes,
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_group_refused_joins_total",
-			Help: "JoinGroup requests refused because the broker had given out too many member ids, or held too much of its members.",
+			Help: "JoinGroup requests rejected because the broker reached its limit of pending member ids or of member memory.",
 		}),
 		refusedOffsets: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_group_refused_offsets_total",
-			Help: "Partitions whose first commit by a group was refused because the broker held too many committed offsets.",
+			Help: "First commits of a group for a partition that were rejected because the broker reached its memory limit for committed offsets.",
 		}),
 	}
 	gauge := func(name, help string, v *atomic.Int64) prometheus.Collector {
@@ -42,9 +42,9 @@ func NewAccount(maxPending, maxBytes int64, reg prometheus.Registerer) *Account 
 	}
 	if reg != nil {
 		reg.MustRegister(a.refused, a.refusedOffsets,
-			gauge("chronik_group_offset_bytes", "Memory for the committed offsets of all groups, about.", &a.offsets),
-			gauge("chronik_group_pending_members", "Member ids that were given out and not used yet.", &a.pending),
-			gauge("chronik_group_member_bytes", "Memory for the members of all groups, about: most of it is their metadata and assignments.", &a.bytes))
+			gauge("chronik_group_offset_bytes", "Estimated memory used by the committed offsets of all groups.", &a.offsets),
+			gauge("chronik_group_pending_members", "Member ids that were assigned to clients that have not joined with them yet.", &a.pending),
+			gauge("chronik_group_member_bytes", "Estimated memory used by the members of all groups, mostly for subscriptions and assignments.", &a.bytes))
 	}
 	return a
 }
@@ -158,8 +158,7 @@ func (a *Account) warns(now coordinator.Now, kind int) bool {
 // refuseMember returns ErrNoRoom, and logs that at most every warnEvery.
 func (m *Machine) refuseMember(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofMembers) {
-		m.o.Logger.Warn("members of consumer groups are refused, and try again: the broker holds as much for those that are there as it may; "+
-			"raise memory.limit, of which they may have a sixteenth, or let them subscribe to fewer topics",
+		m.o.Logger.Warn("rejecting group members: member memory limit reached; raise memory.limit or subscribe to fewer topics",
 			"group", groupID, "member_bytes", a.bytes.Load(), "limit", a.maxBytes)
 	}
 	return ErrNoRoom
@@ -168,8 +167,7 @@ func (m *Machine) refuseMember(now coordinator.Now, groupID string) error {
 // refuseID returns ErrNoRoom, and logs that at most every warnEvery.
 func (m *Machine) refuseID(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofIDs) {
-		m.o.Logger.Warn("members of consumer groups are refused, and try again: very many have asked for a member id and did not come back with it; "+
-			"look for consumers that end right after they have connected",
+		m.o.Logger.Warn("rejecting group members: too many pending member ids; look for consumers that exit right after they connect",
 			"group", groupID, "unused_member_ids", a.pending.Load(), "limit", a.maxPending)
 	}
 	return ErrNoRoom
@@ -178,8 +176,8 @@ func (m *Machine) refuseID(now coordinator.Now, groupID string) error {
 // refuseOffset returns ErrNoRoomForOffsets, and logs that at most every warnEvery.
 func (m *Machine) refuseOffset(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofOffsets) {
-		m.o.Logger.Warn("first commits of groups are refused, and tried again: the broker holds as many committed offsets as it may; "+
-			"delete groups that are not needed, lower offsets.retention.minutes, or raise memory.limit, of which they may have a sixteenth",
+		m.o.Logger.Warn("rejecting new committed offsets: memory limit reached; "+
+			"delete unused groups, lower offsets.retention.minutes or raise memory.limit",
 			"group", groupID, "offset_bytes", a.offsets.Load(), "limit", a.maxBytes)
 	}
 	return ErrNoRoomForOffsets

@@ -35,7 +35,7 @@ func (m *Machine) delete(id string, res *coordinator.Result) error {
 		g.removePending(member)
 		res.Timers = append(res.Timers, coordinator.Timer{ID: timerID{sessionTimer, id, member}, After: -1})
 	}
-	m.o.Logger.Info("the group is deleted", "group", id, "offsets", len(g.offsets))
+	m.o.Logger.Info("deleted group", "group", id, "offsets", len(g.offsets))
 	m.dropIfUnused(g) // nothing of it was in the log
 	return nil
 }

@@ -1,35 +1,40 @@
-// Package group is the coordinator of consumer groups as a pure state machine: the classic protocol (JoinGroup, SyncGroup,
-// Heartbeat, LeaveGroup) with dynamic and static members, committed offsets, and the requests of admin clients.
+// Package group implements the group coordinator as a pure state machine: the classic protocol (JoinGroup, SyncGroup,
+// Heartbeat, LeaveGroup) with dynamic and static members, committed offsets, and the admin requests for groups.
 //
-// It runs in the shards of package coordinator, with one Machine for each partition of __consumer_offsets. It has no Kafka
-// requests or error codes, no goroutines and no clocks: events come as values with their time, and timers and replies are
-// returned as values.
+// Package coordinator runs one Machine for each partition of __consumer_offsets. This package has no Kafka requests,
+// error codes, goroutines or clocks. Events arrive as values with their time, and timers and replies are returned as
+// values.
 //
 // # State
 //
-// One part of the state is in the log, in Kafka's own record formats (docs/reference/formats/consumer-offsets.md). Only Apply changes it:
+// Durable state is stored in the log, in Kafka's record formats (docs/reference/formats/consumer-offsets.md). Only
+// Apply changes it:
 //
-//   - the committed offsets of a group: one record for each topic partition;
-//   - the group's metadata: one record for the whole group, with generation, protocol, leader and members.
+//   - a group's committed offsets, with one record per topic partition;
+//   - a group's metadata, with one record that holds its generation, protocol, leader and members.
 //
-// The other part is not in the log: requests that wait for a rebalance or an assignment, the ends of sessions, and member ids
-// that were given out and not used yet.
+// Transient state exists only in memory: requests that wait for a rebalance or an assignment, session deadlines, and
+// pending member ids.
 //
-// # When a group is written
+// Durable state runs ahead of the high watermark. A journal keeps what uncommitted records overwrote, so that reads
+// can return committed state while the log is stalled (committed.go).
 //
-//   - When a join phase ends: the new generation and its members, marked as awaiting their assignments. Members learn of a
-//     generation only after it is in the log. So no generation is used twice, and another coordinator can go on from there.
-//   - When the leader's assignments have come: the group is Stable.
-//   - When a static member comes back under a new member id.
-//   - When the last member has gone.
-//   - As a tombstone when an empty group has no offsets left, or is deleted.
+// # When group metadata is written
 //
-// # States of a group
+//   - When a join phase completes. The record has the new generation and its members, marked as awaiting their
+//     assignments. Members learn of a generation only after it is committed, so no generation is used twice and
+//     another coordinator can continue from it.
+//   - When the leader's assignments arrive. The group is then Stable.
+//   - When a static member rejoins under a new member id.
+//   - When the last member leaves.
+//   - As a tombstone, when an empty group has no offsets left or is deleted.
+//
+// # Group states
 //
 //	Empty ──join──> PreparingRebalance ──all joined, or timeout──> CompletingRebalance ──leader syncs──> Stable
 //	  ^                │      ^                                         │                               │
-//	  └──nobody left───┘      └──────── a member joins, leaves or is removed ────────────────────────────┘
+//	  └──no members────┘      └──────── a member joins, leaves or is removed ────────────────────────────┘
 //
-// A group without members that only keeps offsets (a simple group) is Empty. A
-// group that does not exist is described as Dead.
+// A group that has no members and only stores offsets (a simple group) is Empty. A group that does not exist is
+// described as Dead.
 package group

@@ -9,34 +9,34 @@ var (
 	// ErrGroupNotFound says that there is no such group.
 	ErrGroupNotFound = errors.New("the group does not exist")
 	// ErrUnknownMember says that the member is not in the group: it must join again.
-	ErrUnknownMember = errors.New("the member is not in the group")
+	ErrUnknownMember = errors.New("unknown member id; rejoin the group")
 	// ErrMemberIDRequired carries a member id that a first-time member must join again with.
-	ErrMemberIDRequired = errors.New("the member must join again with the id that it was given")
+	ErrMemberIDRequired = errors.New("the member must rejoin with its assigned member id")
 	// ErrFencedInstance says that another process has joined with the same group instance id since.
-	ErrFencedInstance = errors.New("another member with this group instance id has joined since")
+	ErrFencedInstance = errors.New("fenced by a newer member with the same group.instance.id")
 	// ErrIllegalGeneration says that the generation is not the group's current one.
-	ErrIllegalGeneration = errors.New("the generation is not the group's current one")
+	ErrIllegalGeneration = errors.New("the generation id is not the group's current generation")
 	// ErrInconsistentProtocol says that the member has no protocol in common with the group.
-	ErrInconsistentProtocol = errors.New("the member shares no protocol with the group")
+	ErrInconsistentProtocol = errors.New("the member has no protocol or assignment strategy in common with the group")
 	// ErrRebalanceInProgress says that the group rebalances: the member must join again.
-	ErrRebalanceInProgress = errors.New("the group rebalances")
+	ErrRebalanceInProgress = errors.New("the group is rebalancing")
 	// ErrInvalidSessionTimeout says that the session timeout lies outside group.min.session.timeout.ms and group.max.session.timeout.ms.
-	ErrInvalidSessionTimeout = errors.New("the session timeout lies outside the limits of the broker")
+	ErrInvalidSessionTimeout = errors.New("the session timeout is outside the range of group.min.session.timeout.ms and group.max.session.timeout.ms")
 	// ErrGroupFull says that the group has group.max.size members already.
-	ErrGroupFull = errors.New("the group has as many members as the broker allows")
+	ErrGroupFull = errors.New("the group has reached the maximum number of members (group.max.size)")
 	// ErrNoRoom says that the broker holds as much for the members of all groups as it may: the member may try again later.
-	ErrNoRoom = errors.New("the coordinator holds as many first-time members, or as much of its members' metadata, as it may: try again later")
+	ErrNoRoom = errors.New("the coordinator has reached its limit of pending members or member memory; retry later")
 	// ErrNoRoomForOffsets says that the broker holds as many committed offsets as it may: a group cannot commit for partitions that it has
 	// not committed for before, and may try again later.
-	ErrNoRoomForOffsets = errors.New("the coordinator holds as many committed offsets as it may: try again later")
+	ErrNoRoomForOffsets = errors.New("the coordinator has reached its memory limit for committed offsets; retry later")
 	// ErrMetadataTooLarge says that the metadata of a committed offset exceeds offset.metadata.max.bytes.
-	ErrMetadataTooLarge = errors.New("the metadata of the committed offset is too large")
+	ErrMetadataTooLarge = errors.New("the offset's metadata exceeds offset.metadata.max.bytes")
 	// ErrGroupTooLarge says that the group's members do not fit into one record.
 	ErrGroupTooLarge = errors.New("the group's members and assignments do not fit into one record of the offsets topic")
 	// ErrNonEmptyGroup says that the request needs a group without members.
-	ErrNonEmptyGroup = errors.New("the group has members: stop its consumers, or wait until their sessions have ended")
+	ErrNonEmptyGroup = errors.New("the group is not empty; stop its consumers, or wait until their sessions expire")
 	// ErrSubscribed says that the offsets of a topic stay because the group's members read it.
-	ErrSubscribed = errors.New("members of the group are subscribed to the topic: its offsets stay until they are not")
+	ErrSubscribed = errors.New("the group is subscribed to the topic; stop or unsubscribe its consumers first")
 	// ErrDeletionUnfinished says that a group has more offsets than one batch can delete: some are deleted, the rest goes when the request is repeated.
-	ErrDeletionUnfinished = errors.New("the group has more offsets than can be deleted at once: repeat the request to delete the rest")
+	ErrDeletionUnfinished = errors.New("the group has more offsets than one request can delete; repeat the request to delete the rest")
 )

@@ -41,7 +41,7 @@ func (m *Machine) checkJoin(req JoinRequest) (*group, error) {
 	case req.Group == "":
 		return nil, ErrInvalidGroupID
 	case req.SessionTimeout < m.o.MinSessionTimeout || req.SessionTimeout > m.o.MaxSessionTimeout:
-		return nil, fmt.Errorf("%w: %v is not within %v and %v",
+		return nil, fmt.Errorf("%w: %v is not between %v and %v",
 			ErrInvalidSessionTimeout, req.SessionTimeout, m.o.MinSessionTimeout, m.o.MaxSessionTimeout)
 	case req.MemberID != "" && m.groups[req.Group] == nil:
 		return nil, ErrUnknownMember
@@ -151,7 +151,7 @@ func (m *Machine) joinKnown(now coordinator.Now, g *group, req JoinRequest, answ
 	default:
 		// The leader of a stable group joins again if it wants to assign the partitions again.
 		m.update(g, mb, req, answer, res)
-		m.rebalance(now, g, fmt.Sprintf("member %s joined again: %s", mb.id, reason(req.Reason)), res)
+		m.rebalance(now, g, fmt.Sprintf("member %s rejoined: %s", mb.id, reason(req.Reason)), res)
 	}
 }
 
@@ -211,10 +211,10 @@ func (m *Machine) replaceStatic(now coordinator.Now, g *group, oldID, newID stri
 	}
 	g.renewSession(now, mb, req.SessionTimeout, res)
 	m.update(g, mb, req, answer, res)
-	why := fmt.Sprintf("static member %s came back as %s: %s", oldID, newID, reason(req.Reason))
+	why := fmt.Sprintf("static member %s rejoined as %s: %s", oldID, newID, reason(req.Reason))
 	switch {
 	case g.state == Stable && g.selectProtocol() == g.protocol && g.sameTopics(subscribed, mb.metadata(g.protocol)) && m.keepsStable(g, mb, formerLeader, req, res):
-		m.o.Logger.Info("a static member came back and keeps its assignment", "group", g.id, "generation", g.generation, "was", oldID, "is", newID)
+		m.o.Logger.Info("static member rejoined without a rebalance", "group", g.id, "generation", g.generation, "old_member", oldID, "member", newID)
 	case g.state == Stable, g.state == CompletingRebalance:
 		// In the sync phase the leader may assign partitions to the old id, so it must learn of the new one.
 		m.prepare(now, g, why, res)
@@ -255,7 +255,7 @@ func (m *Machine) rebalance(now coordinator.Now, g *group, why string, res *coor
 
 // prepare enters the join phase.
 func (m *Machine) prepare(now coordinator.Now, g *group, why string, res *coordinator.Result) {
-	m.o.Logger.Info("preparing to rebalance a group", "group", g.id, "state", g.state, "generation", g.generation, "reason", why)
+	m.o.Logger.Info("preparing to rebalance group", "group", g.id, "state", g.state, "generation", g.generation, "reason", why)
 	if g.state == CompletingRebalance {
 		for _, mb := range g.order {
 			g.setAssignment(mb, nil)
@@ -325,7 +325,7 @@ func (m *Machine) noticedLate(now coordinator.Now, g *group, ends time.Time) boo
 	if late <= standstill {
 		return false
 	}
-	m.o.Logger.Info("the members of a group get more time: the end of its rebalance was noticed too late", "group", g.id, "state", g.state, "late", late)
+	m.o.Logger.Info("extended rebalance timeout after a coordinator stall", "group", g.id, "state", g.state, "late", late)
 	return true
 }
 
@@ -343,7 +343,7 @@ func (m *Machine) complete(now coordinator.Now, g *group, res *coordinator.Resul
 		g.remove(id, res)
 	}
 	if len(gone) > 0 {
-		m.o.Logger.Info("removed members that did not join again in time", "group", g.id, "members", gone)
+		m.o.Logger.Info("removed members that did not rejoin in time", "group", g.id, "members", gone)
 	}
 	if len(g.members) > 0 && !g.electLeader() {
 		// Only static members are left, and none has joined again. Wait until one does, or their sessions end. With a rebalance
@@ -372,7 +372,7 @@ func (m *Machine) becomeEmpty(now coordinator.Now, g *group, res *coordinator.Re
 	if rec, ok := m.record(g, false); ok {
 		res.Records = append(res.Records, rec)
 	}
-	m.o.Logger.Info("the group is empty", "group", g.id, "generation", g.generation)
+	m.o.Logger.Info("group is empty", "group", g.id, "generation", g.generation)
 }
 
 // announce writes the new generation and answers the members that have joined.
@@ -399,7 +399,7 @@ func (m *Machine) announce(now coordinator.Now, g *group, res *coordinator.Resul
 		g.renewSession(now, mb, mb.session, res)
 	}
 	m.awaitSync(now, g, res)
-	m.o.Logger.Info("the group has a new generation", "group", g.id, "generation", g.generation,
+	m.o.Logger.Info("group started a new generation", "group", g.id, "generation", g.generation,
 		"members", len(g.members), "protocol", g.protocol, "leader", g.leader)
 }
 
@@ -408,7 +408,7 @@ func (m *Machine) record(g *group, awaitsSync bool) (coordinator.Record, bool) {
 	rec := groupRecord(g.id, g.metadata(awaitsSync))
 	size := coordinator.Size([]coordinator.Record{rec})
 	if m.o.MaxRecordBytes > 0 && size > m.o.MaxRecordBytes {
-		m.o.Logger.Error("the group does not fit into one record: use fewer members, or shorter subscriptions and assignments",
+		m.o.Logger.Error("group metadata exceeds the record size limit; use fewer members, or shorter subscriptions and assignments",
 			"group", g.id, "members", len(g.members), "bytes", size, "limit", m.o.MaxRecordBytes)
 		return rec, false
 	}

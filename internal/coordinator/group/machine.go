@@ -99,7 +99,7 @@ const (
 // Apply implements coordinator.Machine.
 func (m *Machine) Apply(r coordinator.Record) error {
 	if r.Key == nil {
-		m.o.Logger.Warn("passing over a record without a key: the coordinator writes none", "topic", Topic)
+		m.o.Logger.Warn("skipped record without a key", "topic", Topic)
 		return nil
 	}
 	key, err := ParseKey(r.Key)
@@ -206,7 +206,7 @@ func (m *Machine) restore(now coordinator.Now, g *group, res *coordinator.Result
 		m.awaitSync(now, g, res)
 	}
 	if m.o.MaxSize > 0 && len(g.members) > m.o.MaxSize {
-		m.prepare(now, g, "the group has more members than group.max.size allows", res)
+		m.prepare(now, g, "the group exceeds group.max.size", res)
 	}
 }
 

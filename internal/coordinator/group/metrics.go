@@ -17,10 +17,10 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		groups: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "chronik_group_groups", Help: "Consumer groups that this broker coordinates.",
 		}),
-		rebalances: counter("rebalances_total", "Rebalances that ended with an assignment."),
-		evictions:  counter("evictions_total", "Members removed because they were not heard of in time."),
+		rebalances: counter("rebalances_total", "Completed rebalances."),
+		evictions:  counter("evictions_total", "Members removed because of a timeout."),
 		commits:    counter("offset_commits_total", "Offsets committed."),
-		expired:    counter("expired_records_total", "Offsets and groups removed because their retention was over."),
+		expired:    counter("expired_records_total", "Offsets and groups removed because their retention expired."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.groups, m.rebalances, m.evictions, m.commits, m.expired)

@@ -168,7 +168,7 @@ func (m *Machine) expireOffsets(now coordinator.Now, res *coordinator.Result) {
 	again := m.o.RetentionCheck
 	jump := time.Duration(now.Millis-m.lastRetentionCheck.Millis)*time.Millisecond - now.Time.Sub(m.lastRetentionCheck.Time)
 	if m.lastRetentionCheck = now; jump.Abs() > clockTolerance {
-		m.o.Logger.Warn("the wall clock has jumped; committed offsets do not expire for now", "by", jump, "for", again)
+		m.o.Logger.Warn("postponed offset expiration after a wall clock jump", "jump", jump, "retry_in", again)
 		res.Timers = append(res.Timers, coordinator.Timer{ID: timerID{kind: retentionTimer}, After: again})
 		return
 	}

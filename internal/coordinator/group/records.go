@@ -150,7 +150,7 @@ func readValue(b []byte, shape wire.Shape, highest int16, v interface{ ReadFrom(
 	}
 	version := int16(binary.BigEndian.Uint16(b))
 	if version < 0 || version > highest {
-		return fmt.Errorf("version %d is not one of 0 to %d: it was written by a newer release, whose data this one cannot read", version, highest)
+		return fmt.Errorf("unsupported version %d (supported: 0 to %d); a newer release wrote this record", version, highest)
 	}
 	if _, err := shape.Check(b[2:], version, version >= 4); err != nil {
 		return err

@@ -75,7 +75,7 @@ func (m *Machine) leave(now coordinator.Now, groupID string, leavers []Leaver, r
 		}
 		g.remove(id, res)
 		left++
-		m.o.Logger.Info("a member has left the group", "group", g.id, "member", id, "reason", reason(l.Reason))
+		m.o.Logger.Info("member left group", "group", g.id, "member", id, "reason", reason(l.Reason))
 	}
 	if left == 0 {
 		return a
@@ -84,7 +84,7 @@ func (m *Machine) leave(now coordinator.Now, groupID string, leavers []Leaver, r
 	case g.state == PreparingRebalance:
 		m.completeIfAllJoined(now, g, res)
 	case members > 0:
-		m.prepare(now, g, fmt.Sprintf("%d members have left", members), res)
+		m.prepare(now, g, fmt.Sprintf("%d members left", members), res)
 	}
 	m.dropIfUnused(g)
 	return a
@@ -113,7 +113,7 @@ const standstill = time.Second
 // expireSession removes a member that has sent nothing within its session timeout, or an id that was given out and not used.
 func (m *Machine) expireSession(now coordinator.Now, g *group, id string, res *coordinator.Result) {
 	if g.removePending(id) {
-		m.o.Logger.Info("a new member did not come back with the id that it was given", "group", g.id, "member", id)
+		m.o.Logger.Info("pending member id expired", "group", g.id, "member", id)
 		m.completeIfAllJoined(now, g, res)
 		return
 	}
@@ -131,16 +131,16 @@ func (m *Machine) expireSession(now coordinator.Now, g *group, id string, res *c
 		return // its request waits for this coordinator; the session is renewed with the response
 	}
 	if late > standstill {
-		m.o.Logger.Info("the session of a member begins anew: its end was noticed too late", "group", g.id, "member", id, "late", late)
+		m.o.Logger.Info("extended member session after a coordinator stall", "group", g.id, "member", id, "late", late)
 		g.renewSession(now, mb, mb.session, res)
 		return
 	}
-	m.o.Logger.Info("removed a member whose session has ended", "group", g.id, "member", id, "session", mb.session)
+	m.o.Logger.Info("removed member after session timeout", "group", g.id, "member", id, "session", mb.session)
 	m.o.Metrics.evictions.Inc()
 	wasStable := g.state == Stable || g.state == CompletingRebalance
 	g.remove(id, res)
 	if wasStable {
-		m.prepare(now, g, fmt.Sprintf("the session of member %s has ended", id), res)
+		m.prepare(now, g, fmt.Sprintf("the session of member %s timed out", id), res)
 		return
 	}
 	m.completeIfAllJoined(now, g, res)

@@ -82,7 +82,7 @@ func (m *Machine) assign(now coordinator.Now, g *group, req SyncRequest, res *co
 		return
 	}
 	res.Records = append(res.Records, rec)
-	m.o.Logger.Info("the group is stable", "group", g.id, "generation", g.generation, "members", len(g.members), "leader", g.leader)
+	m.o.Logger.Info("group is stable", "group", g.id, "generation", g.generation, "members", len(g.members), "leader", g.leader)
 	m.o.Metrics.rebalances.Inc()
 	for _, mb := range g.order {
 		if g.answerSync(mb, g.syncAnswer(mb), res) {
@@ -141,5 +141,5 @@ func (m *Machine) expireSync(now coordinator.Now, g *group, res *coordinator.Res
 		g.remove(id, res)
 	}
 	m.o.Metrics.evictions.Add(float64(len(late)))
-	m.prepare(now, g, fmt.Sprintf("removed members that sent no SyncGroup in time: %v", late), res)
+	m.prepare(now, g, fmt.Sprintf("removed members whose SyncGroup timed out: %v", late), res)
 }
