@@ -129,7 +129,7 @@ func newBox(t testing.TB) *box {
 		t: t, net: vnet.New(nil), path: "/data", fs: vfs.NewMem(), clock: clock.NewManual(1_700_000_000_000),
 		set: Settings{
 			AutoCreateTopics: true, DeleteTopics: true, NumPartitions: 2, DefaultReplicationFactor: 1,
-			RequestMaxBytes: 100 << 20, FetchMaxBytes: 55 << 20, FetchSessions: 1000, DescribedPartitions: 2000, KafkaSeries: 1000,
+			RequestMaxBytes: 100 << 20, FetchMaxBytes: 55 << 20, FetchSessions: 1000, DescribedPartitions: 2000,
 		},
 		group: binding.GroupSettings{
 			MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute, InitialRebalanceDelay: time.Second,
@@ -174,9 +174,6 @@ func (b *box) start() {
 	account := memory.New(listener.DefaultMemory)
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{
-		Dial: func(ctx context.Context, at *metadata.Listener) (net.Conn, error) {
-			return b.connect(ctx, "tcp", net.JoinHostPort(at.Host, fmt.Sprint(at.Port)))
-		},
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Logins: func(c *listener.Client) *Logins {
 			if c.Endpoint().Name == "OUTSIDE" {

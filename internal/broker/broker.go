@@ -32,7 +32,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -102,10 +101,6 @@ type Options struct {
 	// Authorizer has the settings of the authorizer. Nil: there is none, and everybody may do everything.
 	Authorizer *acl.Settings
 
-	AskPeer     peeroffsets.Ask  // asks another broker where its partitions end; nil: over the listener InterBroker
-	InterBroker string           // the listener by which brokers of earlier versions are asked
-	Dial        peeroffsets.Dial // connects to it
-
 	Configs Configs
 	Loggers *logging.Loggers // nil: those of Logger
 	Audit   *audit.Log       // nil: to Logger
@@ -126,7 +121,6 @@ type Settings struct {
 	FetchMaxBytes            int   // fetch.max.bytes
 	DescribedPartitions      int   // max.request.partition.size.limit
 	FetchSessions            int   // max.incremental.fetch.session.cache.slots
-	KafkaSeries              int   // metrics.kafka.series.max; 0: none are served
 	ReadInRack               bool  // replica.selector.class: consumers read from a replica in their rack
 }
 
@@ -202,9 +196,6 @@ func New(o Options) (*Broker, error) {
 	}
 	b.m = newMetrics(o.Registerer, rows)
 	b.throttles = newThrottles(o.Registerer)
-	if o.Settings.KafkaSeries > 0 {
-		o.Registerer.MustRegister(newKafkaExporter(b, o.Settings.KafkaSeries))
-	}
 	return b, nil
 }
 

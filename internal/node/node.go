@@ -36,6 +36,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/admin/exporter"
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -95,6 +96,7 @@ type Node struct {
 	fetchers *replication.Fetchers
 	groups   *binding.Groups
 	broker   *broker.Broker
+	exporter *exporter.Exporter
 	listener *listener.Listener
 
 	certificates chan struct{} // has a token when properties have changed, so that keys and certificates are read at once
@@ -213,6 +215,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if n.listener, err = listener.New(options, ports...); err != nil {
 		return err
 	}
+	n.exporter = n.newExporter()
 	n.env.Registry.MustRegister(newDiskMetric(n.cluster.Image))
 	// The order matters: a partition is opened with the current settings, and must be led by this node before its group
 	// coordinator loads it.
@@ -379,6 +382,7 @@ func (n *Node) stop(clean bool) error {
 		cancel()
 	}
 	n.broker.Close()
+	n.exporter.Close()
 	n.storage.EndSearches()
 	errs = append(errs, n.parts.stopAbove("cluster"))
 

@@ -228,14 +228,10 @@ func (n *Node) brokerOptions() broker.Options {
 		Quotas:     n.quotas,
 		Logins:     n.logins,
 		Authorizer: n.rights,
-		AskPeer:    n.askHighWatermarks,
-		Dial:       n.dialBroker,
 		Configs:    liveConfigs{n.live, n},
 		Loggers:    n.loggers,
 		Audit:      n.audit,
 		Unclean:    n.unclean.texts,
-
-		InterBroker: n.cfg.InterBroker().Name,
 		Settings: broker.Settings{
 			AutoCreateTopics:         c.AutoCreateTopics,
 			DeleteTopics:             c.DeleteTopic,
@@ -245,7 +241,6 @@ func (n *Node) brokerOptions() broker.Options {
 			FetchMaxBytes:            int(c.FetchMaxBytes),
 			DescribedPartitions:      int(c.MaxRequestPartitions),
 			FetchSessions:            int(c.FetchSessionCacheSlots),
-			KafkaSeries:              int(c.MetricsKafkaSeries),
 			ReadInRack:               c.Selector == config.RackAwareSelector,
 		},
 	}

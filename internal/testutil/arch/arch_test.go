@@ -32,7 +32,7 @@ var levels = map[string]int{
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
 
-	"internal/admin": 5, "internal/broker": 5, "internal/cli/properties": 5,
+	"internal/admin": 5, "internal/admin/exporter": 5, "internal/broker": 5, "internal/cli/properties": 5,
 
 	"internal/node": 6, "internal/cli/command": 6,
 

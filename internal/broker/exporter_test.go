@@ -1,16 +1,37 @@
 package broker
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/admin/exporter"
+	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
+
+// export registers an exporter of the box's topics and groups. These tests live here because they need the box to
+// stall or corrupt a coordinator.
+func (b *box) export(maxSeries int) {
+	o := b.broker.o
+	dial := func(context.Context, *metadata.Listener) (net.Conn, error) {
+		return nil, errors.New("the box has no other broker")
+	}
+	e := exporter.New(exporter.Options{
+		NodeID: o.NodeID, Image: b.ctl.Image, Replicas: o.Replicas, Groups: o.Groups, MaxSeries: maxSeries,
+		Peers: peeroffsets.New(o.NodeID, "", nil, dial, o.Logger),
+	})
+	b.t.Cleanup(e.Close)
+	o.Registerer.MustRegister(e)
+}
 
 // scrape returns the series whose names begin so, each as in the text format, sorted.
 func (b *box) scrape(prefixes ...string) (list []string) {
@@ -39,6 +60,7 @@ func (b *box) scrape(prefixes ...string) (list []string) {
 // TestKafkaExporter: kafka_exporter's names, labels and values, each series from the broker that it is for.
 func TestKafkaExporter(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
+		b.export(1000)
 		x := b.topicOf("x", 2)
 		b.groupTopic()
 		c := b.dial()
@@ -125,9 +147,10 @@ func wantSeries(t *testing.T, got []string, want string) {
 	}
 }
 
-// TestKafkaExporterIsBounded: topics and groups beyond the limit are left out whole, and it can be switched off.
+// TestKafkaExporterIsBounded: topics and groups beyond the limit are left out whole.
 func TestKafkaExporterIsBounded(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
+		b.export(20)
 		b.topic("x", 2)
 		b.groupTopic() // its 36 series do not fit; x has 15
 		c := b.dial()
@@ -154,16 +177,13 @@ func TestKafkaExporterIsBounded(t *testing.T) {
 chronik_kafka_exporter_left_out{what="groups"} 8
 chronik_kafka_exporter_left_out{what="topics"} 1`)
 		wantEqual(t, "the next scrape", b.scrape("kafka_topic", "kafka_consumergroup"), series)
-	}, func(b *box) { b.set.KafkaSeries = 20 })
-	inBox(t, func(t *testing.T, b *box) {
-		b.topic("x", 2)
-		wantEqual(t, "switched off", len(b.scrape("kafka_", "chronik_kafka_exporter")), 0)
-	}, func(b *box) { b.set.KafkaSeries = 0 })
+	})
 }
 
 // TestKafkaExporterWhileAShardIsStuck: a scrape goes on without the groups of a shard that does not answer.
 func TestKafkaExporterWhileAShardIsStuck(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
+		b.export(1000)
 		b.topic("x", 2)
 		b.groupTopic()
 		c := b.dial()
@@ -185,6 +205,7 @@ func TestKafkaExporterWhileAShardIsStuck(t *testing.T) {
 // TestKafkaExporterWithoutACoordinator: where the state of groups cannot be read, an alert can fire though their lag has no series.
 func TestKafkaExporterWithoutACoordinator(t *testing.T) {
 	besideDamage(t, func(t *testing.T, b *box) {
+		b.export(1000)
 		time.Sleep(time.Second)
 		wantEqual(t, "groups", b.scrape("kafka_consumergroup_members", "chronik_consumergroup_shards_unknown"),
 			[]string{"chronik_consumergroup_shards_unknown{} 1", `kafka_consumergroup_members{consumergroup="h"} 0`})

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"github.com/chronik-stream/chronik/internal/admin/exporter"
+	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
+)
+
+// newExporter creates the metrics of topics and consumer groups, and registers them unless they are disabled.
+func (n *Node) newExporter() *exporter.Exporter {
+	e := exporter.New(exporter.Options{
+		NodeID:    n.cfg.NodeID,
+		Image:     n.cluster.Image,
+		Replicas:  n.replicas,
+		Groups:    n.groups,
+		Peers:     peeroffsets.New(n.cfg.NodeID, n.cfg.InterBroker().Name, n.askHighWatermarks, n.dialBroker, n.loggers.Logger("broker")),
+		MaxSeries: int(n.cfg.MetricsKafkaSeries),
+	})
+	if n.cfg.MetricsKafkaSeries > 0 {
+		n.env.Registry.MustRegister(e)
+	}
+	return e
+}
