@@ -1,5 +1,3 @@
-//go:build invariant
-
 package replication
 
 import (
@@ -49,6 +47,12 @@ func onThreeNodes(t *testing.T, o testcluster.Options, test func(t *testing.T, c
 		c.admin = kadm.NewClient(c.kafka)
 		test(t, c)
 	})
+}
+
+func needsGroups(t *testing.T) {
+	if !testcluster.GroupsInFakeTime {
+		t.Skip("consumer groups in fake time need -tags synctests")
+	}
 }
 
 func (c *clientCluster) must(err error) {
@@ -164,6 +168,7 @@ func TestClientsAfterAnElection(t *testing.T) {
 
 // Below the min ISR a group goes on reading, and only its commits are refused. Clients see which replicas are eligible to lead.
 func TestGroupBelowTheMinISR(t *testing.T) {
+	needsGroups(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
 		c.topic("t")
 		compact, three := "compact", "3"
@@ -247,6 +252,7 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 
 // Two of three nodes are down, so that nothing can be committed. Groups are read nevertheless, and their members stay when the nodes return.
 func TestGroupWithoutAMajority(t *testing.T) {
+	needsGroups(t)
 	skipShort(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
 		c.topic("t")

@@ -1,5 +1,3 @@
-//go:build invariant
-
 // Package replication runs whole nodes in fake time whose partitions have several replicas.
 package replication
 

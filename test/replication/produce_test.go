@@ -1,5 +1,3 @@
-//go:build invariant
-
 package replication
 
 import (
