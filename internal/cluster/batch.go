@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 
+	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/controller"
@@ -23,6 +25,7 @@ const (
 
 // batch is the content of one entry.
 type batch struct {
+	members raft.Configuration
 	jobs    []decided
 	records []*metadatav1.Record
 	bytes   int
@@ -42,7 +45,7 @@ type decided struct {
 // gather decides queued commands, urgent ones first, until one entry is full. The command that
 // the entry before had no room for comes before all others: the next entry may be no emptier.
 func (l *loop) gather(lead *leadership) *batch {
-	b := &batch{}
+	b := &batch{members: lead.inst.raft.GetConfiguration().Configuration()}
 	draft := metadata.NewDraft(lead.inst.fsm.image.Load())
 	env := l.env()
 	env.Absent = l.absent(draft.Image())
@@ -72,6 +75,11 @@ func (l *loop) gather(lead *leadership) *batch {
 // decide adds a job to a batch. It returns false if the job's records have no room there: then the
 // job has to be decided again for the next entry, on a newer image.
 func (l *loop) decide(b *batch, draft *metadata.Draft, env controller.Env, j *job) bool {
+	if node := entering(j.cmd); node != 0 && serverOf(b.members, node) == nil {
+		// The loop changes the members too, so this command is decided either before a removal or after it.
+		b.add(j, nil, 0, &clusterv1.Answer{Code: int32(metadata.CodeBrokerIDNotRegistered), Message: "this node was removed from the cluster"})
+		return true
+	}
 	l.sessions.fillSessionAlive(j.cmd)
 	client := l.o.Quotas.Client(nil, j.cmd.GetClient().GetUser(), j.cmd.GetClient().GetClientId())
 	env.Mutations = mutations(client, j.cmd)
@@ -89,6 +97,11 @@ func (l *loop) decide(b *batch, draft *metadata.Draft, env controller.Env, j *jo
 	draft.Apply(records)
 	b.add(j, records, size, answer)
 	return true
+}
+
+// entering returns the node that a command registers or unfences; 0 for other commands.
+func entering(cmd *clusterv1.Command) int32 {
+	return cmp.Or(cmd.GetRegisterBroker().GetRequest().GetNodeId(), cmd.GetUnfenceBroker().GetBrokerId())
 }
 
 // fits reports whether an entry of at most limit bytes has room for the records of one more job.

@@ -189,9 +189,6 @@ func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
 // this node, which founds the same cluster. That is safe: a pristine node has never voted.
 func (b *bootstrap) join(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	founders := foundingSet(h.GetFoundingSet())
-	if id := clusterID(founders); id != h.GetClusterId() {
-		return nil, fatalf(ReasonFounders, "node %d says that it belongs to the cluster %s, but its founders make the cluster %s", h.GetNodeId(), h.GetClusterId(), id)
-	}
 	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.node })
 	switch {
 	case at < 0:
@@ -202,6 +199,9 @@ func (b *bootstrap) join(h *clusterv1.Hello) ([]metadata.Founder, error) {
 		return nil, fatalf(ReasonNotMember, "node %d founded the cluster %s with the data directory %s, and this one is %s, which is empty: "+
 			"if the volume is not mounted, mount it; if the disk is lost for good, start the node with --replace-disk",
 			b.node, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.directory))
+	}
+	if id := clusterID(founders); id != h.GetClusterId() {
+		return nil, fatalf(ReasonFounders, "node %d says that it belongs to the cluster %s, but its founders make the cluster %s", h.GetNodeId(), h.GetClusterId(), id)
 	}
 	return founders, nil
 }

@@ -52,6 +52,9 @@ type Cluster struct {
 
 	foreign foreignPeers
 
+	location  atomic.Pointer[location] // nil before locate, and without a Raft port
+	relocated chan struct{}            // one token: location is to be saved
+
 	admission admission
 	leaving   map[int32]time.Time // when nodes gave back their votes; guarded by admission
 
@@ -83,7 +86,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		o: o, log: o.Logger, m: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
 		began: time.Now(), images: newImages(), queue: newQueue(), leader: newLeaderView(), seq: newSequences(),
-		admission: make(admission, 1), leaving: map[int32]time.Time{}, formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
+		relocated: make(chan struct{}, 1), admission: make(admission, 1), leaving: map[int32]time.Time{}, formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
 		transportMetrics: raftrpc.NewMetrics(o.Registerer), storeMetrics: raftstore.NewMetrics(o.Registerer),
 	}
 	c.runCtx, c.endRun = context.WithCancel(context.Background())
@@ -194,6 +197,9 @@ func (c *Cluster) Run(ctx context.Context) error {
 		}
 	}
 	defer c.endRun()
+	if err := c.checkMark(); err != nil {
+		return errors.Join(err, c.Close())
+	}
 	// The port must outlive everything that answers on it, and the publisher everything
 	// that publishes, so both have a context of their own and end last.
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -303,6 +309,9 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	if err := c.form(ctx); err != nil {
 		return err
 	}
+	if err := c.locate(ctx); err != nil {
+		return err
+	}
 	raftCtx, stopRaft := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRaft()
 	coreCtx, stopCore := context.WithCancel(context.WithoutCancel(ctx))
@@ -331,6 +340,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 		}
 	})
 	parts.Go(func() { c.introduce(ctx) })
+	parts.Go(func() { c.keepNotes(ctx) })
 	parts.Go(func() { c.watchOwnDivergence(ctx) })
 	parts.Go(func() { c.watchPeers(ctx) })
 	parts.Go(func() { c.watchVoters(ctx) })
@@ -359,7 +369,7 @@ func (c *Cluster) watchOwnDivergence(ctx context.Context) {
 func (c *Cluster) newFSM() *fsm {
 	f := newFSM(c.images, c.m, c.fail)
 	f.check = func(img *metadata.Image) error {
-		if own, theirs := c.ClusterID(), img.ClusterID(); theirs != "" && theirs != own {
+		if own, theirs := c.ClusterID(), img.ClusterID(); theirs != "" && theirs != own && !slices.Contains(c.identity().ForkedFrom, theirs) {
 			return fatalf(ReasonNotMember, "the metadata log is that of the cluster %s, and meta.properties of this directory says %s: "+
 				"files of two nodes were mixed; restore the directory as a whole", theirs, own)
 		}
@@ -425,9 +435,9 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 		}
 		c.logBrokerChanges(from, img)
 	}
-	entries := make(map[int32]rpc.Entry)
+	entries := make(map[int32]rpc.Registration)
 	for _, b := range img.Brokers() {
-		e := rpc.Entry{Address: b.RaftAddr}
+		e := rpc.Registration{Entry: rpc.Entry{Address: b.RaftAddr}, Incarnation: b.Incarnation, Epoch: b.Epoch}
 		if len(b.Directories) == 1 {
 			e.Directory = b.Directories[0]
 		}

@@ -39,6 +39,7 @@ type world struct {
 type node struct {
 	w         *world
 	id        int32
+	name      string // of its host
 	directory [16]byte
 	peers     []int32
 	fs        *vfs.Mem
@@ -93,7 +94,7 @@ func bubble(t *testing.T, ids []int32, f func(t *testing.T, w *world)) {
 }
 
 func (w *world) newNode(id int32, founders []int32) *node {
-	n := &node{w: w, id: id, fs: vfs.NewMem(), disk: raftstore.NewMemory()}
+	n := &node{w: w, id: id, name: hostName(id), fs: vfs.NewMem(), disk: raftstore.NewMemory()}
 	n.directory = [16]byte{0: 0xd1, 14: byte(id), 15: 1}
 	if err := errors.Join(n.fs.MkdirAll("data"), n.fs.SyncDir(".")); err != nil {
 		w.t.Fatal(err)
@@ -124,7 +125,7 @@ func (n *node) options() Options {
 			n.identity = id
 			return nil
 		},
-		RaftAddr: hostName(n.id) + ":5001", RaftListen: "0.0.0.0:5001", Network: n.w.net.Host(hostName(n.id)),
+		RaftAddr: n.name + ":5001", RaftListen: "0.0.0.0:5001", Network: n.w.net.Host(n.name),
 		FS: n.fs, Path: "data/__raft_metadata-0", OpenStores: n.disk.Open,
 		Logger:     slog.New(&handler{j: n.w.log, node: n.id}),
 		Registerer: prometheus.NewRegistry(),
@@ -155,7 +156,7 @@ func (n *node) start() {
 	n.broker.Go(func() {
 		_, err := c.Register(ctx, Broker{
 			Directories:   [][16]byte{n.directory},
-			Listeners:     []metadata.Listener{{Name: "PLAINTEXT", Host: hostName(n.id), Port: 9092}},
+			Listeners:     []metadata.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092}},
 			PreviousEpoch: -1,
 		})
 		if err == nil {
@@ -169,7 +170,7 @@ func (n *node) startRaft() {
 	t := n.w.t
 	t.Helper()
 	n.starts++
-	n.host = n.w.net.Host(hostName(n.id))
+	n.host = n.w.net.Host(n.name)
 	n.host.Up()
 	c, err := New(n.options())
 	if err != nil {

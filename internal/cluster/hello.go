@@ -36,6 +36,7 @@ func (c *Cluster) handshake(ctx context.Context, id int32) (*clusterv1.Hello, er
 		err = fmt.Errorf("node %d introduces itself as node %d", id, h.GetNodeId())
 	}
 	if err != nil {
+		c.checkDuplicate(err)
 		return nil, err
 	}
 	c.noteHello(h)
@@ -61,7 +62,7 @@ func (c *Cluster) noteHello(h *clusterv1.Hello) {
 
 // learnAddress enters the sender of a Hello into the address book. A sender that belongs
 // to another cluster, or that runs on another data directory than the known node of that
-// id, is left out: it must not take the real node's place.
+// id, is left out: it must not take the real node's place. Package rpc has refused a second process on the same directory.
 func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	e := rpc.Entry{Address: h.GetRaftAddress()}
 	copy(e.Directory[:], h.GetDirectoryId())
@@ -77,8 +78,10 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 			"a volume that is not mounted, or two processes with one --node-id", "node", c.o.NodeID, "peer", h.GetNodeId(),
 			"its_directory", rpc.FormatUUID(e.Directory), "known", rpc.FormatUUID(want))
 	default:
-		c.book.SetHandshake(h.GetNodeId(), e)
-		c.peers.ForgetRefusal(h.GetNodeId())
+		if h.GetClusterId() == own {
+			c.noteMemberAt(rpc.Endpoint{Node: h.GetNodeId(), Address: e.Address})
+		}
+		c.peers.NoteHandshake(h.GetNodeId(), e)
 		c.compareRights(h)
 	}
 }

@@ -148,7 +148,7 @@ func (c *Cluster) meet(ctx context.Context, address string) (*clusterv1.Hello, e
 
 // becomeMember stores that this node belongs to a cluster.
 func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
-	id := Identity{ClusterID: r.GetClusterId(), Generation: r.GetGeneration(), Joined: true, Founders: foundingSet(r.GetFounders())}
+	id := Identity{ClusterID: r.GetClusterId(), Generation: r.GetGeneration(), Joined: true, Founders: foundingSet(r.GetFounders()), ForkedFrom: r.GetForkedFrom()}
 	for _, m := range r.GetMembers() {
 		c.book.AddPeer(m.GetNodeId(), m.GetRaftAddress())
 	}

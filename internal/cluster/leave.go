@@ -98,12 +98,31 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 	}
 	if neverServed {
 		a = &clusterv1.Answer{}
+	} else if err := c.fenceRemoved(ctx, node); err != nil {
+		return nil, err
 	} else if a, err = unregister(false); err != nil || a.GetCode() != 0 {
 		return a, err
 	}
 	delete(c.leaving, node) // it may join again
 	c.log.Info("A node was removed from the cluster", "node", node)
 	return a, nil
+}
+
+// fenceRemoved fences a broker that is no member any more. It may have returned between the check that it is dead
+// and its removal; since the removal it can neither register nor be unfenced.
+func (c *Cluster) fenceRemoved(ctx context.Context, node int32) error {
+	img := c.ctl.image()
+	if img == nil {
+		return errNotController
+	}
+	b := img.Broker(node)
+	if b == nil || b.Fenced {
+		return nil
+	}
+	_, err := c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
+		FenceBroker: &clusterv1.FenceBroker{BrokerId: node, BrokerEpoch: b.Epoch},
+	}})
+	return err
 }
 
 func refusal(format string, args ...any) *clusterv1.Answer {

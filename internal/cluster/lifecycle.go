@@ -88,6 +88,8 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 				return nil, fatalf(ReasonDuplicate, "after %s: %s", l.c.o.Timing.Registration, r.GetMessage())
 			}
 			err = errors.New(r.GetMessage())
+		case err == nil && code == metadata.CodeBrokerIDNotRegistered:
+			return nil, l.errRemoved()
 		case err == nil && code != metadata.CodeNotController && code != metadata.CodeRequestTimedOut:
 			return nil, fatalf(ReasonNotMember, "the controller refuses this broker's registration: %s", r.GetMessage())
 		case err == nil:
@@ -262,12 +264,7 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; "+
 			"two processes use one --node-id: stop one", l.c.o.NodeID, l.epoch.Load(), r.GetMessage())
 	case metadata.CodeBrokerIDNotRegistered:
-		leader, _, _ := l.c.leader.get()
-		addresses, err := l.c.book.Addresses(leader)
-		if err != nil {
-			addresses = []string{"a node of the cluster"}
-		}
-		return l.c.errRemoved(addresses[0], nil)
+		return l.errRemoved()
 	default:
 		return status.Errorf(codes.Internal, "heartbeat refused with code %d: %s", r.GetCode(), r.GetMessage())
 	}
@@ -275,6 +272,16 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 		l.shutdownOnce.Do(func() { close(l.mayShutdown) })
 	}
 	return nil
+}
+
+// errRemoved is the error with which this node exits when the controller says that it was removed.
+func (l *lifecycle) errRemoved() error {
+	leader, _, _ := l.c.leader.get()
+	addresses, err := l.c.book.Addresses(leader)
+	if err != nil {
+		addresses = []string{"a node of the cluster"}
+	}
+	return l.c.errRemoved(addresses[0], nil)
 }
 
 // goodbye sends the last heartbeat, which says that none follows, if ctx leaves time for it.

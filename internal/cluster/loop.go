@@ -238,8 +238,8 @@ func (l *loop) activate(lead *leadership) bool {
 	img := lead.inst.fsm.image.Load()
 	env := l.env()
 	var records []*metadatav1.Record
-	if id := l.identity(); img.ClusterID() == "" {
-		form := &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: founderMessages(id.Founders)}
+	if id := l.identity(); img.ClusterID() != id.ClusterID { // it has none, or that of the cluster it was forked from
+		form := &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: founderMessages(id.Founders), ForkedFrom: img.ClusterID()}
 		recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
 		if ans.GetCode() != 0 {
 			l.log.Error("The cluster cannot be formed", "error", ans.GetMessage())

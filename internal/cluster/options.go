@@ -39,6 +39,8 @@ type Identity struct {
 	Generation uint64
 	// Joined: the node was added to the cluster with its data directory, and did not found it.
 	Joined bool
+	// ForkedFrom are the ids that the cluster had before it was forked. Early entries of the metadata log carry them.
+	ForkedFrom []string
 }
 
 // Health is the state that the broker's heartbeats report. A heartbeat that is sent

@@ -79,7 +79,7 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the metadata log: %w", err)
 	}
-	s := &Survivor{Node: meta.NodeID, Image: metadata.Empty(), o: o, meta: meta, stores: stores}
+	s := &Survivor{Node: meta.NodeID, o: o, meta: meta, stores: stores}
 	if err := s.read(); err != nil {
 		return nil, errors.Join(err, stores.Close())
 	}
@@ -88,23 +88,12 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 
 // read goes through the newest snapshot that is whole, and all entries after it.
 func (s *Survivor) read() error {
-	list, err := s.stores.Snapshots.List()
+	image, snapshot, err := newestSnapshot(s.stores)
 	if err != nil {
-		return fmt.Errorf("list the snapshots of the metadata log: %w", err)
+		return err
 	}
-	var members raft.Configuration
-	for _, m := range list {
-		_, content, err := s.stores.Snapshots.Open(m.ID)
-		if err != nil {
-			continue // Raft takes the next one too
-		}
-		s.Image, err = metadata.ReadSnapshot(content)
-		if err = errors.Join(err, content.Close()); err != nil {
-			return fmt.Errorf("a snapshot of the metadata log: %w", err)
-		}
-		members, s.LastTerm, s.LastIndex = m.Configuration, m.Term, m.Index
-		break
-	}
+	members := snapshot.Configuration
+	s.Image, s.LastTerm, s.LastIndex = image, snapshot.Term, snapshot.Index
 	last, err := s.stores.Log.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read the metadata log: %w", err)
@@ -129,6 +118,26 @@ func (s *Survivor) read() error {
 		}
 	}
 	return s.takeMembers(members)
+}
+
+// newestSnapshot reads the newest snapshot that is whole. Without one, and after an error, the image is empty.
+func newestSnapshot(stores *raftstore.Stores) (*metadata.Image, raft.SnapshotMeta, error) {
+	list, err := stores.Snapshots.List()
+	if err != nil {
+		return metadata.Empty(), raft.SnapshotMeta{}, fmt.Errorf("list the snapshots of the metadata log: %w", err)
+	}
+	for _, m := range list {
+		_, content, err := stores.Snapshots.Open(m.ID)
+		if err != nil {
+			continue // Raft takes the next one too
+		}
+		image, err := metadata.ReadSnapshot(content)
+		if err = errors.Join(err, content.Close()); err != nil {
+			return metadata.Empty(), raft.SnapshotMeta{}, fmt.Errorf("a snapshot of the metadata log: %w", err)
+		}
+		return image, *m, nil
+	}
+	return metadata.Empty(), raft.SnapshotMeta{}, nil
 }
 
 // takeMembers finds this node among the members.

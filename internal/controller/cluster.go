@@ -16,6 +16,8 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "a cluster cannot be formed without an id")
 	case id == c.GetClusterId():
 		return d.ok(), nil
+	case id != "" && id == c.GetForkedFrom():
+		return d.forkCluster(c.GetClusterId()), nil
 	case id != "":
 		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID, "this is the cluster %q; it cannot become %q", id, c.GetClusterId())
 	}
@@ -33,6 +35,22 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 		d.setLevel(f.Name, f.Max)
 	}
 	return d.ok(), nil
+}
+
+// forkCluster gives a copy of a cluster its own id. It fences all brokers, because their registrations are those
+// of the original: clients must not be sent there. repairPartitions makes the elections that follow.
+func (d *decision) forkCluster(id string) *clusterv1.Answer {
+	formed := &metadatav1.ClusterFormed{ClusterId: id, Generation: d.img.Generation()}
+	for _, f := range d.img.Founders() {
+		formed.Founders = append(formed.Founders, &clusterv1.Founder{NodeId: f.Node, DirectoryId: f.Directory[:]})
+	}
+	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: formed}})
+	for _, b := range d.img.Brokers() {
+		if !b.Fenced {
+			d.emit(fenceRecord(b.ID, true))
+		}
+	}
+	return d.ok()
 }
 
 // activateController records the controller of a new term.

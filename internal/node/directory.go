@@ -121,7 +121,7 @@ func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 
 // identity returns the cluster that the directory belongs to.
 func (d *dataDirectory) identity() cluster.Identity {
-	id := cluster.Identity{ClusterID: d.meta.ClusterID, Joined: d.meta.Joined, Generation: d.meta.Generation}
+	id := cluster.Identity{ClusterID: d.meta.ClusterID, Joined: d.meta.Joined, Generation: d.meta.Generation, ForkedFrom: d.meta.ForkedFrom}
 	for _, f := range d.meta.Founders {
 		id.Founders = append(id.Founders, metadata.Founder{Node: f.NodeID, Directory: f.DirectoryID})
 	}
@@ -132,7 +132,7 @@ func (d *dataDirectory) identity() cluster.Identity {
 // cluster is formed, by one goroutine.
 func (d *dataDirectory) saveIdentity(id cluster.Identity) error {
 	meta := d.meta
-	meta.ClusterID, meta.Joined, meta.Generation = id.ClusterID, id.Joined, id.Generation
+	meta.ClusterID, meta.Joined, meta.Generation, meta.ForkedFrom = id.ClusterID, id.Joined, id.Generation, id.ForkedFrom
 	meta.Founders = nil
 	for _, f := range id.Founders {
 		meta.Founders = append(meta.Founders, datadir.Founder{NodeID: f.Node, DirectoryID: f.Directory})

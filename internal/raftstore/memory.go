@@ -68,6 +68,15 @@ func (m *Memory) Load(path string) error {
 	})
 }
 
+// Clone returns a copy of the disk, as a snapshot of its volume has it.
+func (m *Memory) Clone() *Memory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := NewMemory()
+	c.entries, c.values = maps.Clone(m.entries), maps.Clone(m.values)
+	return c
+}
+
 // Open is an Opener. As with a file, only one store can be open at a time.
 func (m *Memory) Open(o Options) (*Stores, error) {
 	o = o.withDefaults()

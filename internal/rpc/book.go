@@ -16,6 +16,19 @@ type Entry struct {
 	Address   string
 }
 
+// Registration is a broker's registration in the metadata image.
+type Registration struct {
+	Entry
+	Incarnation [16]byte // of the process that has registered
+	Epoch       int64
+}
+
+// Endpoint is an address of a node.
+type Endpoint struct {
+	Node    int32  `json:"node"`
+	Address string `json:"address"`
+}
+
 // Book is the address book of a node. It also holds the node's own identity.
 //
 // An address comes from one of three sources: a handshake, a registration, or --peers, in this
@@ -25,12 +38,13 @@ type Entry struct {
 type Book struct {
 	mu         sync.Mutex
 	self       Identity
-	peers      map[int32]string   // --peers
-	registered map[int32]Entry    // from the image
-	logged     map[int32]string   // addresses from the metadata log, as long as the image may lack them
-	handshakes map[int32]Entry    // from handshakes, whatever directory they showed
-	members    map[int32][16]byte // the Raft configuration
-	told       map[int32]string   // addresses that another member has in its image, for a node that finds nobody
+	peers      map[int32]string       // --peers
+	registered map[int32]Registration // from the image
+	logged     map[int32]string       // addresses from the metadata log, as long as the image may lack them
+	handshakes map[int32]Entry        // from handshakes, whatever directory they showed
+	members    map[int32][16]byte     // the Raft configuration
+	told       map[int32]string       // addresses that another member has in its image, for a node that finds nobody
+	excluded   []Endpoint             // not dialled, unless --peers or a handshake names them
 
 	newcomers    map[int32][]string // hosts of nodes that may join or move, by the configuration
 	vouched      map[int32][]string // hosts by which other members know nodes
@@ -43,7 +57,7 @@ func NewBook(self Identity) *Book {
 	b := &Book{
 		self:       self,
 		peers:      map[int32]string{},
-		registered: map[int32]Entry{},
+		registered: map[int32]Registration{},
 		handshakes: map[int32]Entry{},
 		members:    map[int32][16]byte{},
 		vouched:    map[int32][]string{},
@@ -154,13 +168,21 @@ func (b *Book) SetTold(addresses map[int32]string) {
 	b.told = addresses
 }
 
-// SetRegistered sets the registrations in the metadata image. A registration that has changed
+// SetExcluded sets addresses that the metadata may name, and that belong to another cluster: the one that this
+// node's data directory was copied from.
+func (b *Book) SetExcluded(endpoints []Endpoint) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.excluded = endpoints
+}
+
+// SetRegistered sets the registrations in the metadata image. A registered address or directory that has changed
 // replaces the address from an earlier handshake.
-func (b *Book) SetRegistered(entries map[int32]Entry) {
+func (b *Book) SetRegistered(entries map[int32]Registration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id, e := range entries {
-		if b.registered[id] != e {
+		if b.registered[id].Entry != e.Entry {
 			delete(b.handshakes, id)
 		}
 	}
@@ -171,6 +193,24 @@ func (b *Book) SetRegistered(entries map[int32]Entry) {
 	}
 	b.registered = maps.Clone(entries)
 	b.hostsVersion.Add(1)
+}
+
+// epochOf returns the broker epoch of a process, or 0 if it is not the registered one of its node.
+func (b *Book) epochOf(who Identity) int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if r := b.registered[who.NodeID]; r.Incarnation == who.Incarnation {
+		return r.Epoch
+	}
+	return 0
+}
+
+// isMember reports whether a process belongs to this node's cluster, and runs on its node's known directory.
+func (b *Book) isMember(who Identity) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	directory, known := b.directory(who.NodeID)
+	return known && directory == who.DirectoryID && who.ClusterID != "" && who.ClusterID == b.self.ClusterID
 }
 
 // SetHandshake notes the address and the directory of a node's last handshake. If the directory
@@ -223,10 +263,15 @@ func (b *Book) Addresses(id int32) ([]string, error) {
 	if e, ok := b.handshakes[id]; ok && (!known || e.Directory == want) {
 		add(e.Address)
 	}
-	add(b.logged[id])
-	add(b.registered[id].Address)
+	addStored := func(a string) {
+		if !slices.Contains(b.excluded, Endpoint{id, a}) {
+			add(a)
+		}
+	}
+	addStored(b.logged[id])
+	addStored(b.registered[id].Address)
 	add(b.peers[id])
-	add(b.told[id])
+	addStored(b.told[id])
 	if len(all) == 0 {
 		return nil, fmt.Errorf("no address of node %d is known: it is neither in --peers nor registered, and has not introduced itself", id)
 	}

@@ -22,13 +22,13 @@ func TestAddressesInTheirOrder(t *testing.T) {
 	check("nothing known")
 	b.SetPeers(map[int32]string{2: "flag:1"})
 	check("from --peers", "flag:1")
-	b.SetRegistered(map[int32]Entry{2: {dir(2), "registered:1"}})
+	b.SetRegistered(map[int32]Registration{2: {Entry: Entry{dir(2), "registered:1"}}})
 	check("registered", "registered:1", "flag:1")
 	b.SetHandshake(2, Entry{dir(2), "met:1"})
 	check("met", "met:1", "registered:1", "flag:1")
-	b.SetRegistered(map[int32]Entry{2: {dir(2), "registered:1"}})
+	b.SetRegistered(map[int32]Registration{2: {Entry: Entry{dir(2), "registered:1"}}})
 	check("the same registration again", "met:1", "registered:1", "flag:1")
-	b.SetRegistered(map[int32]Entry{2: {dir(2), "registered:2"}})
+	b.SetRegistered(map[int32]Registration{2: {Entry: Entry{dir(2), "registered:2"}}})
 	check("a newer registration", "registered:2", "flag:1")
 	b.SetHandshake(2, Entry{dir(9), "impostor:1"})
 	check("met on another directory", "registered:2", "flag:1")
@@ -54,9 +54,9 @@ func TestAddressesInTheirOrder(t *testing.T) {
 // Whoever had the place of a node before its disk was replaced may come back, and is to be told so. A node that has moved with its disk is one and the same.
 func TestHostsThatNodesHaveLeft(t *testing.T) {
 	b := NewBook(identity(1))
-	b.SetRegistered(map[int32]Entry{2: {dir(2), "lost:1"}})
-	b.SetRegistered(map[int32]Entry{2: {dir(9), "replaced:1"}})
-	b.SetRegistered(map[int32]Entry{2: {dir(9), "moved:1"}})
+	b.SetRegistered(map[int32]Registration{2: {Entry: Entry{dir(2), "lost:1"}}})
+	b.SetRegistered(map[int32]Registration{2: {Entry: Entry{dir(9), "replaced:1"}}})
+	b.SetRegistered(map[int32]Registration{2: {Entry: Entry{dir(9), "moved:1"}}})
 	if now, all := b.hosts(2, false), b.hosts(2, true); !slices.Equal(now, []string{"moved"}) || !slices.Equal(all, []string{"moved", "lost"}) {
 		t.Errorf("%v, and with those that were left %v", now, all)
 	}

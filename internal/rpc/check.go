@@ -19,6 +19,11 @@ func isHandshake(method string) bool {
 	return method == clusterv1.Cluster_Handshake_FullMethodName
 }
 
+// isIdentify reports whether a method only asks who listens. It is checked like a handshake.
+func isIdentify(method string) bool {
+	return method == clusterv1.Cluster_Identify_FullMethodName
+}
+
 // fromAnyDirectory reports whether a node may make a call from another directory than the one it is known by. A node that wants to join may. So may a
 // Raft leader: it was elected by others, and its entries can be the first to say that its disk was replaced. Who asks for votes may not.
 func fromAnyDirectory(method string) bool {
@@ -75,9 +80,9 @@ func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 		return c, nil
 	case first(md, keyToNode) != strconv.Itoa(int(self.NodeID)):
 		return c, refuse(id.NodeID, raftv1.Refusal_REASON_WRONG_NODE, fmt.Sprintf("node %d", self.NodeID), "node "+first(md, keyToNode))
-	case isHandshake(method):
+	case isHandshake(method), isIdentify(method):
 		return c, nil
-	case id.ClusterID != "" && self.ClusterID != "" && id.ClusterID != self.ClusterID:
+	case self.foreign(id):
 		return c, refuse(id.NodeID, raftv1.Refusal_REASON_WRONG_CLUSTER, self.ClusterID, id.ClusterID)
 	}
 	if want, known := b.Directory(id.NodeID); known && want != id.DirectoryID && !fromAnyDirectory(method) {

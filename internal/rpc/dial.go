@@ -25,7 +25,10 @@ const (
 
 // dial makes the next connection of the link's gRPC client.
 func (l *link) dial(ctx context.Context, _ string) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	l.mu.Lock()
+	l.abortDial = cancel
 	if l.unconfirmed {
 		l.routes.fail(l.dialled)
 		l.unconfirmed = false
@@ -60,6 +63,23 @@ func (l *link) dialRoute(ctx context.Context) (net.Conn, attempt, error) {
 		return nil, attempt{}, err
 	}
 	return c, attempt{by, c.RemoteAddr().String(), names[0]}, nil
+}
+
+// moved makes the link dial the node's new address without waiting for the old ones: their names may take long
+// not to resolve.
+func (l *link) moved() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.abortDial != nil {
+		l.abortDial()
+	}
+}
+
+// remote returns the IP address and port to which the gRPC client is connected.
+func (l *link) remote() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.dialled.remote
 }
 
 // confirmRoute records that the node has responded on the connection of the gRPC client.

@@ -9,7 +9,8 @@
 //
 // With Security the connections have TLS, and each is held to the node that its certificate proves (secure.go).
 //
-// Peers also notices when the process of another node has ended (process.go).
+// Peers also notices when the process of another node has ended (process.go), and keeps a process on a copy of a
+// data directory from displacing the node that is alive (duplicates.go).
 //
 // Listen binds the port, Server.Run serves it and returns when every handler has ended.
 // Peers dials at the first call to a node. The goroutines of the connections are gRPC's,

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -33,6 +34,23 @@ type Identity struct {
 	DirectoryID [16]byte // made once per data directory
 	Incarnation [16]byte // made once per start of the process
 	Generation  uint64   // of the cluster; it rises when the cluster is recovered without a lost majority
+}
+
+// foreign reports whether two identities belong to different clusters. A node without a cluster is not foreign.
+func (id Identity) foreign(other Identity) bool {
+	return id.ClusterID != "" && other.ClusterID != "" && id.ClusterID != other.ClusterID
+}
+
+// duplicates reports whether two identities are different processes on copies of one data directory.
+func (id Identity) duplicates(other Identity) bool {
+	return id.ClusterID == other.ClusterID && id.NodeID == other.NodeID && id.DirectoryID == other.DirectoryID &&
+		id.Incarnation != other.Incarnation
+}
+
+// isCaller reports whether the incoming call of ctx comes from this very process.
+func (id Identity) isCaller(ctx context.Context) bool {
+	md, _ := metadata.FromIncomingContext(ctx)
+	return first(md, keyIncarnation) == FormatUUID(id.Incarnation)
 }
 
 // FormatUUID writes an id in the usual form, 8-4-4-4-12 hexadecimal digits.

@@ -26,14 +26,7 @@ func (p *Peers) Meet(ctx context.Context, address string, hello *clusterv1.Hello
 		shown.Store(c)
 		return p.o.Security.verifyHost(c, host)
 	}
-	cc, err := grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return p.open(ctx, address, nil, verify)
-		}),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialTimeout}),
-		grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
-	)
+	cc, err := p.temporaryClient(address, verify)
 	if err != nil {
 		return nil, err
 	}
@@ -49,4 +42,16 @@ func (p *Peers) Meet(ctx context.Context, address string, hello *clusterv1.Hello
 		}
 	}
 	return h, err
+}
+
+// temporaryClient returns a gRPC client for an address, apart from the links. The caller closes it.
+func (p *Peers) temporaryClient(address string, verify func(*x509.Certificate) error) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+address,
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			return p.open(ctx, address, nil, verify)
+		}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialTimeout}),
+		grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
+	)
 }

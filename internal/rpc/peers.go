@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -90,8 +91,14 @@ func (p *Peers) NoteAlive(id int32) {
 	p.each(id, (*link).hurry)
 }
 
-// ForgetRefusal allows calls to a node again that has refused this one. It is called after a new handshake.
-func (p *Peers) ForgetRefusal(id int32) {
+// NoteHandshake enters the result of a handshake into the book. If the node has refused this one, it may be called
+// again immediately.
+func (p *Peers) NoteHandshake(id int32, e Entry) {
+	known, _ := p.o.Book.Addresses(id)
+	p.o.Book.SetHandshake(id, e)
+	if !slices.Contains(known, e.Address) {
+		p.each(id, (*link).moved)
+	}
 	p.each(id, (*link).clearRefusal)
 }
 
@@ -147,11 +154,12 @@ type link struct {
 
 	mu           sync.Mutex
 	cc           *grpc.ClientConn
-	dialled      attempt   // the last connection of cc
-	unconfirmed  bool      // the node has not responded on it
-	anonymous    int       // calls in a row that failed on an established connection, without an identity in the response
-	hurried      time.Time // when a call from the node last cut the backoff short
-	deadlines    int       // calls in a row without an answer, on an established connection
+	abortDial    context.CancelFunc // ends the last dial of cc, if it is still running
+	dialled      attempt            // the last connection of cc
+	unconfirmed  bool               // the node has not responded on it
+	anonymous    int                // calls in a row that failed on an established connection, without an identity in the response
+	hurried      time.Time          // when a call from the node last cut the backoff short
+	deadlines    int                // calls in a row without an answer, on an established connection
 	lastDeadline time.Time
 	refusal      *RefusedError
 	refusedUntil time.Time // of held
@@ -361,14 +369,17 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 	began := time.Now()
 	err = cc.Invoke(ctx, method, args, reply, append(opts, grpc.Header(&header))...)
 	if foreign := c.l.noteIdentity(cc, len(header[keyNode]) > 0, err); foreign || err == nil {
-		err = c.checkAnswer(self, header)
+		err = c.checkAnswer(ctx, self, header)
 	}
 	return c.l.noteResult(cc, began, err)
 }
 
 // checkAnswer checks who has answered, and notes that its process lives.
-func (c *conn) checkAnswer(self Identity, header metadata.MD) error {
+func (c *conn) checkAnswer(ctx context.Context, self Identity, header metadata.MD) error {
 	if err := checkAnswer(self, c.l.key.id, c.directory, header); err != nil {
+		return err
+	}
+	if err := c.l.peers.admitResponder(ctx, header, c.l.remote()); err != nil {
 		return err
 	}
 	c.l.confirmRoute()
@@ -424,7 +435,7 @@ func (s *checkedStream) RecvMsg(m any) error {
 	if err != nil {
 		return err
 	}
-	if err := s.c.checkAnswer(s.self, header); err != nil {
+	if err := s.c.checkAnswer(s.Context(), s.self, header); err != nil {
 		return s.c.l.noteResult(s.cc, time.Now(), err)
 	}
 	s.header = header

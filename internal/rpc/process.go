@@ -37,7 +37,7 @@ type processes struct {
 
 	ctx      context.Context // ends with Close
 	end      context.CancelFunc
-	examines sync.WaitGroup
+	examines sync.WaitGroup // and searches
 }
 
 // process is what is known of a node's process.
@@ -49,6 +49,9 @@ type process struct {
 	gone       [16]byte // incarnation of the last one that has ended; zero if none is known
 	goneAt     time.Time
 	distrusted time.Time // until when a port that refuses proves nothing
+
+	admitted  sighting      // the process that may act as the node; see duplicates.go
+	searching chan struct{} // not nil while the node is searched for; closed afterwards
 }
 
 func newProcesses() *processes {

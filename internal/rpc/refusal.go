@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 	"time"
 
@@ -53,6 +54,8 @@ func (e *RefusedError) text() string {
 		return fmt.Sprintf("the certificate of %s is for %s; have one issued for the host by which the others know that node, or name its host in raft.new.nodes", e.Want, e.Got)
 	case raftv1.Refusal_REASON_UNKNOWN_NODE:
 		return fmt.Sprintf("the cluster does not know %s; if that node is to join, say so first: chronik-server config set raft.new.nodes=%[1]s", e.Got)
+	case raftv1.Refusal_REASON_DUPLICATE_PROCESS:
+		return fmt.Sprintf("the caller runs on a copy of the data directory of a node that is alive at %s; stop the copy", e.Want)
 	default:
 		return fmt.Sprintf("reason %v (has %q, was shown %q)", e.Reason, e.Want, e.Got)
 	}
@@ -66,6 +69,17 @@ func (e *RefusedError) GRPCStatus() *status.Status {
 		return s
 	}
 	return d
+}
+
+// AsDuplicate reports whether err says that another process with this node's identity is alive. It returns the
+// address of that process, and its broker epoch, which is 0 if the refusing node knows of no registration.
+func AsDuplicate(err error) (address string, epoch int64, ok bool) {
+	var e *RefusedError
+	if !errors.As(err, &e) || e.Reason != raftv1.Refusal_REASON_DUPLICATE_PROCESS {
+		return "", 0, false
+	}
+	epoch, _ = strconv.ParseInt(e.Got, 10, 64)
+	return e.Want, epoch, true
 }
 
 // elsewhere reports whether another node has answered than the one that was called.

@@ -264,7 +264,7 @@ func TestWrongIdentitiesAreRefused(t *testing.T) {
 			raftv1.Refusal_REASON_UNKNOWN_DIRECTORY, "the caller's node id stands in the cluster with directory 07000000", true,
 		},
 		{"a replaced disk, by the registration", func(a, b *end) [16]byte {
-			b.book.SetRegistered(map[int32]Entry{1: {Directory: dir(7)}})
+			b.book.SetRegistered(map[int32]Registration{1: {Entry: Entry{Directory: dir(7)}}})
 			return dir(2)
 		}, raftv1.Refusal_REASON_UNKNOWN_DIRECTORY, "with directory 07000000", true},
 		{
@@ -338,7 +338,7 @@ func TestRefusedPeerIsLeftAlone(t *testing.T) {
 		if err := a.ask(2, dir(2)); err == nil {
 			t.Error("called before the second was over")
 		}
-		a.peers.ForgetRefusal(2)
+		a.peers.NoteHandshake(2, Entry{Directory: dir(2), Address: "b:5001"})
 		if err := a.ask(2, dir(2)); err != nil {
 			t.Errorf("after Forget: %v", err)
 		}
@@ -466,7 +466,7 @@ func TestDialResolvesAnew(t *testing.T) {
 		n.Host("b").Down()
 		moved := newEnd(t, n, "c", identity(2))
 		raftv1.RegisterRaftServer(moved.server, &voter{})
-		a.book.SetRegistered(map[int32]Entry{2: {Directory: dir(2), Address: "c:5001"}})
+		a.book.SetRegistered(map[int32]Registration{2: {Entry: Entry{Directory: dir(2), Address: "c:5001"}}})
 		time.Sleep(500 * time.Millisecond)
 		if err := a.ask(2, dir(2)); err != nil {
 			t.Error(err)

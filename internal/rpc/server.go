@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/accept"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 const (
@@ -38,7 +39,7 @@ type ServerOptions struct {
 	Address string // host:port to bind, --raft-addr
 	Network Network
 	Book    *Book
-	Peers   *Peers // its NoteAlive is called for every caller; may be nil
+	Peers   *Peers // is told of every caller, and refuses duplicate processes; may be nil
 	Logger  *slog.Logger
 	Metrics *Metrics
 
@@ -167,15 +168,16 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	if err := stream.SetHeader(self.metadata(0, [16]byte{})); err != nil {
 		return err
 	}
-	caller, err := s.o.Book.checkCall(stream.Context(), full)
-	if err != nil {
-		if refused, ok := asRefused(caller.NodeID, err); ok {
-			s.o.Metrics.refused.WithLabelValues(refused.Reason.String()).Inc()
-			logRefusal(s.o.Logger, &s.refusals, refused)
-		}
-		return err
+	if isIdentify(full) && self.isCaller(stream.Context()) {
+		return stream.SendMsg(&clusterv1.IdentifyResponse{}) // a former address of this node still leads to it
 	}
-	if s.o.Peers != nil {
+	caller, err := s.check(stream.Context(), full)
+	switch {
+	case err != nil:
+		return err
+	case isIdentify(full):
+		return stream.SendMsg(&clusterv1.IdentifyResponse{})
+	case s.o.Peers != nil && !self.foreign(caller.Identity):
 		s.o.Peers.NoteAlive(caller.NodeID)
 		s.o.Peers.noteProcess(caller.NodeID, caller.Incarnation)
 	}
@@ -202,6 +204,19 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 		return err
 	}
 	return stream.SendMsg(answer)
+}
+
+// check returns the caller of a call or a stream, or logs and returns why it is refused.
+func (s *Server) check(ctx context.Context, method string) (Caller, error) {
+	caller, err := s.o.Book.checkCall(ctx, method)
+	if err == nil && s.o.Peers != nil && !isIdentify(method) {
+		err = s.o.Peers.admitCaller(ctx, caller.Identity)
+	}
+	if refused, ok := asRefused(caller.NodeID, err); ok {
+		s.o.Metrics.refused.WithLabelValues(refused.Reason.String()).Inc()
+		logRefusal(s.o.Logger, &s.refusals, refused)
+	}
+	return caller, err
 }
 
 // servedStream is a stream with a context that has the caller and ends when the server stops. Every message shows that the caller's process is alive.

@@ -116,19 +116,17 @@ func (s *Server) acceptStream(raw net.Conn, who *proof) (Caller, error) {
 		at.AuthInfo = who
 	}
 	ctx := peer.NewContext(metadata.NewIncomingContext(context.Background(), md), at)
-	caller, err := s.o.Book.checkCall(ctx, "stream")
+	caller, err := s.check(ctx, "stream")
 	answer := s.o.Book.Self().metadata(0, [16]byte{})
 	s.mu.RLock()
 	served := s.streamHandler != nil
 	s.mu.RUnlock()
 	switch refused, ok := asRefused(caller.NodeID, err); {
 	case ok:
-		s.o.Metrics.refused.WithLabelValues(refused.Reason.String()).Inc()
-		logRefusal(s.o.Logger, &s.refusals, refused)
 		answer.Set(keyRefusal, strconv.Itoa(int(refused.Reason)))
 		answer.Set(keyWant, refused.Want)
 		answer.Set(keyGot, refused.Got)
-	case !served:
+	case !served, err != nil:
 		answer.Set(keyRefusal, "0")
 		err = ErrNoStreams
 	}
@@ -146,7 +144,7 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })()
-	if err := p.introduce(c, id, directory); err != nil {
+	if err := p.introduce(ctx, c, id, directory); err != nil {
 		_ = c.Close()
 		if refused, ok := asRefused(id, err); ok && refused.elsewhere() || !ok && !errors.Is(err, ErrNoStreams) {
 			l.routes.fail(by)
@@ -158,7 +156,7 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 }
 
 // introduce shows the other end of a stream who calls, and checks its answer.
-func (p *Peers) introduce(c net.Conn, id int32, directory [16]byte) error {
+func (p *Peers) introduce(ctx context.Context, c net.Conn, id int32, directory [16]byte) error {
 	self := p.o.Book.Self()
 	if err := writeStreamHead(c, self.metadata(id, directory)); err != nil {
 		return err
@@ -176,7 +174,10 @@ func (p *Peers) introduce(c net.Conn, id int32, directory [16]byte) error {
 		reason, _ := strconv.Atoi(refusal)
 		return &RefusedError{Peer: id, By: id, Reason: raftv1.Refusal_Reason(reason), Want: first(md, keyWant), Got: first(md, keyGot)}
 	}
-	return checkAnswer(self, id, directory, md)
+	if err := checkAnswer(self, id, directory, md); err != nil {
+		return err
+	}
+	return p.admitResponder(ctx, md, c.RemoteAddr().String())
 }
 
 func writeStreamHead(w io.Writer, md metadata.MD) error {

@@ -42,6 +42,7 @@ type Meta struct {
 	Founders    []Founder // empty until the cluster is founded
 	Joined      bool      // the node was added to the cluster with this directory, and did not found it
 	Generation  uint64    // of the cluster; it rises with each recovery; 0 and 1 stand for the one that it was founded in
+	ForkedFrom  []string  // the ids that the cluster had before it was forked, the oldest first
 }
 
 // encode writes Kafka's properties, the founders, and a checksum of all lines above it.
@@ -58,6 +59,9 @@ func (m *Meta) encode() []byte {
 	}
 	if m.Generation > 1 {
 		fmt.Fprintf(&b, "generation=%d\n", m.Generation)
+	}
+	if len(m.ForkedFrom) > 0 {
+		fmt.Fprintf(&b, "forked.from=%s\n", strings.Join(m.ForkedFrom, ","))
 	}
 	body := b.String()
 	return fmt.Appendf([]byte(body), "crc32c=%08x\n", crc32.Checksum([]byte(body), castagnoli))
@@ -99,6 +103,9 @@ func decodeMeta(p []byte) (*Meta, error) {
 			return nil, err
 		}
 		m.Founders = append(m.Founders, f)
+	}
+	if text, ok := fields["forked.from"]; ok {
+		m.ForkedFrom = strings.Split(text, ",")
 	}
 	if text, ok := fields["generation"]; ok {
 		if m.Generation, err = strconv.ParseUint(text, 10, 64); err != nil {

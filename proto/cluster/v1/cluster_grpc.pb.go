@@ -32,6 +32,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Cluster_Handshake_FullMethodName      = "/chronik.cluster.v1.Cluster/Handshake"
+	Cluster_Identify_FullMethodName       = "/chronik.cluster.v1.Cluster/Identify"
 	Cluster_Watch_FullMethodName          = "/chronik.cluster.v1.Cluster/Watch"
 	Cluster_CurrentIndex_FullMethodName   = "/chronik.cluster.v1.Cluster/CurrentIndex"
 	Cluster_Register_FullMethodName       = "/chronik.cluster.v1.Cluster/Register"
@@ -50,6 +51,9 @@ const (
 type ClusterClient interface {
 	// Handshake tells who is there; a node that is founding polls it.
 	Handshake(ctx context.Context, in *Hello, opts ...grpc.CallOption) (*Hello, error)
+	// Identify finds out which process listens at an address, and changes nothing there. The result is the identity in
+	// the header of the response, which versions without this call send too, with UNIMPLEMENTED.
+	Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error)
 	// Watch is held open to every peer. The first message each way carries a Hello.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Ping, Ping], error)
 	// CurrentIndex tells how far a starting node's image has to get. With `shown` it is answered once the node asked
@@ -85,6 +89,16 @@ func (c *clusterClient) Handshake(ctx context.Context, in *Hello, opts ...grpc.C
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Hello)
 	err := c.cc.Invoke(ctx, Cluster_Handshake_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterClient) Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(IdentifyResponse)
+	err := c.cc.Invoke(ctx, Cluster_Identify_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -203,6 +217,9 @@ func (c *clusterClient) Leave(ctx context.Context, in *LeaveRequest, opts ...grp
 type ClusterServer interface {
 	// Handshake tells who is there; a node that is founding polls it.
 	Handshake(context.Context, *Hello) (*Hello, error)
+	// Identify finds out which process listens at an address, and changes nothing there. The result is the identity in
+	// the header of the response, which versions without this call send too, with UNIMPLEMENTED.
+	Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error)
 	// Watch is held open to every peer. The first message each way carries a Hello.
 	Watch(grpc.BidiStreamingServer[Ping, Ping]) error
 	// CurrentIndex tells how far a starting node's image has to get. With `shown` it is answered once the node asked
@@ -236,6 +253,9 @@ type UnimplementedClusterServer struct{}
 
 func (UnimplementedClusterServer) Handshake(context.Context, *Hello) (*Hello, error) {
 	return nil, status.Error(codes.Unimplemented, "method Handshake not implemented")
+}
+func (UnimplementedClusterServer) Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Identify not implemented")
 }
 func (UnimplementedClusterServer) Watch(grpc.BidiStreamingServer[Ping, Ping]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
@@ -302,6 +322,24 @@ func _Cluster_Handshake_Handler(srv interface{}, ctx context.Context, dec func(i
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ClusterServer).Handshake(ctx, req.(*Hello))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Cluster_Identify_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IdentifyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).Identify(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_Identify_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).Identify(ctx, req.(*IdentifyRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -474,6 +512,10 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Handshake",
 			Handler:    _Cluster_Handshake_Handler,
+		},
+		{
+			MethodName: "Identify",
+			Handler:    _Cluster_Identify_Handler,
 		},
 		{
 			MethodName: "CurrentIndex",

@@ -51,21 +51,25 @@ const (
 	Refusal_REASON_NOT_PROVEN Refusal_Reason = 8
 	// The cluster knows no host of the node that the other end claims to be.
 	Refusal_REASON_UNKNOWN_NODE Refusal_Reason = 9
+	// Another process with the caller's node id and directory id is alive. want is its address, got the broker epoch
+	// of its registration, or 0 if the refusing node knows of none.
+	Refusal_REASON_DUPLICATE_PROCESS Refusal_Reason = 10
 )
 
 // Enum value maps for Refusal_Reason.
 var (
 	Refusal_Reason_name = map[int32]string{
-		0: "REASON_UNSPECIFIED",
-		1: "REASON_NO_IDENTITY",
-		2: "REASON_PROTOCOL",
-		3: "REASON_WRONG_CLUSTER",
-		4: "REASON_WRONG_NODE",
-		5: "REASON_UNKNOWN_DIRECTORY",
-		6: "REASON_OLD_GENERATION",
-		7: "REASON_OWN_NODE_ID",
-		8: "REASON_NOT_PROVEN",
-		9: "REASON_UNKNOWN_NODE",
+		0:  "REASON_UNSPECIFIED",
+		1:  "REASON_NO_IDENTITY",
+		2:  "REASON_PROTOCOL",
+		3:  "REASON_WRONG_CLUSTER",
+		4:  "REASON_WRONG_NODE",
+		5:  "REASON_UNKNOWN_DIRECTORY",
+		6:  "REASON_OLD_GENERATION",
+		7:  "REASON_OWN_NODE_ID",
+		8:  "REASON_NOT_PROVEN",
+		9:  "REASON_UNKNOWN_NODE",
+		10: "REASON_DUPLICATE_PROCESS",
 	}
 	Refusal_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":       0,
@@ -78,6 +82,7 @@ var (
 		"REASON_OWN_NODE_ID":       7,
 		"REASON_NOT_PROVEN":        8,
 		"REASON_UNKNOWN_NODE":      9,
+		"REASON_DUPLICATE_PROCESS": 10,
 	}
 )
 
@@ -1682,12 +1687,12 @@ const file_raft_v1_raft_proto_rawDesc = "" +
 	"installing\x18\x04 \x01(\bH\x00R\n" +
 	"installing\x12F\n" +
 	"\bresponse\x18\x05 \x01(\v2(.chronik.raft.v1.InstallSnapshotResponseH\x00R\bresponseB\x06\n" +
-	"\x04part\"\x83\x03\n" +
+	"\x04part\"\xa1\x03\n" +
 	"\aRefusal\x127\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1f.chronik.raft.v1.Refusal.ReasonR\x06reason\x12\x12\n" +
 	"\x04want\x18\x02 \x01(\tR\x04want\x12\x10\n" +
 	"\x03got\x18\x03 \x01(\tR\x03got\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\x05R\x06nodeId\"\xff\x01\n" +
+	"\anode_id\x18\x04 \x01(\x05R\x06nodeId\"\x9d\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12REASON_NO_IDENTITY\x10\x01\x12\x13\n" +
@@ -1698,7 +1703,9 @@ const file_raft_v1_raft_proto_rawDesc = "" +
 	"\x15REASON_OLD_GENERATION\x10\x06\x12\x16\n" +
 	"\x12REASON_OWN_NODE_ID\x10\a\x12\x15\n" +
 	"\x11REASON_NOT_PROVEN\x10\b\x12\x17\n" +
-	"\x13REASON_UNKNOWN_NODE\x10\t2\xb0\x04\n" +
+	"\x13REASON_UNKNOWN_NODE\x10\t\x12\x1c\n" +
+	"\x18REASON_DUPLICATE_PROCESS\x10\n" +
+	"2\xb0\x04\n" +
 	"\x04Raft\x12^\n" +
 	"\rAppendEntries\x12%.chronik.raft.v1.AppendEntriesRequest\x1a&.chronik.raft.v1.AppendEntriesResponse\x12]\n" +
 	"\bPipeline\x12%.chronik.raft.v1.AppendEntriesRequest\x1a&.chronik.raft.v1.AppendEntriesResponse(\x010\x01\x12X\n" +

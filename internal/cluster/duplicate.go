@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/rpc"
+)
+
+// A process exits when it learns that its node is alive elsewhere, on another copy of the data directory. It marks
+// its directory first. Otherwise a supervisor would start it again and again, until it meets a moment in which the
+// other process is being restarted, and takes that one's place with a log and votes that are out of date.
+
+// duplicateName is the file that marks a directory, beside the metadata log. It holds the other process's address.
+const duplicateName = "duplicate"
+
+// checkDuplicate ends this node if the error of a call says that it is a duplicate. A registered broker yields only
+// to a later registration: the node that has refused it may not know of its own yet.
+func (c *Cluster) checkDuplicate(err error) {
+	address, epoch, ok := rpc.AsDuplicate(err)
+	if own := c.lifecycle.epoch.Load(); ok && (own == 0 || own < epoch) {
+		c.fail(c.markDuplicate(address))
+	}
+}
+
+// markDuplicate marks the data directory, and returns the error with which the node exits.
+func (c *Cluster) markDuplicate(address string) error {
+	if err := vfs.ReplaceFileDurable(c.o.FS, filepath.Join(c.o.Path, duplicateName), []byte(address+"\n")); err != nil {
+		c.log.Error("cannot mark the data directory as a duplicate", "error", err)
+	}
+	return c.errDuplicate(address)
+}
+
+// checkMark returns an error if an earlier process has marked the data directory.
+func (c *Cluster) checkMark() error {
+	address, err := vfs.ReadFile(c.o.FS, filepath.Join(c.o.Path, duplicateName))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return &FatalError{ReasonStorage, fmt.Errorf("open the metadata log: %w", err)}
+	}
+	return c.errDuplicate(strings.TrimSpace(string(address)))
+}
+
+func (c *Cluster) errDuplicate(address string) error {
+	return fatalf(ReasonUnwanted, "this data directory is a duplicate: node %d of cluster %s was found running at %s on another copy of it. "+
+		"To run this copy as a separate cluster, use 'chronik-server fork-cluster'. To add a node, start it on an empty data directory "+
+		"with a new --node-id and --join. To replace the other process, stop it permanently and delete %s",
+		c.o.NodeID, c.ClusterID(), address, filepath.Join(c.o.Path, duplicateName))
+}

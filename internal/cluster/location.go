@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/raftstore"
+	"github.com/chronik-stream/chronik/internal/rpc"
+)
+
+// A data directory that starts at a new address has moved, or is a copy. Either way its metadata name the addresses
+// of the cluster that it came from, and a copy must not call those: wherever its original happens to be down, it
+// would be taken for that node. So, before Raft starts:
+//
+//   - If the node still runs at its former address, this is a copy, and it exits (duplicate.go).
+//   - If --peers and --join name only addresses that the cluster has never used, the whole cluster has moved or was
+//     copied. The stored addresses are excluded, also after restarts, until a member turns out to be at one of them.
+//   - Otherwise this node alone has moved.
+//
+// A directory that was forked (fork.go) always excludes the stored addresses.
+
+// locationName is the file that holds a location, beside the metadata log.
+const locationName = "location"
+
+// location is where a data directory was last used. It spares an ordinary start the search through the metadata log.
+type location struct {
+	ClusterID string         `json:"clusterId"`
+	RaftAddr  string         `json:"raftAddress"`
+	Excluded  []rpc.Endpoint `json:"excluded,omitempty"`
+}
+
+// locate finds out whether this node has moved or is a copy, and which stored addresses it may call.
+func (c *Cluster) locate(ctx context.Context) error {
+	if c.o.RaftAddr == "" {
+		return nil
+	}
+	var last location
+	if err := c.loadNote(locationName, &last); err != nil {
+		last = location{} // the metadata log tells the address too
+	}
+	now := location{ClusterID: c.ClusterID(), RaftAddr: c.o.RaftAddr, Excluded: last.Excluded}
+	if last.ClusterID != now.ClusterID || last.RaftAddr != now.RaftAddr {
+		foreign, err := c.foreignAddresses(ctx)
+		if err != nil {
+			return err
+		}
+		for _, e := range foreign {
+			if !slices.Contains(now.Excluded, e) {
+				now.Excluded = append(now.Excluded, e)
+			}
+		}
+		if len(foreign) == 0 {
+			signal(c.relocated)
+		} else {
+			// This must be durable before the node registers: the next start would not see that it has moved.
+			c.saveNote(locationName, now)
+		}
+	}
+	c.location.Store(&now)
+	c.book.SetExcluded(now.Excluded)
+	return nil
+}
+
+// foreignAddresses returns the addresses in the metadata log if they may be those of another cluster than this
+// node's. The error ends a copy whose original is alive.
+func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) {
+	clusterID, stored := storedAddresses(c.member.stores)
+	if slices.Contains(c.identity().ForkedFrom, clusterID) {
+		return stored, nil
+	}
+	own := slices.IndexFunc(stored, func(e rpc.Endpoint) bool { return e.Node == c.o.NodeID })
+	if own < 0 || stored[own].Address == c.o.RaftAddr {
+		return nil, nil
+	}
+	former := stored[own].Address
+	if c.peers.DuplicateAt(ctx, former) {
+		return nil, c.markDuplicate(former)
+	}
+	if len(c.o.Peers) == 0 && c.o.Join == "" || slices.ContainsFunc(stored, c.o.names) {
+		return nil, ctx.Err()
+	}
+	c.log.Warn("node address changed, and --peers and --join name no address that the cluster has used; ignoring stored addresses",
+		"node", c.o.NodeID, "address", c.o.RaftAddr, "former_address", former,
+		"do", "if only this node has moved, put the current address of another node in --peers or --join")
+	return stored, ctx.Err()
+}
+
+// names reports whether --peers or --join name an address of a node.
+func (o *Options) names(e rpc.Endpoint) bool {
+	return e.Address == o.Join || slices.Contains(o.Peers, Peer{e.Node, e.Address})
+}
+
+// storedAddresses returns the newest cluster id in a metadata log, and all Raft addresses that nodes have
+// registered in it, the newest first. It skips what cannot be read: Raft reports that when it starts.
+func storedAddresses(stores *raftstore.Stores) (clusterID string, all []rpc.Endpoint) {
+	add := func(id string, e rpc.Endpoint) {
+		if clusterID == "" {
+			clusterID = id
+		}
+		if e.Address != "" && !slices.Contains(all, e) {
+			all = append(all, e)
+		}
+	}
+	snapshot, _, _ := newestSnapshot(stores)
+	addSnapshot := func() {
+		for _, b := range snapshot.Brokers() {
+			add(snapshot.ClusterID(), rpc.Endpoint{Node: b.ID, Address: b.RaftAddr})
+		}
+	}
+	for l := range backwards(stores.Log) {
+		if l.Index <= snapshot.Index() {
+			addSnapshot()
+			snapshot = metadata.Empty()
+		}
+		if e, err := metadata.Decode(l.Data); err == nil && e.GetTerm() == l.Term { // others are not applied
+			for _, r := range slices.Backward(e.GetRecords()) {
+				add(r.GetClusterFormed().GetClusterId(), rpc.Endpoint{Node: r.GetBroker().GetId(), Address: r.GetBroker().GetRaftAddress()})
+			}
+		}
+	}
+	addSnapshot()
+	return clusterID, all
+}
+
+// noteMemberAt ends the exclusion of the stored addresses if a member of this cluster is still at one of them.
+func (c *Cluster) noteMemberAt(e rpc.Endpoint) {
+	l := c.location.Load()
+	if l != nil && slices.Contains(l.Excluded, e) && c.location.CompareAndSwap(l, &location{ClusterID: l.ClusterID, RaftAddr: l.RaftAddr}) {
+		c.log.Info("peer is at its stored address; using stored addresses again", "node", c.o.NodeID, "peer", e.Node)
+		c.book.SetExcluded(nil)
+		signal(c.relocated)
+	}
+}
+
+// keepNotes writes the small files beside the metadata log when their content changes, until ctx ends.
+func (c *Cluster) keepNotes(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.relocated:
+			c.saveNote(locationName, c.location.Load())
+		}
+	}
+}
+
+// loadNote reads a JSON file beside the metadata log.
+func (c *Cluster) loadNote(name string, v any) error {
+	text, err := vfs.ReadFile(c.o.FS, filepath.Join(c.o.Path, name))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}
+
+// saveNote writes a JSON file beside the metadata log. A failure is only logged: a node with a full disk has to
+// start, so that topics can be deleted.
+func (c *Cluster) saveNote(name string, v any) {
+	path := filepath.Join(c.o.Path, name)
+	text, err := json.Marshal(v)
+	if err = errors.Join(err, vfs.ReplaceFileDurable(c.o.FS, path, append(text, '\n'))); err != nil {
+		c.log.Warn("cannot write file", "path", path, "error", err)
+	}
+}
