@@ -10,7 +10,7 @@ import (
 )
 
 // ApiVersions (18), versions 0 to 5: what this broker serves, straight from the table. An API that the cluster's
-// metadata.version does not have yet is left out.
+// feature levels do not enable yet is left out.
 //
 //	1  throttle time
 //	3  flexible; the client tells its software; features in tags
@@ -32,11 +32,11 @@ func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Respons
 	}
 	img := b.ctl.Image()
 	for _, r := range b.rows {
-		if r != nil && r.listed(img.FeatureLevel(metadata.MetadataVersion)) {
+		if r != nil && r.listed(img) {
 			resp.ApiKeys = append(resp.ApiKeys, r.versions())
 		}
 	}
-	resp.SupportedFeatures, resp.FinalizedFeatures = supportedFeatures(c.version), finalizedFeatures(img)
+	resp.SupportedFeatures, resp.FinalizedFeatures = supportedFeatures(metadata.SupportedFeatures(), c.version), finalizedFeatures(img)
 	resp.FinalizedFeaturesEpoch = int64(img.Index())
 	return resp
 }

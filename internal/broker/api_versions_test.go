@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -24,9 +23,9 @@ func askVersions(c *rawConn, version int16, change ...func(*kmsg.ApiVersionsRequ
 }
 
 // listedAPIs counts the rows that ApiVersions has in a cluster of these tests.
-func listedAPIs() (n int) {
+func (b *box) listedAPIs() (n int) {
 	for _, r := range apis() {
-		if r.listed(metadata.SupportedFeatures()[0].Max) {
+		if r.listed(b.ctl.Image()) {
 			n++
 		}
 	}
@@ -39,7 +38,7 @@ func TestTrap14_WhatIsAdvertisedIsServedAsKafkaDoes(t *testing.T) {
 		c := b.dial()
 		for v := int16(0); v <= 5; v++ {
 			resp := askVersions(c, v)
-			wantEqual(t, "code and rows", []any{resp.ErrorCode, len(resp.ApiKeys)}, []any{0, listedAPIs()})
+			wantEqual(t, "code and rows", []any{resp.ErrorCode, len(resp.ApiKeys)}, []any{0, b.listedAPIs()})
 			for _, k := range resp.ApiKeys {
 				api, ok := wire.LookupAPI(k.ApiKey)
 				wantEqual(t, fmt.Sprint("range of ", api.Name), []any{ok, k.MinVersion, k.MaxVersion}, []any{true, api.Min, api.Max})

@@ -31,9 +31,9 @@ type row struct {
 	name     string
 	min, max int16 // versions
 	where    where
-	note     string  // the parts of the API that are not served, for docs/reference/PROTOCOL.md
-	level    int32   // of metadata.version, from which on ApiVersions lists the API; 0: always
-	rights   []right // what the client must be allowed to do; none for an API that is free
+	note     string           // the parts of the API that are not served, for docs/reference/PROTOCOL.md
+	feature  metadata.Feature // the level from which ApiVersions lists the API; zero: always
+	rights   []right          // what the client must be allowed to do; none for an API that is free
 	isFree   bool
 
 	// Exactly one of these serves the request.
@@ -43,8 +43,10 @@ type row struct {
 	raw       func(*session, *call, []byte) (func(), error)
 }
 
-// listed reports whether ApiVersions lists the API in a cluster at a level of metadata.version.
-func (r *row) listed(level int32) bool { return r.level <= level }
+// listed reports whether ApiVersions lists the API at the cluster's feature levels.
+func (r *row) listed(img *metadata.Image) bool {
+	return img.FeatureLevel(r.feature.Name) >= r.feature.Level
+}
 
 // apis makes the table. It is a function because ApiVersions, which is in the table, reads it.
 func apis() []row {
@@ -89,10 +91,10 @@ func apis() []row {
 		blocking(0, 0, controller, (*Broker).alterUserScramCredentials).needs(acl.Alter, acl.Cluster),
 		blocking(0, 2, controller, (*Broker).updateFeatures).needs(acl.Alter, acl.Cluster),
 		blocking(0, 2, controller, (*Broker).electLeaders).needs(acl.Alter, acl.Cluster),
-		blocking(0, 1, controller, (*Broker).alterPartitionReassignments).needs(acl.Alter, acl.Cluster).since(metadata.LevelReplication),
+		blocking(0, 1, controller, (*Broker).alterPartitionReassignments).needs(acl.Alter, acl.Cluster).since(metadata.MetadataVersion, metadata.LevelReplication),
 		immediate(0, 0, anyBroker, (*Broker).listPartitionReassignments).needs(acl.Describe, acl.Cluster),
 		immediate(0, 2, anyBroker, (*Broker).describeCluster).needs(acl.Describe, acl.Cluster).to("be told the authorized operations"),
-		blocking(0, 0, controller, (*Broker).unregisterBroker).needs(acl.Alter, acl.Cluster).since(metadata.LevelReplication),
+		blocking(0, 0, controller, (*Broker).unregisterBroker).needs(acl.Alter, acl.Cluster).since(metadata.MetadataVersion, metadata.LevelReplication),
 		immediate(0, 0, leader, (*Broker).describeProducers).needs(acl.Read, acl.Topic),
 		immediate(0, 0, anyBroker, (*Broker).describeTopicPartitions).needs(acl.Describe, acl.Topic),
 	}
@@ -145,5 +147,9 @@ func apiName(key int16) string {
 // except notes the parts of the API that are not served.
 func (r row) except(s string) row { r.note = s; return r }
 
-// since leaves the API out of ApiVersions until the cluster has reached a level of metadata.version.
-func (r row) since(level int32) row { r.level = level; return r }
+// since leaves the API out of ApiVersions until the cluster has reached a level of a feature. Requests still reach the
+// handler, which rejects them with metadata.Image.RequireFeature.
+func (r row) since(feature string, level int32) row {
+	r.feature = metadata.Feature{Name: feature, Level: level}
+	return r
+}

@@ -157,7 +157,7 @@ func (b *box) start() {
 	live := config.NewLive(cfg)
 	directory := metadata.ID{15: 200}
 	replicas, err := replica.New(replica.Options{
-		NodeID: 1, DirectoryID: directory, Resolve: live.Topic, Internal: []string{group.Topic}, Created: b.ctl.created, Logger: log, Registerer: reg,
+		NodeID: 1, DirectoryID: directory, Resolve: live.Topic, Created: b.ctl.created, Logger: log, Registerer: reg,
 		MaxLag: 10 * time.Second, Follow: func(*replica.Partition, int32, int32) {}, ChangeISRs: func(context.Context, []*replica.ISRChange) error { return nil },
 		Failed: func(context.Context, []replica.FailedLog) error { return nil }, Slow: func() bool { return false }, Lease: func() bool { return !b.superseded },
 	})

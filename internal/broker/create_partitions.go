@@ -26,9 +26,9 @@ func (b *Broker) createPartitions(c *call, req *kmsg.CreatePartitionsRequest) km
 			resp.Topics = append(resp.Topics, grown(rt.Topic, code(err), err.Error()))
 			continue
 		}
-		if isInternal(rt.Topic) {
+		if b.ctl.Image().IsInternalTopic(rt.Topic) {
 			resp.Topics = append(resp.Topics, grown(rt.Topic, codeInvalidRequest,
-				"the number of partitions of "+rt.Topic+" cannot be changed: groups would no longer find their offsets"))
+				"the number of partitions of "+rt.Topic+" cannot be changed: its coordinators would no longer find their state"))
 			continue
 		}
 		t := &clusterv1.CreatePartitions_Topic{Name: text(rt.Topic), Count: rt.Count}

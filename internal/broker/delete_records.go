@@ -88,7 +88,7 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 // deletable finds a partition whose records users may delete.
 func (b *Broker) deletable(topic string, index int32) (*replica.Partition, error) {
 	p, err := b.o.Replicas.ByName([]byte(topic), index)
-	if err == nil && isInternal(topic) {
+	if err == nil && b.ctl.Image().IsInternalTopic(topic) {
 		err = errInternal
 	}
 	if err == nil {

@@ -93,7 +93,7 @@ func cursorAt(topic string, partition int) *kmsg.DescribeTopicPartitionsResponse
 
 func (v *metadataView) unknownTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.IsInternal, t.ErrorCode, t.AuthorizedOperations = &name, isInternal(name), codeUnknownTopicOrPartition, v.s.operations(acl.Topic, name)
+	t.Topic, t.IsInternal, t.ErrorCode, t.AuthorizedOperations = &name, v.img.IsInternalTopic(name), codeUnknownTopicOrPartition, v.s.operations(acl.Topic, name)
 	if !validTopicName(name) {
 		t.ErrorCode = codeInvalidTopic
 	}
@@ -102,7 +102,7 @@ func (v *metadataView) unknownTopic(name string) kmsg.DescribeTopicPartitionsRes
 
 func (v *metadataView) describedTopic(t *metadata.Topic, page []*metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
 	dt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	dt.Topic, dt.TopicID, dt.IsInternal, dt.AuthorizedOperations = &t.Name, t.ID, isInternal(t.Name), v.s.operations(acl.Topic, t.Name)
+	dt.Topic, dt.TopicID, dt.IsInternal, dt.AuthorizedOperations = &t.Name, t.ID, v.img.IsInternalTopic(t.Name), v.s.operations(acl.Topic, t.Name)
 	for _, p := range page {
 		mp := v.partition(p)
 		dp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

@@ -148,6 +148,14 @@ func (b *Broker) offsetsTopic(ctx context.Context) (*metadata.Topic, error) {
 	return created, nil
 }
 
+// newInternalTopic returns the request that creates an internal topic, or nil if no coordinator uses the topic.
+func (b *Broker) newInternalTopic(name string) *clusterv1.CreateTopics_Topic {
+	if name == metadata.OffsetsTopic {
+		return b.o.Groups.NewTopic()
+	}
+	return nil
+}
+
 // createInternal creates an internal topic. It is no error if another broker has just created it.
 func (b *Broker) createInternal(ctx context.Context, topic *clusterv1.CreateTopics_Topic) (*metadata.Topic, error) {
 	answer, err := b.ctl.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -196,7 +195,7 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 		if t := v.img.TopicByName(*rt.Topic); t != nil {
 			return v.topic(t)
 		}
-		missing.ErrorCode, missing.IsInternal = codeUnknownTopicOrPartition, isInternal(*rt.Topic)
+		missing.ErrorCode, missing.IsInternal = codeUnknownTopicOrPartition, v.img.IsInternalTopic(*rt.Topic)
 		if !validTopicName(*rt.Topic) {
 			missing.ErrorCode = codeInvalidTopic
 		}
@@ -207,12 +206,9 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 	return missing
 }
 
-// isInternal reports whether a topic is internal, so that only the brokers write to it.
-func isInternal(name string) bool { return name == group.Topic }
-
 func (v *metadataView) topic(t *metadata.Topic) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
-	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, isInternal(t.Name)
+	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, v.img.IsInternalTopic(t.Name)
 	if v.authorized {
 		mt.AuthorizedOperations = v.s.operations(acl.Topic, t.Name)
 	}
@@ -284,8 +280,10 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 		if !validTopicName(name) {
 			continue
 		}
-		if isInternal(name) {
-			cmd.Topics = append(cmd.Topics, b.o.Groups.NewTopic())
+		if img.IsInternalTopic(name) {
+			if t := b.newInternalTopic(name); t != nil {
+				cmd.Topics = append(cmd.Topics, t)
+			}
 			continue
 		}
 		cmd.Topics = append(cmd.Topics, &clusterv1.CreateTopics_Topic{

@@ -238,7 +238,7 @@ var (
 // checkBatch returns the batch to append to p: b itself, unless the topic has another compression. It returns an error if
 // this request may not append b.
 func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.Batch) (record.Batch, error) {
-	if isInternal(p.Topic) {
+	if s.b.ctl.Image().IsInternalTopic(p.Topic) {
 		return nil, errInternal
 	}
 	if err := p.CheckLeader(-1); err != nil {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -57,8 +56,8 @@ rights go, with TOPIC_, GROUP_ or CLUSTER_AUTHORIZATION_FAILED for the others; l
 			handling = "deferred"
 		}
 		note := r.note
-		if r.level > 0 {
-			note = fmt.Sprintf("advertised from %s=%d on", metadata.MetadataVersion, r.level)
+		if r.feature.Level > 0 {
+			note = fmt.Sprintf("advertised from %s=%d on", r.feature.Name, r.feature.Level)
 		}
 		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s | %s |\n", r.key, r.name, r.min, r.max, r.where, handling, r.rightsText(), note)
 	}

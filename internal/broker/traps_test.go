@@ -58,7 +58,7 @@ func TestTrap01_TheHeaderOfApiVersionsHasNoTags(t *testing.T) {
 			if v >= 3 {
 				count = uint32(got[6]) - 1
 			}
-			wantEqual(t, fmt.Sprint("version ", v, ": rows"), count, listedAPIs())
+			wantEqual(t, fmt.Sprint("version ", v, ": rows"), count, b.listedAPIs())
 		}
 	})
 }

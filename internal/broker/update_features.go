@@ -46,14 +46,13 @@ func (b *Broker) updateFeatures(c *call, req *kmsg.UpdateFeaturesRequest) kmsg.R
 	return resp
 }
 
-// supportedFeatures are the levels that this broker can work at, as a version of ApiVersions tells them: clients before version 4 cannot read
-// a feature that begins at 0.
-func supportedFeatures(version int16) (features []kmsg.ApiVersionsResponseSupportedFeature) {
-	ranges := metadata.SupportedFeatures()
-	if version >= 4 {
-		ranges = append(ranges, metadata.FeatureRange{Name: metadata.ELRVersion, Max: 1})
-	}
-	for _, f := range ranges {
+// supportedFeatures returns a release's features for a version of ApiVersions. Clients before version 4 cannot read a
+// range that starts at 0 (KAFKA-17011), so they do not get those features.
+func supportedFeatures(ranges []metadata.FeatureRange, version int16) (features []kmsg.ApiVersionsResponseSupportedFeature) {
+	for _, f := range append(slices.Clip(ranges), metadata.FeatureRange{Name: metadata.ELRVersion, Max: 1}) {
+		if f.Min == 0 && version < 4 {
+			continue
+		}
 		supported := kmsg.NewApiVersionsResponseSupportedFeature()
 		supported.Name, supported.MinVersion, supported.MaxVersion = f.Name, int16(f.Min), int16(f.Max)
 		features = append(features, supported)

@@ -80,16 +80,26 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return applied{image: from, err: errFenced}
 	}
 	img, delta := from.ApplyEntry(l.Index, e)
-	if f.check != nil {
-		if err := f.check(img); err != nil {
-			f.failed = err
-			f.fatal(err)
-			return applied{err: err}
-		}
+	if err := f.accept(img); err != nil {
+		f.failed = err
+		f.fatal(err)
+		return applied{err: err}
 	}
 	f.image.Store(img)
 	f.images.publish(from, img, delta)
 	return applied{image: img}
+}
+
+// accept returns an error if this node must not run on an image. The controller would also reject the registration of
+// a node whose release lacks a feature level, but by then that node could have become the controller.
+func (f *fsm) accept(img *metadata.Image) error {
+	if err := img.CheckSupported(metadata.SupportedFeatures()); err != nil {
+		return fatalf(ReasonRecord, "%w", err)
+	}
+	if f.check != nil {
+		return f.check(img)
+	}
+	return nil
 }
 
 // Snapshot implements raft.FSM. An image is immutable, so its pointer is the snapshot.
@@ -112,11 +122,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		}
 		return fmt.Errorf("restore the metadata image: %w", err)
 	}
-	if f.check != nil {
-		if err := f.check(img); err != nil {
-			f.fatal(err)
-			return err
-		}
+	if err := f.accept(img); err != nil {
+		f.fatal(err)
+		return err
 	}
 	from := f.image.Swap(img)
 	f.bytes.Store(0)

@@ -28,8 +28,9 @@ func (l *loop) watchInternal(ctx context.Context, current func() *metadata.Image
 		for _, b := range img.Brokers() {
 			all = all && b.Active()
 		}
-		for _, name := range l.o.Replicated {
-			if enough[name] == nodes {
+		for _, t := range metadata.InternalTopics() {
+			name := t.Name
+			if enough[name] == nodes || !t.Enabled(img) || slices.Contains(l.o.FixedReplication, name) {
 				continue
 			}
 			moves := controller.MoreReplicas(img, name, internalAtOnce)

@@ -113,8 +113,9 @@ type Options struct {
 	UncleanElection   bool
 	MinInsyncReplicas int32
 	ReplicationFactor int32
-	// Replicated are internal topics that the controller gives as many replicas as topics for which nothing is configured.
-	Replicated []string
+	// FixedReplication names the internal topics whose replication factor is configured. The controller adds replicas to
+	// the others as the cluster grows.
+	FixedReplication []string
 
 	// LogEnd returns how far the log of a partition reaches here. Default: no log can be used.
 	LogEnd func(topic metadata.ID, partition int32) LogEnd

@@ -10,12 +10,7 @@ import (
 
 // aclsRefused returns why the cluster has no ACLs; nil if it has.
 func (d *decision) aclsRefused() *metadata.Error {
-	if level := d.img.FeatureLevel(metadata.MetadataVersion); level < metadata.LevelUsers {
-		return metadata.Errorf(metadata.CodeUnsupportedVersion,
-			"ACLs need %s=%d and the cluster works at %d: when every node runs this version, 'chronik-server cluster upgrade' raises it",
-			metadata.MetadataVersion, metadata.LevelUsers, level)
-	}
-	return nil
+	return d.img.RequireFeature("ACLs", metadata.MetadataVersion, metadata.LevelUsers)
 }
 
 // createACLs adds ACLs. One that is there already is no mistake, and a refusal concerns only its own ACL.

@@ -58,11 +58,8 @@ func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.
 		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "nodes can be added from %s=%d on and the cluster works at %d: run 'chronik-server cluster upgrade' on a member first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
-	b := &metadata.Broker{Features: featureRanges(req.GetFeatures())}
-	for _, f := range d.img.Features() {
-		if !b.Supports(f.Name, f.Level) {
-			return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "the cluster works at %s=%d, which the version of node %d does not know: start it with a newer one", f.Name, f.Level, req.GetNodeId())
-		}
+	if err := d.img.CheckSupported(featureRanges(req.GetFeatures())); err != nil {
+		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "node %d cannot join: %v", req.GetNodeId(), err)
 	}
 	for _, b := range d.img.Brokers() {
 		if b.ID != req.GetNodeId() && slices.Contains(b.Directories, dir) {

@@ -168,11 +168,8 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 		return invalid("it names no listener that clients could use")
 	}
 	b.Features = featureRanges(req.GetFeatures())
-	for _, f := range d.img.Features() {
-		if !b.Supports(f.Name, f.Level) {
-			return nil, metadata.Errorf(metadata.CodeUnsupportedVersion,
-				"broker %d cannot register: the cluster works at %s=%d, which its version does not know: start it with a newer one", b.ID, f.Name, f.Level)
-		}
+	if err := d.img.CheckSupported(b.Features); err != nil {
+		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "broker %d cannot register: %v", b.ID, err)
 	}
 	dirs, why := d.directories(req)
 	if why != "" {

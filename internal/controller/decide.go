@@ -28,6 +28,8 @@ type Env struct {
 	LogEnds func(Inquiry) (map[int32]LogEnd, bool)
 	// Absent are brokers that count as available, and whose processes may have ended: the controller does not hear them.
 	Absent map[int32]bool
+	// Features are the features that the controller supports; nil stands for metadata.SupportedFeatures.
+	Features []metadata.FeatureRange
 	// Limits bound one decision; a zero field takes that of DefaultLimits.
 	Limits Limits
 	// Mutations is the client's quota for changes of partitions; nil if it has none. The decision counts its changes there.

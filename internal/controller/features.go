@@ -3,29 +3,40 @@ package controller
 import (
 	"fmt"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// updateFeatures changes the levels of all named features, or of none (KIP-584). Every registered broker must support the new level, also a fenced
-// one, because it will come back and read the log.
+// supportedFeatures returns the features of the controller's release.
+func (d *decision) supportedFeatures() []metadata.FeatureRange {
+	if d.env.Features != nil {
+		return d.env.Features
+	}
+	return metadata.SupportedFeatures()
+}
+
+// updateFeatures changes the levels of all named features, or of none (KIP-584). Every registered broker must support
+// the new level. That includes fenced brokers, because they will return and read the log.
 func (d *decision) updateFeatures(c *clusterv1.UpdateFeatures) (*clusterv1.Answer, *metadata.Error) {
+	var updates []*clusterv1.UpdateFeatures_Update
 	seen := map[string]bool{}
 	for _, u := range c.GetUpdates() {
 		if seen[u.GetName()] {
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the request names the feature %s twice", u.GetName())
 		}
 		seen[u.GetName()] = true
+		if u.GetName() == metadata.MetadataVersion { // the others depend on the level that the request gives it
+			updates = append([]*clusterv1.UpdateFeatures_Update{u}, updates...)
+		} else {
+			updates = append(updates, u)
+		}
 	}
-	for _, follows := range []bool{false, true} { // what comes with metadata.version is judged by the level that the request gives that
-		for _, u := range c.GetUpdates() {
-			if (u.GetName() == metadata.ELRVersion) != follows {
-				continue
-			}
-			if err := d.updateFeature(u); err != nil {
-				return nil, err
-			}
+	for _, u := range updates {
+		if why := d.rejectUpdate(u); why != "" {
+			return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "cannot set %s to %d: %s", u.GetName(), u.GetLevel(), why)
+		}
+		if u.GetLevel() != d.img.FeatureLevel(u.GetName()) {
+			d.setLevel(u.GetName(), u.GetLevel())
 		}
 	}
 	if c.GetValidateOnly() {
@@ -34,34 +45,59 @@ func (d *decision) updateFeatures(c *clusterv1.UpdateFeatures) (*clusterv1.Answe
 	return d.ok(), nil
 }
 
-func (d *decision) updateFeature(u *clusterv1.UpdateFeatures_Update) *metadata.Error {
+// rejectUpdate returns why an update is invalid, or "".
+func (d *decision) rejectUpdate(u *clusterv1.UpdateFeatures_Update) string {
 	name, level, current := u.GetName(), u.GetLevel(), d.img.FeatureLevel(u.GetName())
-	invalid := func(format string, args ...any) *metadata.Error {
-		return metadata.Errorf(metadata.CodeInvalidUpdateVersion, "%s cannot get the level %d: "+format, append([]any{name, level}, args...)...)
-	}
-	upgrade := u.GetType() == clusterv1.UpgradeType_UPGRADE_TYPE_UPGRADE
-	if !upgrade && u.GetType() != clusterv1.UpgradeType_UPGRADE_TYPE_SAFE_DOWNGRADE && u.GetType() != clusterv1.UpgradeType_UPGRADE_TYPE_UNSAFE_DOWNGRADE {
-		return invalid("there is no kind of upgrade of the number %d", u.GetType())
+	switch u.GetType() {
+	case clusterv1.UpgradeType_UPGRADE_TYPE_UPGRADE,
+		clusterv1.UpgradeType_UPGRADE_TYPE_SAFE_DOWNGRADE, clusterv1.UpgradeType_UPGRADE_TYPE_UNSAFE_DOWNGRADE:
+	default:
+		return fmt.Sprintf("unknown upgrade type %d", u.GetType())
 	}
 	if name == metadata.ELRVersion {
 		if level == current {
-			return nil
+			return ""
 		}
-		return invalid("it has %d, and gets 1 with %s=%d", current, metadata.MetadataVersion, metadata.LevelReplication)
+		return fmt.Sprintf("it is at %d, and is enabled by %s=%d", current, metadata.MetadataVersion, metadata.LevelReplication)
 	}
-	if why := d.unsupported(name, level); why != "" {
-		return invalid("%s", why)
+	if why := unsupported(d.supportedFeatures(), name, level); why != "" {
+		return "the controller " + why
 	}
 	switch {
 	case level == current:
-		return nil
-	case level < current: // refused for every upgrade type: the log and its snapshots may already have records of the higher level
-		return invalid("it has %d and cannot be lowered: a node that knows the lower level alone cannot read what the metadata log has had since", current)
-	case !upgrade:
-		return invalid("it has %d, and a downgrade raises nothing", current)
+		return ""
+	case level < current: // for every upgrade type
+		return fmt.Sprintf("it is at %d, and levels are never lowered, because older releases cannot read the data written since", current)
+	case u.GetType() != clusterv1.UpgradeType_UPGRADE_TYPE_UPGRADE:
+		return fmt.Sprintf("it is at %d, and a downgrade cannot raise it", current)
 	}
-	d.setLevel(name, level)
-	return nil
+	return d.rejectRaise(name, level)
+}
+
+// rejectRaise returns why the cluster is not ready for a higher level of a feature, or "".
+func (d *decision) rejectRaise(name string, level int32) string {
+	for _, b := range d.img.Brokers() {
+		if !b.Supports(name, level) {
+			return fmt.Sprintf("node %d runs a release that %s; upgrade that node first", b.ID, unsupported(b.Features, name, level))
+		}
+	}
+	if name != metadata.MetadataVersion && d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelFeatures {
+		return fmt.Sprintf("it requires %s=%d; run 'chronik-server cluster upgrade' to raise both", metadata.MetadataVersion, metadata.LevelFeatures)
+	}
+	for _, t := range metadata.InternalTopics() {
+		if t.Feature != name || t.Enabled(d.img) {
+			continue
+		}
+		inTheWay := d.img.CollidingTopic(t.Name)
+		if d.img.TopicByName(t.Name) != nil {
+			inTheWay = t.Name
+		}
+		if inTheWay != "" {
+			return fmt.Sprintf("the topic %q has the name of the feature's internal topic; "+
+				"copy any records that you need to another topic, delete it, and retry", inTheWay)
+		}
+	}
+	return ""
 }
 
 // setLevel gives the cluster the level of a feature.
@@ -73,26 +109,16 @@ func (d *decision) setLevel(name string, level int32) {
 	}
 }
 
-// unsupported says which node does not support a level of a feature; "" if all support it.
-func (d *decision) unsupported(name string, level int32) string {
-	of := func(who string, b *metadata.Broker) string {
-		if b.Supports(name, level) {
+// unsupported returns why a release with these features cannot run at a level, or "". The text has no subject.
+func unsupported(features []metadata.FeatureRange, name string, level int32) string {
+	for _, f := range features {
+		if f.Name != name {
+			continue
+		}
+		if f.Min <= level && level <= f.Max {
 			return ""
 		}
-		for _, f := range b.Features {
-			if f.Name == name {
-				return fmt.Sprintf("%s supports %d to %d", who, f.Min, f.Max)
-			}
-		}
-		return who + " does not know it"
+		return fmt.Sprintf("supports levels %d to %d", f.Min, f.Max)
 	}
-	if why := of("the controller", &metadata.Broker{Features: metadata.SupportedFeatures()}); why != "" {
-		return why
-	}
-	for _, b := range d.img.Brokers() {
-		if why := of(fmt.Sprintf("node %d runs another version, which", b.ID), b); why != "" {
-			return why + ": start it with this one first"
-		}
-	}
-	return ""
+	return "does not support this feature"
 }

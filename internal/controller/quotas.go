@@ -16,10 +16,8 @@ const maxQuotaName = 1 << 10
 // alterClientQuotas changes the quotas of each entity; a refusal concerns only its own entity. Setting a value twice does no harm,
 // so the answer is not kept.
 func (d *decision) alterClientQuotas(c *clusterv1.AlterClientQuotas) (*clusterv1.Answer, *metadata.Error) {
-	if level := d.img.FeatureLevel(metadata.MetadataVersion); level < metadata.LevelQuotas {
-		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion,
-			"client quotas need %s=%d and the cluster works at %d: when every node runs this version, 'chronik-server cluster upgrade' raises it",
-			metadata.MetadataVersion, metadata.LevelQuotas, level)
+	if err := d.img.RequireFeature("client quotas", metadata.MetadataVersion, metadata.LevelQuotas); err != nil {
+		return nil, err
 	}
 	answer := &clusterv1.AlterClientQuotasAnswer{}
 	for _, e := range c.GetEntries() {

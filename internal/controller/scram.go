@@ -20,10 +20,8 @@ const (
 
 // alterScramCredentials changes credentials (KIP-554). A refusal concerns only its own user, who may be named once.
 func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*clusterv1.Answer, *metadata.Error) {
-	if level := d.img.FeatureLevel(metadata.MetadataVersion); level < metadata.LevelUsers {
-		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion,
-			"users need %s=%d and the cluster works at %d: when every node runs this version, 'chronik-server cluster upgrade' raises it",
-			metadata.MetadataVersion, metadata.LevelUsers, level)
+	if err := d.img.RequireFeature("users", metadata.MetadataVersion, metadata.LevelUsers); err != nil {
+		return nil, err
 	}
 	var users []string
 	times := map[string]int{}

@@ -133,6 +133,12 @@ func (d *decision) checkNewName(name string) *metadata.Error {
 	if d.img.TopicByName(name) != nil {
 		return metadata.Errorf(metadata.CodeTopicAlreadyExists, "the topic %q exists already", name)
 	}
+	switch t, ok := metadata.ReservedBy(name); {
+	case ok && name != t.Name:
+		return metadata.Errorf(metadata.CodeInvalidTopic, "the name %q collides with the internal topic %s; choose another name", name, t.Name)
+	case ok && !t.Enabled(d.img):
+		return metadata.Errorf(metadata.CodeInvalidTopic, "the name %s is reserved for the internal topic of the feature %s, which is not enabled", name, t.Feature)
+	}
 	if other := d.img.CollidingTopic(name); other != "" {
 		return metadata.Errorf(metadata.CodeInvalidTopic,
 			"the topic %q differs from %q only in '.' for '_', and names of metrics do not tell these apart", name, other)

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -15,6 +16,12 @@ const MetadataVersion = "metadata.version"
 // ELRVersion is Kafka's feature for eligible leader replicas (KIP-966). A cluster has it from LevelReplication on; there is no record of it.
 const ELRVersion = "eligible.leader.replicas.version"
 
+// Kafka's features that have an internal topic. A feature is supported only if SupportedFeatures lists it.
+const (
+	TransactionVersion = "transaction.version"
+	ShareVersion       = "share.version"
+)
+
 // The levels of metadata.version. A new record or field needs a new level, and is written only when the cluster has reached that level.
 const (
 	// LevelBase is the level of clusters without a FeatureLevel record: 4.2-IV1.
@@ -27,9 +34,20 @@ const (
 	LevelUsers int32 = 32
 )
 
-// SupportedFeatures returns the levels that this version supports.
+// LevelFeatures is the level of metadata.version that all other features in SupportedFeatures require.
+const LevelFeatures = LevelUsers
+
+// SupportedFeatures returns the features of this release, metadata.version first.
+//
+// One row adds a feature: nodes register its range, ApiVersions lists it, new clusters start at Max, and
+// "cluster upgrade" raises other clusters to Max once every node supports it. Levels are never lowered, so add a row
+// or raise Max only when the code for that level is complete. Min is 0 for every feature but metadata.version, and
+// at level 0 a node must write nothing that an earlier release cannot read. A feature that Kafka has uses Kafka's name
+// and levels, because clients act on them. Other features are named chronik.<area>.version.
 func SupportedFeatures() []FeatureRange {
-	return []FeatureRange{{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers}}
+	return []FeatureRange{
+		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
+	}
 }
 
 // AnnouncedFeatures returns the supported features for a broker's registration.
@@ -57,6 +75,29 @@ func (i *Image) FeatureLevel(name string) int32 {
 		}
 	}
 	return 0
+}
+
+// RequireFeature returns nil if the cluster has reached a level of a feature. Otherwise it returns an
+// UNSUPPORTED_VERSION error that names the remedy. what is the plural subject of the message, such as "ACLs".
+func (i *Image) RequireFeature(what, name string, level int32) *Error {
+	current := i.FeatureLevel(name)
+	if current >= level {
+		return nil
+	}
+	return Errorf(CodeUnsupportedVersion,
+		"%s require %s=%d, and the cluster is at %d; upgrade all nodes, then run 'chronik-server cluster upgrade'",
+		what, name, level, current)
+}
+
+// CheckSupported returns an error if a release with these features cannot run at the cluster's levels.
+func (i *Image) CheckSupported(features []FeatureRange) error {
+	release := Broker{Features: features}
+	for _, f := range i.Features() {
+		if !release.Supports(f.Name, f.Level) {
+			return fmt.Errorf("the cluster is at %s=%d, which the node's release does not support; upgrade the node", f.Name, f.Level)
+		}
+	}
+	return nil
 }
 
 // Replicates reports whether the cluster has reached LevelReplication.

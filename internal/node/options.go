@@ -16,7 +16,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
-	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
@@ -76,8 +75,8 @@ func (n *Node) clusterOptions() cluster.Options {
 			Imbalance:         int(c.LeaderImbalancePercentage),
 		},
 	}
-	if c.OffsetsTopicReplicationFactor == 0 {
-		o.Replicated = []string{group.Topic}
+	if c.OffsetsTopicReplicationFactor != 0 {
+		o.FixedReplication = append(o.FixedReplication, metadata.OffsetsTopic)
 	}
 	if !c.AutoLeaderRebalance {
 		o.Timing.LeaderCheck = -1
@@ -141,7 +140,6 @@ func (n *Node) replicaOptions() replica.Options {
 		DirectoryID: n.dir.id,
 		Kept:        n.dir.kept(),
 		Resolve:     n.live.Topic,
-		Internal:    []string{group.Topic},
 		Created:     n.assignDirectories,
 		Follow:      func(p *replica.Partition, leader, epoch int32) { n.fetchers.Follow(p, leader, epoch) },
 		ChangeISRs:  n.changeISRs,

@@ -25,9 +25,6 @@ type Options struct {
 	Kept bool
 	// Resolve gives a topic's settings: its own over the broker's defaults.
 	Resolve func(overrides map[string]string) config.Topic
-	// Internal names the topics of the brokers themselves. They do not need records that a later one has replaced, so their
-	// logs are compacted early.
-	Internal []string
 	// Created reports to the controller (AssignDirectories) that the logs of new partitions are durable in DirectoryID. Run
 	// calls it, from one goroutine; it may block. After an error it is called again a second later.
 	Created func(ctx context.Context, created []Created) error

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -27,7 +26,7 @@ func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
 	if t.Deleting() {
 		o.RetentionMillis, o.RetentionBytes = retention(t.RetentionMillis), retention(t.RetentionBytes)
 	}
-	if slices.Contains(m.o.Internal, name) {
+	if m.img.Load().IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
 	}
 	return o

@@ -91,7 +91,7 @@ func (b *bed) start() {
 	b.must(err)
 	logger := slog.New(slog.NewTextHandler(b.log, nil))
 	b.m, err = New(Options{
-		NodeID: 1, DirectoryID: here, Resolve: cfg.Topic, Internal: []string{"own"}, Logger: logger, Registerer: prometheus.NewRegistry(),
+		NodeID: 1, DirectoryID: here, Resolve: cfg.Topic, Logger: logger, Registerer: prometheus.NewRegistry(),
 		MaxLag: 10 * time.Second, ChangeISRs: func(context.Context, []*ISRChange) error { return nil },
 		Failed: func(context.Context, []FailedLog) error { return nil }, Slow: func() bool { return false }, Lease: func() bool { return true },
 		Follow: func(p *Partition, _, epoch int32) {
@@ -826,7 +826,7 @@ func TestZeroIsNotUnset(t *testing.T) {
 // The active segment is compacted only in internal topics: consumers of others count on its records.
 func TestInternalTopicsAreCompactedEarly(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
-		for topic, want := range map[string]int64{"own": compactInternalFrom, "users": 0} {
+		for topic, want := range map[string]int64{metadata.OffsetsTopic: compactInternalFrom, "users": 0} {
 			b.topic(topic, "cleanup.policy=compact")
 			b.settle()
 			log, err := b.partition(topic).Log()

@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // Topic is the internal topic of group metadata and committed offsets.
-const Topic = "__consumer_offsets"
+const Topic = metadata.OffsetsTopic
 
 // KeyKind is the kind of a record of __consumer_offsets.
 type KeyKind uint8
