@@ -74,11 +74,11 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 	var cutOf []*Fetched
 	for i := range list {
 		f := &list[i]
+		f.Batches = f.Batches[:ofEpoch(f.Batches, f.LeaderEpoch)]
 		log := f.begin()
 		if f.Err != nil {
 			continue
 		}
-		f.Batches = f.Batches[:ofEpoch(f.Batches, f.LeaderEpoch)]
 		first := int64(-1)
 		if len(f.Batches) > 0 {
 			first = f.Batches[0].BaseOffset()
@@ -86,10 +86,13 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 		switch act, at := follow(log, &f.Leader, first); {
 		case act != takeRecords:
 			invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")
+			if f.Leader.recopies() {
+				m.noteRecopy(f)
+			}
 			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == startAnew, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)
 		case len(f.Batches) > 0:
-			appends = append(appends, storage.Replicated{Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch})
+			appends = append(appends, storage.Replicated{Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch, PurgeOffset: f.Leader.PurgeOffset})
 			appendOf = append(appendOf, f)
 		}
 	}
@@ -129,6 +132,9 @@ func (f *Fetched) begin() *storage.Log {
 		return nil
 	}
 	p.taking, f.taking = true, true
+	if f.Leader.Legacy {
+		p.checkPurgesLocked(f)
+	}
 	return p.log
 }
 

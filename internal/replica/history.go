@@ -62,6 +62,11 @@ type LeaderLog struct {
 	Diverges bool // the follower's log has left the leader's history: of Epoch, the leader has what lies below EpochEnd
 	Epoch    int32
 	EpochEnd int64
+
+	// PurgeOffset is the storage.Log.PurgeOffset of the leader. Legacy is set for a leader of version 0.2.0,
+	// which neither reports nor checks it.
+	PurgeOffset int64
+	Legacy      bool
 }
 
 // compare returns what the leader, with this log, answers a follower.

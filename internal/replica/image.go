@@ -68,7 +68,7 @@ func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *met
 		p.update(n, part, directory, changed)
 		return
 	}
-	p = &Partition{Topic: t.Name, TopicID: t.ID, Index: part.Index, m: m}
+	p = &Partition{Topic: t.Name, TopicID: t.ID, Index: part.Index, m: m, copyEpoch: noEpoch}
 	p.view.Store(&view{err: ErrOpening, leader: metadata.NoLeader, epoch: -1})
 	p.update(n, part, directory, resolve())
 	m.enter(t, p)

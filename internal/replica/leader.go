@@ -46,6 +46,12 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 		return l, errOtherStream
 	}
 	m := p.momentLocked(v)
+	switch missed, err := p.lead.missedPurge(q, v.log.PurgeOffset(), &m); {
+	case err != nil:
+		return l, err
+	case missed:
+		return recopy(l), nil
+	}
 	if err := p.lead.note(q, &m); err != nil {
 		return l, err
 	}
@@ -82,7 +88,7 @@ func (p *Partition) End() int64 {
 }
 
 // ReadFollower returns records for a follower, up to the end of the log.
-func (p *Partition) ReadFollower(leaderEpoch int32, from int64, maxBytes int, minOne bool) (storage.Slice, error) {
+func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes int, minOne bool) (storage.Slice, error) {
 	v := p.view.Load()
 	if err := v.check(leaderEpoch); err != nil {
 		return storage.Slice{}, err
@@ -90,6 +96,11 @@ func (p *Partition) ReadFollower(leaderEpoch int32, from int64, maxBytes int, mi
 	s, err := v.log.Read(from, v.log.End(), maxBytes, minOne)
 	if errors.Is(err, storage.ErrClosed) {
 		err = ErrNotLeader
+	}
+	// Checked after the read: the cleaner may have purged since the follower's fetch was accepted.
+	if err == nil && from < v.log.PurgeOffset() && !p.mayReadPurged(broker, leaderEpoch) {
+		s.Release()
+		return storage.Slice{}, errPurged
 	}
 	return s, err
 }

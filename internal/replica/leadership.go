@@ -55,6 +55,10 @@ type follower struct {
 	kept              time.Time // when a fetch last showed that
 	heard             time.Time // its last fetch
 
+	// copier is the broker epoch of the process that is copying the log from empty and has not flushed up to
+	// the purge offset yet; 0 if there is none. See purges.go.
+	copier int64
+
 	early *FollowerFetch // the last one of a process that the image did not know yet
 }
 

@@ -11,7 +11,7 @@ import (
 type metrics struct {
 	appendedBytes          atomic.Uint64 // as leader
 	created, deleted, lost prometheus.Counter
-	renewed                prometheus.Counter
+	renewed, recopied      prometheus.Counter
 	isrShrinks, isrExpands prometheus.Counter
 }
 
@@ -49,6 +49,7 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 		deleted:    counter("chronik_replica_logs_deleted_total", "Logs deleted with their partitions."),
 		lost:       counter("chronik_replica_logs_lost_total", "Partitions that should have a log here and have none."),
 		renewed:    counter("chronik_replica_logs_renewed_total", "Logs that had failed and were recovered, or made anew to be copied from the leaders of their partitions."),
+		recopied:   counter("chronik_replica_logs_recopied_total", "Logs discarded and copied again because the replica may have missed a tombstone or transaction marker."),
 		isrShrinks: counter("chronik_replica_isr_shrinks_total", "Times that this broker has taken a replica that it leads out of the in-sync set."),
 		isrExpands: counter("chronik_replica_isr_expands_total", "Times that this broker has taken a replica that it leads into the in-sync set."),
 	}

@@ -282,6 +282,7 @@ func (m *Manager) open(p *Partition, w *want, anew bool) (log *storage.Log, agai
 		}
 		log.SetOptions(m.logOptions(p.Topic, w.topic))
 	}
+	log.LimitPurges(p.purgeLimit)
 	m.table.Lock()
 	m.byLog[log] = p
 	m.table.Unlock()

@@ -40,7 +40,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // brokers are three brokers with their disks in memory, and the cluster's metadata, which all of them see at once.
 type brokers struct {
-	t *testing.T
+	t     *testing.T
+	clock *clock.Manual // of the logs
 
 	mu    sync.Mutex
 	img   *metadata.Image
@@ -86,7 +87,7 @@ func directory(id int32) metadata.ID { return metadata.ID{0: byte(id), 15: 200} 
 // threeBrokers runs a test in a bubble.
 func threeBrokers(t *testing.T, test func(t *testing.T, b *brokers), change ...func(*brokers)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &brokers{t: t, img: metadata.Empty(), rnd: rand.New(rand.NewPCG(1, 2)), nodes: map[int32]*node{}, cut: map[int32]bool{}, deaf: map[int32]bool{}, mute: map[int32]bool{}, opened: map[[2]int32]int{}, memory: 64 << 20, leaderRate: math.MaxInt64, followerRate: math.MaxInt64}
+		b := &brokers{t: t, clock: clock.NewManual(1_700_000_000_000), img: metadata.Empty(), rnd: rand.New(rand.NewPCG(1, 2)), nodes: map[int32]*node{}, cut: map[int32]bool{}, deaf: map[int32]bool{}, mute: map[int32]bool{}, opened: map[[2]int32]int{}, memory: 64 << 20, leaderRate: math.MaxInt64, followerRate: math.MaxInt64}
 		for _, c := range change {
 			c(b)
 		}
@@ -166,7 +167,7 @@ func (b *brokers) start(id int32, fsys *vfs.Mem) {
 		onDamage = nil
 	}
 	n.dir, err = storage.OpenDirectory(storage.DirectoryOptions{
-		OnDamage: onDamage, Needed: n.replicas.Needed, FS: n.disk, Path: "/data", Clock: clock.NewManual(1_700_000_000_000), OnFlush: n.replicas.OnFlush, OnFail: n.replicas.OnFail,
+		OnDamage: onDamage, Needed: n.replicas.Needed, FS: n.disk, Path: "/data", Clock: b.clock, OnFlush: n.replicas.OnFlush, OnFail: n.replicas.OnFail,
 	})
 	b.must(err)
 	b.must(n.dir.Recover(b.t.Context()))
@@ -397,6 +398,17 @@ func (b *brokers) write(leader int32, topic string, values ...string) {
 // has returns the values in a replica's log.
 func (b *brokers) has(id int32, topic string) (values []string) {
 	b.t.Helper()
+	for _, batch := range b.batches(id, topic) {
+		for r, err := range batch.Records(1 << 20) {
+			b.must(err)
+			values = append(values, string(r.Value))
+		}
+	}
+	return values
+}
+
+func (b *brokers) batches(id int32, topic string) (all []record.Batch) {
+	b.t.Helper()
 	log := b.partition(id, topic).Replica()
 	for at := log.Start(); at < log.End(); {
 		s, err := log.Read(at, log.End(), 1<<20, true)
@@ -409,13 +421,10 @@ func (b *brokers) has(id int32, topic string) (values []string) {
 			var batch record.Batch
 			batch, p, err = record.Next(p)
 			b.must(err)
-			for r, err := range batch.Records(1 << 20) {
-				b.must(err)
-				values = append(values, string(r.Value))
-			}
+			all = append(all, batch)
 		}
 	}
-	return values
+	return all
 }
 
 func (b *brokers) equal(topic string, want ...string) {

@@ -105,7 +105,7 @@ func (s *stream) respond(beat bool) error {
 	due, maxBytes, maxPartitionBytes := s.due, s.maxBytes, s.maxPartitionBytes
 	s.due, s.ready = nil, false
 	s.mu.Unlock()
-	m := &replicav1.Records{Partitions: make([]*replicav1.Records_Partition, 0, len(due))}
+	m := &replicav1.Records{ChecksPurges: true, Partitions: make([]*replicav1.Records_Partition, 0, len(due))}
 	slices := make([]storage.Slice, 0, len(due))
 	var left []*served
 	total, misses := 0, 0
@@ -190,7 +190,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	log, err := partition.Log()
 	if err == nil {
 		a.Start, a.End, a.Watermark = log.Start(), log.End(), partition.HighWatermark()
-		records, err = partition.ReadFollower(epoch, end, maxBytes, minOne)
+		records, err = partition.ReadFollower(s.broker, epoch, end, maxBytes, minOne)
 	}
 	if err != nil {
 		a.Refusal = refusal(err)
@@ -209,6 +209,9 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 		return nil, records, false
 	}
 	a.Bytes, a.Position = uint32(records.Len), records.Off
+	if purged := log.PurgeOffset(); purged > end {
+		a.PurgeOffset = purged
+	}
 	p.watermark, p.start = a.Watermark, a.Start
 	return a, records, false
 }

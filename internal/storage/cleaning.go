@@ -41,7 +41,7 @@ func (r *cleaning) prepare() error {
 	epoch := r.log.EpochAt(r.log.Start())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
-		MapBytes: r.o.DedupeBytes, LoadFactor: r.o.LoadFactor,
+		PurgeBelow: r.log.purgeLimit(), MapBytes: r.o.DedupeBytes, LoadFactor: r.o.LoadFactor,
 		Needed: func(b record.Batch) bool {
 			first := b.LeaderEpoch() > epoch
 			epoch = max(epoch, b.LeaderEpoch())
@@ -180,6 +180,8 @@ func (r *cleaning) rewrite() error {
 	for i := 0; i < len(p.segments) && p.bases[i] < r.pass.End(); {
 		s, n, err := r.writeGroup(i)
 		if err == nil {
+			purged := &r.log.cleaning.purged // raised before readers can miss the records
+			purged.Store(max(purged.Load(), r.pass.Purged()))
 			err = r.replace(p.segments[i:i+n], s)
 		}
 		if err != nil {

@@ -69,6 +69,8 @@ type Directory struct {
 	searches    searches
 	reads       readChecks
 
+	inheritedPurges *offsetFile
+
 	mu        sync.RWMutex
 	logs      map[logKey]*Log
 	sorted    []*Log // cached order of names; nil when it has to be made
@@ -83,6 +85,10 @@ type logKey struct {
 }
 
 func (id LogID) key() logKey { return logKey{id.Topic, id.Partition} }
+
+func (d *Directory) offsetFiles() []*offsetFile {
+	return []*offsetFile{d.cleaner.points, d.watermarks.offsetFile, d.inheritedPurges}
+}
 
 // SetProducerExpiration changes how long a producer must be silent for its id to be forgotten.
 func (d *Directory) SetProducerExpiration(after time.Duration) {
@@ -123,6 +129,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.reads = newReadChecks(d)
 	d.cleaner = newCleaner(d, o.Cleaner)
 	d.watermarks = newWatermarks(d, o.WatermarkInterval)
+	d.inheritedPurges = newInheritedPurges(d)
 	d.searches = newSearches()
 	d.clockWatch = newClockWatch(d)
 	d.metrics = newMetrics(o.Registerer, d)
@@ -311,7 +318,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 			return nil, fmt.Errorf("%w: create log %s again: %w", ErrStorage, id, err)
 		}
 	}
-	for _, f := range []*offsetFile{d.cleaner.points, d.watermarks.offsetFile} {
+	for _, f := range d.offsetFiles() {
 		if err := f.forget(id.String()); err != nil {
 			return nil, fmt.Errorf("create log %s: %w", id, err)
 		}

@@ -46,6 +46,11 @@ type Log struct {
 		point  atomic.Int64 // compaction has seen all records below it; -1 if it has never seen the log
 		holes  atomic.Bool  // the clean point is durable: recovery expects missing offsets between batches
 		failed atomic.Bool  // see Uncleanable
+
+		// See purges.go.
+		purged    atomic.Int64 // bounds the purges of this log's cleaner
+		inherited atomic.Int64 // bounds the purges of the logs from which this one was copied
+		limit     atomic.Pointer[func() int64]
 	}
 
 	health struct {

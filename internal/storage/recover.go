@@ -42,6 +42,9 @@ func (d *Directory) Recover(ctx context.Context) error {
 	if err := d.watermarks.load("the replicas of partitions ask each other for their high watermarks"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
+	if err := d.inheritedPurges.load("purge offsets are estimated from clean points and high watermarks"); err != nil {
+		return fmt.Errorf("recover %s: %w", d.path, err)
+	}
 	if !d.clean {
 		// After a kill of the process the page cache shows changes that are not durable. Recovery acts on them, for example when it removes
 		// segments below a start offset, so they are synced first.
@@ -74,7 +77,7 @@ func (d *Directory) Recover(ctx context.Context) error {
 			return fmt.Errorf("recover %s: write recovery points: %w", d.path, err)
 		}
 	}
-	for _, f := range []*offsetFile{d.cleaner.points, d.watermarks.offsetFile} {
+	for _, f := range d.offsetFiles() {
 		if err := f.save(); err != nil && !vfs.OutOfSpace(err) { // the next save has it
 			return fmt.Errorf("recover %s: %w", d.path, err)
 		}
@@ -202,6 +205,7 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 		l.cleaning.point.Store(l.End())
 	}
 	d.watermarks.restore(l)
+	d.restorePurges(l)
 	l.recovered.intact = r.how == recoveredClean
 	l.mu.Lock()
 	l.countProducersLocked()

@@ -22,6 +22,8 @@ type Replicated struct {
 	Batches []record.Batch
 	// LeaderEpoch is that of the leader whom the log follows. Err is ErrFencedEpoch if the log is in a later one.
 	LeaderEpoch int32
+	// PurgeOffset is that of the leader's log, read after the batches. A log that ends below it inherits it.
+	PurgeOffset int64
 	// Err: the batches were refused, or not all were appended. Log.End tells how much was.
 	Err error
 
@@ -33,16 +35,20 @@ type Replicated struct {
 //
 // Offsets may be missing before each batch, because the leader's log is compacted. The first batch of an empty log may begin
 // below its start, if it ends at or above it, because the leader's log may begin inside a batch. The first time that one of these
-// occurs the append waits for the disk, otherwise never.
+// occurs the append waits for the disk. It also waits when the log inherits a purge offset, and otherwise never.
 //
 // It asks for one round of flushes for all logs, and reports whether that is to be waited for. Then flushed is called once, when all is durable that
 // logs without write caching have taken. Logs that have failed, were truncated or closed are not waited for: Log.Flushed tells what is durable.
 //
 // The committer calls flushed after OnFlush, and the same holds for both: they must not wait for the disk.
 func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (waiting bool) {
+	d.inheritPurges(appends)
 	var holes []*Log
 	for i := range appends {
 		a := &appends[i]
+		if a.Err != nil {
+			continue
+		}
 		if a.flush, a.Err = a.Log.appendReplicated(a.LeaderEpoch, a.Batches); errors.Is(a.Err, errFirstHole) {
 			holes = append(holes, a.Log)
 		}

@@ -340,6 +340,7 @@ func (cut *truncation) begin() error {
 		s.mu.Unlock()
 	}
 	l.offsets.end.Store(cut.offset)
+	l.lowerPurges(cut.offset)
 	l.offsets.flushed.Store(min(l.offsets.flushed.Load(), cut.offset))
 	cut.startMoved = l.offsets.start.Swap(cut.start) != cut.start
 	l.setCutEpochsLocked(cut.offset)

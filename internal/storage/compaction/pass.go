@@ -15,6 +15,8 @@ type Options struct {
 	From, To int64
 	// Now is the wall clock, and DeleteRetention how long a tombstone stays after a pass has met it, in ms.
 	Now, DeleteRetention int64
+	// PurgeBelow: tombstones and markers at or above this offset stay, even after their delete horizon.
+	PurgeBelow int64
 	// MapBytes is the most memory for the last offsets of the keys, and LoadFactor how full that may get.
 	MapBytes   int64
 	LoadFactor float64
@@ -32,11 +34,12 @@ type Pass struct {
 	o       Options
 	end     int64 // the pass knows all records below
 	records int64 // in the dirty part, about
+	purged  int64 // see Purged
 	last    *offsetMap
 
 	open    map[int64]int64         // first offsets of open transactions by producer id
 	aborted map[int64][]offsetRange // transactions by producer id
-	// transacted holds the producers of whose transaction, at this place of the log, data stays.
+	// transacted holds the producers whose current transaction had data before this pass, and whether any stays.
 	transacted map[int64]bool
 
 	compactor record.Compactor
@@ -63,6 +66,9 @@ func (p *Pass) End() int64 { return p.end }
 // Skipped reports whether a batch unpacks to more than is opened, record.MaxDecompressed. It stays as it is, and so do the tombstones
 // behind it, because its keys are not known.
 func (p *Pass) Skipped() bool { return p.skipped }
+
+// Purged returns the offset after the last tombstone or marker that Append has purged, 0 if there is none.
+func (p *Pass) Purged() int64 { return p.purged }
 
 // Scan takes note of a batch by its header.
 func (p *Pass) Scan(h record.Batch) {
@@ -148,8 +154,8 @@ func (p *Pass) Append(dst []byte, b record.Batch, whole bool) ([]byte, record.Le
 		dst, left, err = append(dst, b...), record.Left{Records: b.Count(), Same: true}, nil
 		p.skipped = true
 	}
-	if err == nil && b.IsTransactional() && !b.IsControl() && left.Records > 0 {
-		p.transacted[b.ProducerID()] = true
+	if err == nil && b.IsTransactional() && !b.IsControl() && b.Count() > 0 {
+		p.transacted[b.ProducerID()] = p.transacted[b.ProducerID()] || left.Records > 0
 	}
 	return dst, left, err
 }
@@ -166,9 +172,12 @@ func (p *Pass) fate(b record.Batch) record.Fate {
 	}
 	if b.IsControl() {
 		id := b.ProducerID()
-		f.Marker = !p.transacted[id]
+		dataStays, hadData := p.transacted[id]
 		delete(p.transacted, id)
-		p.gone = f.Marker && b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now
+		f.Marker = !dataStays
+		if p.gone = !hadData && p.purgeable(); p.gone {
+			p.purged = b.LastOffset() + 1
+		}
 		return f
 	}
 	p.gone = p.isAborted(b)
@@ -188,15 +197,21 @@ func (p *Pass) keep(r record.Record) bool {
 		return true
 	case r.Key == nil: // from a time when the topic was not compacted
 		return false
-	case r.Value == nil && p.tombstoneIsDue():
+	case p.lastOffsets().superseded(r.Key, offset):
+		return false
+	case r.Value == nil && p.purgeable() && !p.skipped: // a batch that was not opened may hold the deleted value
+		p.purged = offset + 1
 		return false
 	}
-	return !p.lastOffsets().superseded(r.Key, offset)
+	return true
 }
 
-// tombstoneIsDue reports whether the tombstones of p.batch have done their work. They have not while a batch that was not opened may
-// hold what they delete.
-func (p *Pass) tombstoneIsDue() bool {
+// purgeable reports whether the tombstones or the marker in p.batch may be purged.
+//
+// A batch in the dirty part can have a horizon that another replica's cleaner has set. It stays for one more
+// pass, so that a pass never removes a value together with its tombstone: a follower could have read the value
+// just before.
+func (p *Pass) purgeable() bool {
 	b := p.batch
-	return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && !p.skipped
+	return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && b.LastOffset() < min(p.o.From, p.o.PurgeBelow)
 }

@@ -1,7 +1,9 @@
 package compaction
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -61,6 +63,7 @@ func (l *log) compact(from int64, o Options) (*Pass, string) {
 	if o.MapBytes == 0 {
 		o.MapBytes = 1 << 20
 	}
+	o.PurgeBelow = cmp.Or(o.PurgeBelow, math.MaxInt64)
 	o.LoadFactor, o.Needed = .9, func(record.Batch) bool { return false }
 	p := New(o)
 	for _, b := range l.batches {
@@ -127,10 +130,10 @@ func TestTombstones(t *testing.T) {
 	l.put(0, "a=1")
 	l.put(0, "a")
 	for _, pass := range []struct {
-		now  int64
-		want string
-	}{{1000, "1 a"}, {1099, "1 a"}, {1100, ""}} {
-		if _, have := l.compact(0, Options{Now: pass.now, DeleteRetention: 100}); have != pass.want {
+		from, now int64
+		want      string
+	}{{0, 1000, "1 a"}, {2, 1099, "1 a"}, {2, 1100, ""}} {
+		if _, have := l.compact(pass.from, Options{Now: pass.now, DeleteRetention: 100}); have != pass.want {
 			t.Errorf("at %d: %q is left, want %q", pass.now, have, pass.want)
 		}
 	}
@@ -149,6 +152,47 @@ func TestTransactions(t *testing.T) {
 	}
 	if _, have := l.compact(l.end, Options{Now: 1100, DeleteRetention: 100}); have != "0 a=1, 3 b=2, 5 marker" {
 		t.Error(have)
+	}
+}
+
+// One rule covers tombstones and markers: neither is purged at or above the limit, and Purged reports both.
+func TestPurgeLimit(t *testing.T) {
+	l := &log{t: t, commits: map[int64]bool{}}
+	l.put(0, "a=1", "a")
+	l.put(7, "b=1")
+	l.endTransaction(7, false)
+	l.compact(0, Options{})
+	for _, pass := range []struct {
+		limit, purged int64
+		want          string
+	}{{1, 0, "1 a, 3 marker"}, {3, 2, "3 marker"}, {4, 4, ""}} {
+		if p, have := l.compact(l.end, Options{PurgeBelow: pass.limit}); have != pass.want || p.Purged() != pass.purged {
+			t.Errorf("limit %d: %q is left and Purged is %d, want %q and %d", pass.limit, have, p.Purged(), pass.want, pass.purged)
+		}
+	}
+}
+
+// A follower can fetch a tombstone or a marker with an expired horizon while it still has the dependent data.
+func TestAPassNeverPurgesTogetherWithTheData(t *testing.T) {
+	for name, x := range map[string]struct {
+		fill func(l *log)
+		from int64
+		want string
+	}{
+		"tombstone": {func(l *log) { l.put(0, "a=1"); l.put(0, "a") }, 0, "1 a"},
+		"marker":    {func(l *log) { l.put(7, "a=1"); l.endTransaction(7, true); l.put(0, "a=2") }, 2, "1 marker, 2 a=2"},
+	} {
+		l := &log{t: t, commits: map[int64]bool{}}
+		x.fill(l)
+		data := l.batches[0]
+		l.compact(0, Options{})
+		l.batches = append([]record.Batch{data}, l.batches...)
+		if _, have := l.compact(x.from, Options{}); have != x.want {
+			t.Errorf("%s: %q is left, want %q", name, have, x.want)
+		}
+		if p, _ := l.compact(l.end, Options{}); p.Purged() != 2 {
+			t.Errorf("%s: the next pass purged up to %d, want 2", name, p.Purged())
+		}
 	}
 }
 

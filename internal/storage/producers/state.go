@@ -193,7 +193,7 @@ func (s *State) Apply(b record.Batch, now int64) (Change, error) {
 		p.coordinatorEpoch = marker.CoordinatorEpoch
 		p.txnStart = -1
 		return change, nil
-	case b.IsTransactional() && p.txnStart < 0:
+	case b.IsTransactional() && p.txnStart < 0 && b.Count() > 0: // the marker of an emptied batch may have been purged
 		p.txnStart = b.BaseOffset()
 	}
 	if p.n == window {

@@ -95,8 +95,10 @@ type Fetch struct {
 	// comes whole, as the first of its message.
 	MaxBytes          uint32 `protobuf:"varint,4,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	MaxPartitionBytes uint32 `protobuf:"varint,5,opt,name=max_partition_bytes,json=maxPartitionBytes,proto3" json:"max_partition_bytes,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The follower is still receiving or writing the last Records message, so the link works.
+	Busy          bool `protobuf:"varint,6,opt,name=busy,proto3" json:"busy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fetch) Reset() {
@@ -164,10 +166,19 @@ func (x *Fetch) GetMaxPartitionBytes() uint32 {
 	return 0
 }
 
+func (x *Fetch) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
+}
+
 // Records answers a Fetch that was ready, once there is something to tell.
 type Records struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Partitions    []*Records_Partition   `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Partitions []*Records_Partition   `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The leader reports purge offsets and checks its followers against them. Version 0.2.0 does not.
+	ChecksPurges  bool `protobuf:"varint,2,opt,name=checks_purges,json=checksPurges,proto3" json:"checks_purges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +218,13 @@ func (x *Records) GetPartitions() []*Records_Partition {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *Records) GetChecksPurges() bool {
+	if x != nil {
+		return x.ChecksPurges
+	}
+	return false
 }
 
 type Fetch_Partition struct {
@@ -352,14 +370,17 @@ type Records_Partition struct {
 	End         int64           `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
 	Watermark   int64           `protobuf:"varint,6,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	OutOfRange  bool            `protobuf:"varint,7,opt,name=out_of_range,json=outOfRange,proto3" json:"out_of_range,omitempty"`
-	// The follower's log has left the leader's history: of `epoch`, the leader has what lies below `epoch_end`.
+	// The follower's log has left the leader's history: of `epoch`, the leader has what lies below `epoch_end`. With
+	// epoch -1 the follower discards its log.
 	Diverges bool  `protobuf:"varint,8,opt,name=diverges,proto3" json:"diverges,omitempty"`
 	Epoch    int32 `protobuf:"zigzag32,9,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	EpochEnd int64 `protobuf:"varint,10,opt,name=epoch_end,json=epochEnd,proto3" json:"epoch_end,omitempty"`
 	// How many bytes of records follow the message for this partition.
 	Bytes uint32 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Where they lie in the leader's file. That tells the follower where in its memory they are copied fastest; any value gives the same records.
-	Position      int64 `protobuf:"varint,13,opt,name=position,proto3" json:"position,omitempty"`
+	Position int64 `protobuf:"varint,13,opt,name=position,proto3" json:"position,omitempty"`
+	// The leader's purge offset, if it is above `asked`. Below it the records may lack tombstones and transaction markers.
+	PurgeOffset   int64 `protobuf:"varint,14,opt,name=purge_offset,json=purgeOffset,proto3" json:"purge_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,11 +506,18 @@ func (x *Records_Partition) GetPosition() int64 {
 	return 0
 }
 
+func (x *Records_Partition) GetPurgeOffset() int64 {
+	if x != nil {
+		return x.PurgeOffset
+	}
+	return 0
+}
+
 var File_replica_v1_replica_proto protoreflect.FileDescriptor
 
 const file_replica_v1_replica_proto_rawDesc = "" +
 	"\n" +
-	"\x18replica/v1/replica.proto\x12\x12chronik.replica.v1\"\xfb\x03\n" +
+	"\x18replica/v1/replica.proto\x12\x12chronik.replica.v1\"\x8f\x04\n" +
 	"\x05Fetch\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12C\n" +
 	"\n" +
@@ -497,7 +525,8 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"partitions\x12\x14\n" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\rR\bmaxBytes\x12.\n" +
-	"\x13max_partition_bytes\x18\x05 \x01(\rR\x11maxPartitionBytes\x1a\xa6\x02\n" +
+	"\x13max_partition_bytes\x18\x05 \x01(\rR\x11maxPartitionBytes\x12\x12\n" +
+	"\x04busy\x18\x06 \x01(\bR\x04busy\x1a\xa6\x02\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x14\n" +
@@ -511,11 +540,12 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"\aremoved\x18\t \x01(\bR\aremoved\x12\x18\n" +
 	"\awatched\x18\n" +
 	" \x01(\bR\awatched\x12\x18\n" +
-	"\adamaged\x18\v \x01(\bR\adamaged\"\xba\x04\n" +
+	"\adamaged\x18\v \x01(\bR\adamaged\"\x82\x05\n" +
 	"\aRecords\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.chronik.replica.v1.Records.PartitionR\n" +
-	"partitions\x1a\x84\x03\n" +
+	"partitions\x12#\n" +
+	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xa7\x03\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\x03R\x05asked\x12!\n" +
@@ -531,7 +561,8 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"\tepoch_end\x18\n" +
 	" \x01(\x03R\bepochEnd\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\rR\x05bytes\x12\x1a\n" +
-	"\bposition\x18\r \x01(\x03R\bposition\"a\n" +
+	"\bposition\x18\r \x01(\x03R\bposition\x12!\n" +
+	"\fpurge_offset\x18\x0e \x01(\x03R\vpurgeOffset\"a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\x01\x12\x17\n" +

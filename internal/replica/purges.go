@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// This file ensures that no replica misses a tombstone or a transaction marker. Each replica's cleaner purges
+// them by its own clock and raises the log's purge offset (storage.Log.PurgeOffset). Two rules apply:
+//
+//  1. A follower whose log ends below the leader's purge offset discards its log and copies it again.
+//  2. The leader purges nothing that a live or copying follower has not flushed.
+//
+// The first rule provides safety. A copy that starts from an empty log is exempt from it, because the cleaner
+// purges a record only after an earlier pass has removed the records that depend on it. The second rule keeps
+// that true while the copy runs. Only one leader can vouch for a copy, so a leader change restarts a copy that
+// is still below the new leader's purge offset.
+
+// errPurged: the follower may not read from its offset, and its next fetch decides what it has to do.
+var errPurged = errors.New("replica: the log has purged tombstones or markers at or above the fetch offset")
+
+// recopy is the response that makes a follower discard its log: the logs have no epoch in common. Followers of
+// version 0.2.0 understand it too.
+func recopy(l LeaderLog) LeaderLog {
+	l.Diverges, l.Epoch, l.EpochEnd = true, -1, -1
+	return l
+}
+
+// recopies reports whether l is a response of recopy.
+func (l *LeaderLog) recopies() bool { return l.Diverges && l.Epoch < 0 }
+
+func (m *Manager) noteRecopy(f *Fetched) {
+	invariant.Sometimes(true, "a replica that may have missed a tombstone copies the log again")
+	m.m.recopied.Inc()
+	m.o.Logger.Warn("replica may have missed a tombstone or transaction marker, copying the log again",
+		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.Asked, "leader_log_end", f.Leader.End)
+}
+
+// missedPurge reports whether a follower must discard its log, and tracks copies that start from an empty log.
+func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (bool, error) {
+	f := l.find(q.Broker)
+	if f == nil {
+		return false, ErrNotReplica
+	}
+	if q.End >= purged && f.copier == 0 {
+		return false, nil
+	}
+	if b := m.img.Broker(q.Broker); b == nil || b.Epoch != q.BrokerEpoch {
+		return false, errPurged // the ISR and ELR in this image describe another process
+	}
+	if q.Flushed >= purged || f.copier != q.BrokerEpoch {
+		f.copier = 0
+	}
+	if q.End <= q.Start && q.End < purged {
+		f.copier = q.BrokerEpoch
+	}
+	return q.End < purged && !l.exempt(f), nil
+}
+
+// exempt reports whether a follower may read below the purge offset. Members of the ISR and the ELR have all
+// committed records, so they get there only if the purge offset is too high. They can be elected and must never
+// discard their logs.
+func (l *leadership) exempt(f *follower) bool {
+	return f.copier != 0 || slices.Contains(l.isr, f.id) || slices.Contains(l.elr, f.id)
+}
+
+// purgeLimit returns the lowest flushed offset of the followers that are live or copying. A fenced follower
+// does not count, so a dead broker does not stop the removal of tombstones.
+func (l *leadership) purgeLimit(img *metadata.Image) int64 {
+	limit := int64(math.MaxInt64)
+	for i := range l.followers {
+		f := &l.followers[i]
+		if b := img.Broker(f.id); f.copier != 0 || b != nil && !b.Fenced {
+			limit = min(limit, f.synced)
+		}
+	}
+	return limit
+}
+
+// purgeLimit is the callback of storage.Log.LimitPurges.
+func (p *Partition) purgeLimit() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lead == nil {
+		return math.MaxInt64
+	}
+	return p.lead.purgeLimit(p.m.img.Load())
+}
+
+// mayReadPurged reports whether a follower may read below the purge offset in a leader epoch.
+func (p *Partition) mayReadPurged(broker, leaderEpoch int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lead == nil || p.want.epoch != leaderEpoch {
+		return false
+	}
+	f := p.lead.find(broker)
+	return f != nil && p.lead.exempt(f)
+}
+
+// checkPurgesLocked applies the first rule on behalf of a leader of version 0.2.0, which does not report its
+// purge offset. Any gap in the fetched records may have held a tombstone or a marker.
+func (p *Partition) checkPurgesLocked(f *Fetched) {
+	if f.Asked <= p.log.Start() {
+		p.copyEpoch = f.LeaderEpoch
+	}
+	end, gaps := extent(f.Asked, f.Batches)
+	switch {
+	case gaps && p.copyEpoch == f.LeaderEpoch:
+		f.Leader.PurgeOffset = max(f.Leader.Watermark, end)
+	case gaps:
+		f.Leader = recopy(f.Leader)
+	}
+	if end >= f.Leader.End {
+		p.copyEpoch = noEpoch
+	}
+}
+
+const noEpoch = -1
+
+// extent returns where batches that were fetched from an offset end, and whether they skip any offset.
+func extent(from int64, batches []record.Batch) (end int64, gaps bool) {
+	end = from
+	for _, b := range batches {
+		gaps = gaps || b.BaseOffset() > end || b.Count() <= b.LastOffsetDelta()
+		end = b.LastOffset() + 1
+	}
+	return end, gaps
+}

@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"errors"
+	"math"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func TestWhoHasMissedAPurge(t *testing.T) {
+	const purged = 50
+	l, m := ledPartition(t, 1, 2)
+	restart := func() {
+		b := *m.img.Broker(3)
+		b.Epoch++
+		m.img, _ = m.img.Apply(2, []*metadata.Record{metadata.BrokerRecord(&b)})
+	}
+	restarted := func(end int64) *FollowerFetch {
+		return &FollowerFetch{Broker: 3, BrokerEpoch: 14, End: end, Flushed: end}
+	}
+	for _, step := range []struct {
+		name   string
+		before func()
+		q      *FollowerFetch
+		missed bool
+		err    error
+	}{
+		{name: "at the purge offset", q: at(3, 50, 50)},
+		{name: "below it", q: at(3, 49, 49), missed: true},
+		{name: "a member of the ISR", q: at(2, 49, 49)},
+		{name: "an empty log", q: at(3, 0, 0)},
+		{name: "the copy", q: at(3, 20, 20)},
+		{name: "the copy is complete", q: at(3, 60, 50)},
+		{name: "below it after the copy", q: at(3, 20, 20), missed: true},
+		{name: "an empty log again", q: at(3, 0, 0)},
+		{name: "a process that the image does not know", q: restarted(20), err: errPurged},
+		{name: "another process continues the copy", before: restart, q: restarted(20), missed: true},
+		{name: "a member of the ELR", before: func() { l.elr = []int32{3} }, q: restarted(20)},
+	} {
+		if step.before != nil {
+			step.before()
+		}
+		if missed, err := l.missedPurge(step.q, purged, m); missed != step.missed || !errors.Is(err, step.err) {
+			t.Errorf("%s: missed is %v with error %v, want %v and %v", step.name, missed, err, step.missed, step.err)
+		}
+	}
+}
+
+func TestPurgeLimit(t *testing.T) {
+	l, m := ledPartition(t, 1, 2)
+	want := func(when string, limit int64) {
+		t.Helper()
+		if got := l.purgeLimit(m.img); got != limit {
+			t.Errorf("%s: the limit is %d, want %d", when, got, limit)
+		}
+	}
+	fence := func(id int32) {
+		b := *m.img.Broker(id)
+		b.Fenced = true
+		m.img, _ = m.img.Apply(m.img.Index()+1, []*metadata.Record{metadata.BrokerRecord(&b)})
+	}
+	want("before the first fetch", -1)
+	if err := errors.Join(l.note(at(2, 100, 90), m), l.note(at(3, 40, 30), m)); err != nil {
+		t.Fatal(err)
+	}
+	want("a live follower lags", 30)
+	fence(3)
+	want("it is fenced", 90)
+	fence(2)
+	want("both are fenced", math.MaxInt64)
+	l.find(3).copier = 13
+	want("a fenced follower is copying", 30)
+}
+
+// A leader of version 0.2.0 reports no purge offset, so the follower judges by the gaps in what it fetches.
+func TestFollowingALeaderThatReportsNoPurges(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.followed("t")
+		fetch := func(gap, leaderEnd int64) (end int64) {
+			f := b.fetched(p, LeaderLog{Legacy: true, End: leaderEnd, Watermark: leaderEnd}, 2)
+			f.Batches[0].SetBaseOffset(f.Asked + gap)
+			b.take(f)
+			return p.Replica().End()
+		}
+		for _, step := range []struct {
+			name                 string
+			gap, leaderEnd, want int64
+		}{
+			{"a gap in an empty log", 1, 8, 3},
+			{"a gap during the copy", 1, 8, 6},
+			{"the end of the copy", 0, 8, 8},
+			{"no gap", 0, 20, 10},
+			{"a gap after the copy", 1, 20, 0},
+			{"the new copy", 5, 20, 7},
+		} {
+			if end := fetch(step.gap, step.leaderEnd); end != step.want {
+				t.Fatalf("%s: the log ends at %d, want %d", step.name, end, step.want)
+			}
+		}
+		if got := p.Replica().PurgeOffset(); got != 7 {
+			t.Errorf("the purge offset of the copy is %d, want 7", got)
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package storage
+
+import (
+	"math"
+	"sync/atomic"
+)
+
+// Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A replica that has
+// the deleted value or the transaction's data, but not the purged record, can never catch up correctly. Each
+// log therefore tracks a purge offset, and package replica makes a follower that ends below it copy the log
+// again. See docs/reference/formats/compaction.md.
+//
+// The cleaner purges only below the durable clean point, so the clean point bounds the log's own purges after
+// a restart. A log that was copied from a leader also lacks what the leader had purged. That inherited offset
+// can lie above the clean point and has a separate file.
+
+// inheritedPurgesName is the file of inherited purge offsets.
+const inheritedPurgesName = "purge-offset-checkpoint"
+
+func newInheritedPurges(d *Directory) *offsetFile {
+	return newOffsetFile(d, inheritedPurgesName, func(l *Log) int64 {
+		if offset := l.cleaning.inherited.Load(); offset > 0 {
+			return offset
+		}
+		return -1
+	})
+}
+
+// PurgeOffset returns an offset at and above which the log has lost no tombstone and no transaction marker.
+// It may be higher than necessary. It rises before the records disappear, so a reader that checks it after a
+// read knows whether the result is complete.
+func (l *Log) PurgeOffset() int64 {
+	return min(max(l.cleaning.purged.Load(), l.cleaning.inherited.Load()), l.End())
+}
+
+// LimitPurges makes the cleaner keep all tombstones and markers at or above the offset that limit returns. The
+// cleaner calls limit at the start of each pass, with no lock held.
+func (l *Log) LimitPurges(limit func() int64) { l.cleaning.limit.Store(&limit) }
+
+func (l *Log) purgeLimit() int64 {
+	if limit := l.cleaning.limit.Load(); limit != nil {
+		return (*limit)()
+	}
+	return math.MaxInt64
+}
+
+// restorePurges sets the purge offset of a log that a start has recovered.
+func (d *Directory) restorePurges(l *Log) {
+	purged := l.cleaning.point.Load()
+	if purged == 0 {
+		// The log has gaps and was never cleaned here. Version 0.2.0 may have copied it without recording the
+		// inherited offset, or the clean point was lost.
+		purged = l.RetentionBound()
+	}
+	l.cleaning.purged.Store(purged)
+	l.cleaning.inherited.Store(d.inheritedPurges.stored(l.id.String()))
+	if l.Err() == nil {
+		l.lowerPurges(l.End())
+	}
+}
+
+// lowerPurges forgets the purges at and above end, where the log has lost its records. The file may keep the
+// higher offset: the only cost is that a follower may copy the log again needlessly.
+func (l *Log) lowerPurges(end int64) {
+	for _, offset := range []*atomic.Int64{&l.cleaning.purged, &l.cleaning.inherited} {
+		if offset.Load() > end {
+			offset.Store(end)
+		}
+	}
+}
+
+// inheritPurges durably records the leaders' purge offsets for the logs that are about to append below them.
+// One write serves all logs. It sets Err of each append, to nil unless that write fails.
+func (d *Directory) inheritPurges(appends []Replicated) {
+	type change struct {
+		to     *Replicated
+		before int64
+	}
+	var changes []change
+	for i := range appends {
+		a := &appends[i]
+		a.Err = nil
+		if inherited := &a.Log.cleaning.inherited; a.PurgeOffset > max(a.Log.End(), inherited.Load()) {
+			changes = append(changes, change{a, inherited.Swap(a.PurgeOffset)})
+		}
+	}
+	if len(changes) == 0 {
+		return
+	}
+	if err := d.inheritedPurges.save(); err != nil {
+		for _, c := range changes {
+			c.to.Log.cleaning.inherited.Store(c.before)
+			c.to.Err = err
+		}
+	}
+}

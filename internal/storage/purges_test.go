@@ -1,0 +1,121 @@
+package storage
+
+import (
+	"errors"
+	"math/rand/v2"
+	"syscall"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+func wantPurgeOffset(t *testing.T, l *Log, want int64) {
+	t.Helper()
+	if got := l.PurgeOffset(); got != want {
+		t.Errorf("the purge offset is %d, want %d", got, want)
+	}
+}
+
+// afterPowerLoss recovers the log "a" from what is durable on a disk.
+func afterPowerLoss(t *testing.T, disk *vfs.Mem) *Log {
+	t.Helper()
+	return memDirectory(t, disk.CrashClone(rand.New(rand.NewPCG(1, 2)))).Log("a", 0)
+}
+
+func TestPurgeOffset(t *testing.T) {
+	l := newCleanable(t, LogOptions{}, CleanerOptions{})
+	limit := int64(1)
+	l.LimitPurges(func() int64 { return limit })
+	l.put("a=1")
+	l.put("a")
+	l.put("b=1")
+	l.clean()
+	l.clean()
+	l.wants("1 a, 2 b=1")
+	wantPurgeOffset(t, l.Log, 0)
+
+	limit = 2
+	l.clean()
+	l.wants("2 b=1")
+	wantPurgeOffset(t, l.Log, 2)
+	wantPurgeOffset(t, afterPowerLoss(t, l.mem), l.cleaning.point.Load())
+}
+
+// copyOf returns the batches of a log that has purged a tombstone at offset 1, and an empty log on another disk.
+func copyOf(t *testing.T) ([]record.Batch, *cleanable) {
+	t.Helper()
+	leader := newCleanable(t, LogOptions{}, CleanerOptions{})
+	leader.put("a=1")
+	leader.put("a")
+	leader.put("b=1")
+	leader.clean()
+	leader.clean()
+	batches, err := readAll(leader.Log, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return batches, newCleanable(t, LogOptions{}, CleanerOptions{})
+}
+
+func TestACopyInheritsThePurgeOffset(t *testing.T) {
+	batches, l := copyOf(t)
+	appends := []Replicated{{Log: l.Log, Batches: batches, LeaderEpoch: anyEpoch, PurgeOffset: 2}}
+	fault := l.fs.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: inheritedPurgesName + "*", Err: syscall.EIO})
+	if l.dir.AppendReplicated(appends, func() {}); !errors.Is(appends[0].Err, syscall.EIO) || l.End() != 0 {
+		t.Fatalf("without a durable purge offset the append returned %v and the log ends at %d", appends[0].Err, l.End())
+	}
+	fault.Heal()
+	if l.dir.AppendReplicated(appends, func() {}); appends[0].Err != nil {
+		t.Fatal(appends[0].Err)
+	}
+	mustFlush(t, l.dir)
+	wantPurgeOffset(t, l.Log, 2)
+	wantPurgeOffset(t, afterPowerLoss(t, l.mem), 2)
+	if got, want := string(fileContent(t, l.mem, dataDir+"/"+inheritedPurgesName)), "0\n1\na 0 2\n"; got != want {
+		t.Errorf("the file holds %q, want %q", got, want)
+	}
+
+	if err := l.TruncateFullyAndStartAt(0); err != nil {
+		t.Fatal(err)
+	}
+	l.put("c=1", "d=1", "e=1")
+	wantPurgeOffset(t, l.Log, 0)
+}
+
+// Version 0.2.0 copies a compacted log without recording the purge offset.
+func TestPurgeOffsetOfACopyByAnEarlierVersion(t *testing.T) {
+	batches, l := copyOf(t)
+	if err := l.AppendReplicated(batches); err != nil {
+		t.Fatal(err)
+	}
+	mustFlush(t, l.dir)
+	l.SetReplicated(true)
+	l.SetRetentionBound(l.End())
+	l.dir.watermarks.saveOrWarn()
+	wantPurgeOffset(t, afterPowerLoss(t, l.mem), l.End())
+}
+
+// The cleaner keeps the headers of some batches of a transaction after it has purged the marker.
+func TestAnEmptiedBatchOpensNoTransaction(t *testing.T) {
+	leader := newCleanable(t, LogOptions{}, CleanerOptions{})
+	leader.batch(func(b *record.Builder) {
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 7, 0, 0, true
+	}, "a=1")
+	leader.marker(7, false)
+	leader.put("b=1")
+	leader.clean()
+	leader.clean()
+	leader.wants("2 b=1")
+	batches, err := readAll(leader.Log, 0)
+	if err != nil || !batches[0].IsTransactional() {
+		t.Fatalf("the first batch is not the emptied one: %v", err)
+	}
+	l := newCleanable(t, LogOptions{}, CleanerOptions{})
+	if err := l.AppendReplicated(batches); err != nil {
+		t.Fatal(err)
+	}
+	if open := l.mu.producers.FirstOpen(); open < l.End() {
+		t.Errorf("the copy has an open transaction at offset %d", open)
+	}
+}
