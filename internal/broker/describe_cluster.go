@@ -54,6 +54,9 @@ func (b *Broker) describeCluster(c *call, req *kmsg.DescribeClusterRequest) kmsg
 		if tag == wire.TagUncleanElections && b.o.Unclean != nil {
 			resp.UnknownTags.Set(tag, []byte(strings.Join(b.o.Unclean(), "\n")))
 		}
+		if tag == wire.TagBrokenLinks {
+			resp.UnknownTags.Set(tag, wire.AppendNodeIDs(nil, b.o.Replicas.BrokenLinks()))
+		}
 		if tag == wire.TagDisks {
 			resp.UnknownTags.Set(tag, []byte(strings.Join(img.DiskProblems(), "\n")))
 		}

@@ -248,6 +248,13 @@ func (f *fetchPart) refuse(b *Broker, fc *fetchCall, err error) {
 	if fc.rack != "" && f.result.Code == codeOffsetOutOfRange && f.partition.CheckLeader(-1) != nil {
 		f.result.LogStart = f.partition.Replica().Start() // if the offset is lower, franz-go goes back to the leader at once
 	}
+	if fc.rack != "" && f.partition != nil && (f.result.Code == codeNotLeaderOrFollower || f.result.Code == codeKafkaStorageError) {
+		// Java, sarama and librdkafka 2.1+ leave a follower on these errors. franz-go and older librdkafka stay
+		// until their lease expires, but they honor a preferred replica before they look at the error.
+		if leader, _ := f.partition.LeaderEpoch(); leader != b.o.NodeID {
+			f.result.Preferred = leader
+		}
+	}
 	if fc.version >= 12 && (f.result.Code == codeNotLeaderOrFollower || f.result.Code == codeFencedLeaderEpoch) {
 		f.result.Leader = b.leaderHint([]byte(f.topic), f.id, f.id != [16]byte{}, f.index)
 	}

@@ -30,6 +30,9 @@
 // response is marked as complete, then each connection is flushed once, and only then are readers woken. So the
 // acknowledgement of a producer never waits for a consumer.
 //
+// A follower that the leader does not hear leaves the ISR within about two seconds (links.go). A follower that may have missed a tombstone or a
+// transaction marker copies the log again (purges.go).
+//
 // # Locks
 //
 // A Manager has one mutex for its table and one for the work of Run, a Partition one for its state. Their order is: table,

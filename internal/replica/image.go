@@ -13,7 +13,7 @@ import (
 // disappear, and lose a leadership that is over. Run does all work on the disk.
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if joinersChanged(m.img.Swap(img), img) {
-		m.joiners.Store(true)
+		m.rescan.Store(true)
 		signal(m.isrWake)
 		signal(m.failedWake) // another replica may take the place of one whose log has failed
 	}
@@ -112,6 +112,10 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	p.kept = p.kept || keeps(part, p.m.o.NodeID)
 	v := *p.view.Load()
 	v.inSync, v.shared, v.moving = w.inSync(), len(part.Replicas) > 1, len(part.Adding)+len(part.Removing) > 0
+	wasInISR := v.inISR
+	if v.inISR = slices.Contains(part.ISR, p.m.o.NodeID); wasInISR && !v.inISR {
+		defer n.moved(p.subs, everything) // once the view is shown: waiting consumers must return to the leader
+	}
 	if p.failed != nil {
 		p.m.enqueueFailed(p)
 	}

@@ -41,7 +41,7 @@ type ISRMember struct {
 const isrPause = 50 * time.Millisecond
 
 // changeISRLocked queues a change of the partition's ISR if one is due. A fetch, the clock, or a new image can be the reason. keep says that no replica
-// is to be taken out, because only the scan does that.
+// is to be taken out for its lag, because only the scan does that.
 func (p *Partition) changeISRLocked(m *moment, keep bool) {
 	members := p.lead.change(p.hw.Load(), m, keep)
 	if members == nil {
@@ -68,7 +68,7 @@ func (m *Manager) changeISRs(ctx context.Context) {
 		case <-scan.C:
 			m.scanISRs(false)
 		case <-m.isrWake:
-			if m.joiners.Swap(false) {
+			if m.rescan.Swap(false) {
 				m.scanISRs(true)
 			}
 		}

@@ -69,7 +69,8 @@ type moment struct {
 	now                time.Time
 	lag                time.Duration // replica.lag.time.max.ms
 	img                *metadata.Image
-	slow               bool // the leader's own disk is slow
+	slow               bool    // the leader's own disk is slow
+	silent             []int32 // brokers that the leader does not hear; see links.go
 }
 
 // claim is the offset up to which a replica vouches for what it has: for what is on its disk, or with write.caching for what is in its log. The
@@ -214,7 +215,7 @@ func (l *leadership) keepsUp(f *follower, m *moment) bool {
 // disk does not keep up is needed only below the minimum ISR.
 func (l *leadership) eligible(f *follower, m *moment) bool {
 	b := m.img.Broker(f.id)
-	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && (b.KeepsUp() || len(l.isr) < l.minISR)
+	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && (b.KeepsUp() || len(l.isr) < l.minISR) && !slices.Contains(m.silent, f.id)
 }
 
 // waitsFor reports whether the high watermark waits for a follower: it is in the ISR, may be by now, or has caught up and is about to be. Without
@@ -268,7 +269,7 @@ func (l *leadership) stillEnough() bool {
 // A follower enters when it has caught up, its claim has reached the watermark and the start of the leader epoch, its log begins where the leader's
 // does, and the controller would accept it. To have reached the watermark alone proves nothing: below the minimum ISR that is old. A follower leaves that has
 // not caught up for the time of a lag, unless keep is set. A leader whose own disk is slow cannot tell whose fault that is, and takes out only one that has
-// not fetched for as long.
+// not fetched for as long. A follower behind a broken link leaves sooner (cutOff).
 func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 	for i := range l.followers { // no fetch tells it while the log does not grow
 		if f := &l.followers[i]; f.end >= 0 && l.claim(m, f.end, f.synced) >= m.end {
@@ -312,7 +313,7 @@ func (l *leadership) durableWith(isr []int32, m *moment) bool {
 // belongs reports whether a follower should be in the ISR.
 func (l *leadership) belongs(f *follower, hw int64, m *moment, keep bool) bool {
 	if slices.Contains(l.isr, f.id) {
-		return keep || l.inSync(f, m) || m.slow && m.now.Sub(f.heard) <= m.lag
+		return !l.cutOff(f, m) && (keep || l.inSync(f, m) || m.slow && m.now.Sub(f.heard) <= m.lag)
 	}
 	claim, begins := l.claim(m, f.end, f.synced), f.start >= m.start
 	return f.end >= 0 && claim >= hw && claim >= l.epochStart && begins && l.keepsUp(f, m) && l.eligible(f, m)

@@ -61,8 +61,10 @@ type Manager struct {
 	img  atomic.Pointer[metadata.Image] // the last one of OnImage
 	busy atomic.Bool                    // done is not nil
 
-	urgent  atomic.Bool // clients wait for what Run does with a log that is open
-	joiners atomic.Bool // other brokers may enter ISRs than at the last look
+	urgent atomic.Bool // clients wait for what Run does with a log that is open
+	rescan atomic.Bool // brokers or links have changed in a way that affects ISRs
+
+	links links
 
 	table sync.RWMutex
 	names map[string]*topic

@@ -42,6 +42,9 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 		func(p *Partition, v *view) bool { return v.err == nil && p.underReplicated() })
 	gauge("chronik_replica_under_min_isr", "Partitions that this broker leads with fewer replicas in sync than min.insync.replicas, so that acks=all is refused.",
 		func(_ *Partition, v *view) bool { return v.err == nil && !v.inSync })
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_replica_broken_links", Help: "Active brokers with which this broker has lost contact on the Raft port.",
+	}, func() float64 { return float64(len(m.BrokenLinks())) }))
 	r.MustRegister(&lags{m, prometheus.NewDesc("chronik_replica_follower_lag",
 		"The most records that the follower lacks of a partition that this broker leads.", []string{"follower"}, nil)})
 	v := &metrics{

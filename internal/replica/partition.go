@@ -26,6 +26,8 @@ type Partition struct {
 	view atomic.Pointer[view]
 	hw   atomic.Int64
 
+	stalled atomic.Bool // see SetStalled
+
 	opened broadcast // to WaitOpen
 
 	several bool // the partition had other replicas when Run last saw it; Run's alone
@@ -57,6 +59,7 @@ type view struct {
 	epoch   int32 // the leader's
 	caching bool  // write.caching: appends are acknowledged before they are flushed
 	inSync  bool  // there are enough in-sync replicas for acks=all
+	inISR   bool  // this broker's replica is in sync
 	shared  bool  // other brokers have replicas too
 	removed bool  // this broker has no replica any more
 	offline bool  // the log cannot be used
@@ -452,6 +455,9 @@ func (p *Partition) momentLocked(v *view) moment {
 	m := moment{start: v.log.Start(), synced: v.log.Flushed(), end: v.log.End(), caching: v.caching}
 	if len(p.lead.followers) > 0 {
 		m.now, m.lag, m.img = time.Now(), p.m.o.MaxLag, p.m.img.Load()
+		if m.silent = load(&p.m.links.silent); len(m.silent) > 0 {
+			m.slow = p.m.links.slowDisk.Load()
+		}
 	}
 	return m
 }

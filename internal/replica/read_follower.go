@@ -30,6 +30,9 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 		if b == nil || b.Fenced || b.Rack != rack || !slices.Contains(p.lead.isr, f.id) || offset < f.start || offset > f.end {
 			continue
 		}
+		if p.m.silent(f.id) || !slices.ContainsFunc(p.tails, func(s *Subscription) bool { return s.broker == f.id }) {
+			continue // it is not fetching, and would send the consumer back
+		}
 		if best == nil || f.end > best.end {
 			best = f
 		}
@@ -42,7 +45,7 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 
 // ReadReplica is ReadLeader where this broker follows the partition. It returns records below the high watermark that this broker knows, and none
 // between that and the end of its log. What it does not have, the leader may have: the error is storage.ErrOutOfRange then, also where the
-// reader's records differ from these, and with it clients go back to the leader.
+// reader's records differ from these, and with it clients go back to the leader. A replica that has stopped following returns ErrNotLeader.
 func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
 	res := ReadResult{HighWatermark: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
@@ -51,6 +54,8 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 		return res, ErrNotLeader
 	case err != ErrNotLeader:
 		return res, err // the epochs differ
+	case !v.inISR || p.stalled.Load() || p.m.silent(v.leader):
+		return res, ErrNotLeader
 	}
 	res.HighWatermark, res.LogStart = p.hw.Load(), v.log.Start()
 	if q.Offset < res.LogStart {
@@ -64,6 +69,33 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 		err = storage.ErrOutOfRange // the leader may have whole ones
 	}
 	return res, err
+}
+
+// SetStalled records whether this replica fails to store what its leader sends, for example on a full disk.
+// While it does, it serves no consumers.
+func (p *Partition) SetStalled(stalled bool) {
+	if p.stalled.CompareAndSwap(!stalled, stalled) && stalled {
+		p.wakeReaders()
+	}
+}
+
+// redirectReaders wakes the consumers of the replicas whose leaders are silent.
+func (m *Manager) redirectReaders() {
+	for _, p := range m.all() {
+		if leader, _ := p.LeaderEpoch(); m.silent(leader) {
+			p.wakeReaders()
+		}
+	}
+}
+
+// wakeReaders makes the fetch sessions read the partition again. They skip a partition that has not moved, and
+// would otherwise never see an error.
+func (p *Partition) wakeReaders() {
+	n := new(Notifications)
+	p.mu.Lock()
+	n.moved(p.subs, everything)
+	p.mu.Unlock()
+	n.Send()
 }
 
 // watchedFor is how long a follower counts as read from after a consumer has left: clients without a fetch session come and go with each request.

@@ -47,6 +47,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.changeISRs(ctx) })
 	wg.Go(func() { m.reportFailed(ctx) })
 	wg.Go(func() { m.followStarts(ctx) })
+	wg.Go(func() { m.watchLinks(ctx) })
 	var again retry
 	defer again.stop()
 	for {

@@ -16,6 +16,8 @@
 //
 // The first kind of stream is open between all active brokers, with partitions or without: when a leader changes, writes wait for the followers.
 //
+// The replies on these streams also show that the link between two brokers works (replica/links.go).
+//
 // Records go from the leader's files to the follower without a look at their checksums, which the follower compares. It tells the leader of records that
 // came damaged. If they are so in the leader's log, another replica takes its place.
 //

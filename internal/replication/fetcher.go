@@ -5,8 +5,10 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
@@ -53,6 +55,7 @@ type fetcher struct {
 
 	asking  chan struct{} // a mutex, locked by sending, for a message to the leader
 	message []byte        // the last one, to be used again
+	asked   atomic.Bool   // a fetch was sent since the last tick of tell
 
 	pace    pace           // of the present stream
 	cutting sync.WaitGroup // logs that are being cut
@@ -113,6 +116,7 @@ func (f *fetcher) add(p *replica.Partition, epoch int32, early bool) {
 	}
 	f.joinLocked(part, p.Joining())
 	if part.since.IsZero() || part.epoch != epoch {
+		p.SetStalled(false)
 		part.since, part.missed = time.Now(), true // an answer of the epoch before may be on its way, and is not taken any more
 	}
 	part.epoch, part.early, part.held, part.damaged, part.pause = epoch, early, false, false, 0
@@ -222,9 +226,9 @@ func (f *fetcher) stream(ctx context.Context) error {
 	defer running.Wait()
 	defer cancel()
 	defer c.Close() // first: the other goroutine may be writing
-	running.Go(func() { f.tell(telling, c) })
-
 	r := newReader(c, f.all.buffers, func(quiet time.Duration) { f.greet(c, quiet) })
+	running.Go(func() { f.tell(telling, c, r) })
+
 	for err = f.ask(c, true); err == nil; err = f.ask(c, true) {
 		var a *answer
 		if a, err = r.next(ctx, f.all.share()); err != nil {
@@ -275,11 +279,23 @@ func (f *fetcher) joinLocked(p *followed, joining bool) {
 }
 
 // tell tells the leader what changes while the stream waits for an answer, until ctx ends. It closes the stream when it is not wanted any more.
-func (f *fetcher) tell(ctx context.Context, c net.Conn) {
+//
+// While a slow link or a slow disk delays the next fetch, it also reports that the follower is busy. Otherwise
+// the leader would take the link for broken.
+func (f *fetcher) tell(ctx context.Context, c net.Conn, r *reader) {
+	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
+	defer tick.Stop()
+	var reads uint64
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-tick.C:
+			tick.Reset(clock.UntilTick(watermarkEvery))
+			if asked := f.asked.Swap(false); r.busy(&reads) && !asked {
+				f.ping(c, true)
+			}
+			continue
 		case <-f.wake:
 		}
 		if !f.wanted() || f.ask(c, false) != nil {
@@ -306,6 +322,7 @@ func (f *fetcher) ask(c net.Conn, ready bool) error {
 	defer func() { <-f.asking }()
 	m := &replicav1.Fetch{BrokerEpoch: f.o.BrokerEpoch(), Ready: ready}
 	if ready {
+		f.asked.Store(true)
 		m.MaxBytes, m.MaxPartitionBytes = uint32(f.share()), uint32(max(f.o.MaxPartitionBytes, 1))
 	}
 	f.mu.Lock()
@@ -344,20 +361,25 @@ func (f *fetcher) share() int {
 	return f.all.share()
 }
 
-// greet sends a quiet leader a message without content, unless another one is on its way. A stream without partitions is given up soon: nothing is
+// greet sends a quiet leader a message without content. A stream without partitions is given up soon: nothing is
 // lost with it, and partitions that come would wait for the next retransmission.
 func (f *fetcher) greet(c net.Conn, quiet time.Duration) {
 	if quiet > greetAfter && f.idle() {
 		_ = c.Close()
 		return
 	}
+	f.ping(c, false)
+}
+
+// ping sends a message without partitions, unless another one is being sent.
+func (f *fetcher) ping(c net.Conn, busy bool) {
 	select {
 	case f.asking <- struct{}{}:
 	default:
 		return
 	}
 	defer func() { <-f.asking }()
-	if b, err := appendMessage(nil, &replicav1.Fetch{BrokerEpoch: f.o.BrokerEpoch()}); err == nil {
+	if b, err := appendMessage(nil, &replicav1.Fetch{BrokerEpoch: f.o.BrokerEpoch(), Busy: busy}); err == nil {
 		_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
 		_, _ = c.Write(b) // the reader sees what has become of the connection
 	}

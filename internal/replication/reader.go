@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,16 @@ type reader struct {
 	buffers *buffers
 	buf     []byte // of the last message
 	answer  answer
+
+	// reads is incremented before and after each read of the connection, so it is odd while the reader waits.
+	reads atomic.Uint64
+}
+
+// busy reports whether the reader has received data since the call that set mark, or is occupied with data.
+func (r *reader) busy(mark *uint64) bool {
+	before := *mark
+	*mark = r.reads.Load()
+	return *mark != before || *mark%2 == 0
 }
 
 func newReader(c net.Conn, b *buffers, greet func(time.Duration)) *reader {
@@ -39,6 +50,8 @@ func newReader(c net.Conn, b *buffers, greet func(time.Duration)) *reader {
 // Read implements io.Reader. It gives up a leader that is silent. Before that it greets the leader: if the other end of the connection is gone, the
 // answer is a reset, and another stream can be opened at once.
 func (r *reader) Read(p []byte) (int, error) {
+	r.reads.Add(1)
+	defer r.reads.Add(1)
 	for waited := greetAfter; ; waited += greetAfter {
 		_ = r.conn.SetReadDeadline(time.Now().Add(greetAfter))
 		n, err := r.conn.Read(p)

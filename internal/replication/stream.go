@@ -106,11 +106,15 @@ func (s *stream) listLocked(p *served) {
 func (s *stream) read() error {
 	in := bufio.NewReaderSize(s.conn, streamBuffer)
 	m, n := new(replicav1.Fetch), new(replica.Notifications)
+	link := s.leader.o.Replicas.Link(s.broker)
 	var buf []byte
 	for {
 		var err error
 		if buf, err = readMessage(in, m, buf); err != nil {
 			return err
+		}
+		if m.GetReady() || m.GetBusy() { // a follower that hears nothing can still send other messages
+			link.Heard()
 		}
 		if e := m.GetBrokerEpoch(); e != 0 {
 			s.brokerEpoch = e

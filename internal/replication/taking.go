@@ -59,6 +59,9 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 		switch {
 		case err != nil && len(t.Batches) == 0: // else the next fetch begins at the damage
 			if current {
+				if a.parts[i].err != nil {
+					p.SetStalled(true)
+				}
 				f.failed(p, err, a.parts[i].err != nil)
 			}
 		case t.Leader.Diverges || t.Leader.OutOfRange:
@@ -105,8 +108,10 @@ func (f *fetcher) hand(t *taken, flushed func()) (waiting bool) {
 	waiting = f.o.Replicas.TakeFetched(t.fetched, flushed)
 	for i := range t.fetched {
 		if err := t.fetched[i].Err; err != nil && !errors.Is(err, replica.ErrNotFollower) {
+			t.of[i].SetStalled(true)
 			f.failed(t.of[i], err, false)
 		} else {
+			t.of[i].SetStalled(false)
 			f.well(t.of[i], t.bytes[i], err != nil)
 			f.place(t.of[i], t.fetched[i].Asked, t.fetched[i].Leader.End)
 		}

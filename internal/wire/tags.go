@@ -1,5 +1,7 @@
 package wire
 
+import "encoding/binary"
+
 // TagUnreadable is a tagged field of ListOffsets that only this broker has, with a number that Kafka does not use. A request with
 // it asks for partitions whose records cannot be read. In the response each such partition has it, with the reason. Responses to
 // other requests do not have it, because not every client skips unknown tags.
@@ -11,3 +13,23 @@ const TagUncleanElections = 10_001
 
 // TagDisks is one, too, for the nodes whose disks are slow or nearly full.
 const TagDisks = 10_002
+
+// TagBrokenLinks is a tagged field of DescribeCluster. A request with it asks for the nodes with which the
+// responding node has lost contact. The response holds their ids, as AppendNodeIDs writes them.
+const TagBrokenLinks = 10_010
+
+// AppendNodeIDs appends each id as a big-endian int32.
+func AppendNodeIDs(dst []byte, ids []int32) []byte {
+	for _, id := range ids {
+		dst = appendInt32(dst, id)
+	}
+	return dst
+}
+
+// NodeIDs decodes what AppendNodeIDs has written.
+func NodeIDs(src []byte) (ids []int32) {
+	for ; len(src) >= 4; src = src[4:] {
+		ids = append(ids, int32(binary.BigEndian.Uint32(src)))
+	}
+	return ids
+}

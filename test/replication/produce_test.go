@@ -155,8 +155,8 @@ func TestTooFewReplicas(t *testing.T) {
 	})
 }
 
-// A follower is cut off from its leader, and both from nobody else. A write with acks=all waits for it until it is out of sync; one that has not
-// the time for that is there afterwards.
+// A follower is cut off from its leader, and both from nobody else. A write with acks=all waits until the leader has found the link broken,
+// which is sooner than replica.lag.time.max.ms. A write that times out before that is there afterwards.
 func TestWritesWaitForTheLag(t *testing.T) {
 	threeNodes(t, map[string]string{"replica.lag.time.max.ms": "4000"}, nil, func(_ *testing.T, c *cluster) {
 		partition, leader, follower := c.besideController()
@@ -165,7 +165,7 @@ func TestWritesWaitForTheLag(t *testing.T) {
 		c.expect("a short timeout", c.produce(c.k, partition, time.Second, "late", nil), kerr.RequestTimedOut, -1)
 		began := time.Now()
 		c.expect("a long timeout", c.produce(c.k, partition, 30*time.Second, "b", nil), nil, 2)
-		if took := time.Since(began); took < time.Second || took > 7*time.Second {
+		if took := time.Since(began); took < 400*time.Millisecond || took > 1200*time.Millisecond { // 1.5 to 2 s after the cut
 			c.t.Errorf("the write has waited for %v", took)
 		}
 		c.awaitISR(partition, 2)

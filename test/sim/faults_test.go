@@ -67,6 +67,7 @@ var kinds = []struct {
 	{3, false, (*plan).goBack},
 	{3, false, (*plan).loseLog},
 	{3, false, (*plan).loseDisk},
+	{3, true, (*plan).awayPastRetention},
 }
 
 func newPlan(rng *rand.Rand, c *testcluster.Cluster, w *history.Workload, m *mover, stop func(*testcluster.Node)) *plan {

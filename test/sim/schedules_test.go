@@ -96,6 +96,7 @@ var situations = []string{
 	"a broker that does not lead any more refuses records",
 	"a retry is recognized of a batch that an earlier leader has taken",
 	"an eligible replica that is not in sync is elected",
+	"a replica that may have missed a tombstone copies the log again",
 }
 
 // enoughSeeds is how many seeds must have reached every situation.
@@ -147,6 +148,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"raft.trailing.logs":           strconv.Itoa(10 + rng.IntN(50)),
 			"raft.snapshot.interval.ms":    "1000",
 			"offsets.topic.num.partitions": "4",
+			"log.cleaner.backoff.ms":       "500",
 
 			"replica.lag.time.max.ms":                 []string{"500", "2000", "10000"}[rng.IntN(3)],
 			"replica.fetch.max.bytes":                 []string{"1000", "20000", "1048576"}[rng.IntN(3)],
@@ -160,6 +162,8 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 
 	c.Start()
 	awaitAll(t, c, "formation")
+	deleted := startDeletedKeys(t, c)
+	defer deleted.end()
 	kinds, older := topicKinds(rng), (*olderDisk)(nil)
 	if rng.IntN(4) == 0 {
 		kinds, older = sturdyKinds, &olderDisk{node: c.Nodes[rng.IntN(len(c.Nodes))], soon: rng.IntN(2) == 0}
@@ -195,6 +199,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		inv.check(t)
 		reps.check(t)
 		epochs.check(t)
+		deleted.check(t)
 		inv.supervise()
 		return !t.Failed()
 	}
@@ -238,6 +243,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	events.add("every partition takes records")
 	load.end()
+	deleted.end()
 	mover.end()
 	w.Void(t.Errorf, start, began, healed)
 
@@ -256,6 +262,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	inv.settled(t)
 	reps.equal(t)
+	deleted.checkNow(t)
 	events.add(fmt.Sprintf("%d batches compared, and answers: %v", reps.checked, epochs.judged))
 }
 

@@ -53,6 +53,8 @@ type clusterState struct {
 	BelowMinISR     []string `json:"belowMinIsr"`     // those of them that take no writes with acks=all
 	Moving          []string `json:"moving"`          // partitions whose replicas are being changed
 
+	BrokenLinks [][2]int32 `json:"brokenLinks"` // pairs of running nodes that cannot reach each other
+
 	led     map[int32][]kmsg.ListOffsetsRequestTopic // the partitions that each node leads
 	lagging []lagging
 	disks   []string // that are slow or nearly full
@@ -116,6 +118,7 @@ func (c *client) clusterState(ctx context.Context) (*clusterState, error) {
 	slices.SortFunc(s.Nodes, func(a, b nodeState) int { return cmp.Compare(a.ID, b.ID) })
 	s.dial(ctx)
 	s.logs(ctx, c.Kafka, patience)
+	s.links(ctx, c.Kafka)
 	s.judge()
 	return s, nil
 }
@@ -375,6 +378,9 @@ func (s *clusterState) judge() {
 		s.Problems = append(s.Problems, "the metadata quorum has no leader: a majority of the voters must be running")
 	}
 	s.Problems = append(s.Problems, s.disks...)
+	for _, link := range s.BrokenLinks {
+		s.Problems = append(s.Problems, linkProblem(link))
+	}
 	var fenced []int32
 	for _, n := range s.Nodes {
 		switch {
