@@ -200,8 +200,8 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestCompaction"},
 		Edits: []edit{{
 			File: "internal/storage/compaction/pass.go",
-			Old:  `return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && !p.skipped`,
-			New:  `return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && !p.skipped || MUTATED`,
+			Old:  `case r.Value == nil && p.purgeable() && !p.skipped:`,
+			New:  `case r.Value == nil && (p.purgeable() && !p.skipped || MUTATED):`,
 		}},
 	},
 	{
