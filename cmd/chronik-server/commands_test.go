@@ -64,7 +64,7 @@ func waitMember(ts *testscript.TestScript, _ bool, args []string) {
 
 var metric = regexp.MustCompile(`\b(?:chronik|kafka)_[a-z_]*[a-z]\b`)
 
-// documentedMetrics checks that a node has the metrics that the documents name.
+// documentedMetrics checks that a node has the metrics that the documents and the alerts name.
 func documentedMetrics(t *testing.T, ts *testscript.TestScript, adminPort int) {
 	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", adminPort))
 	ts.Check(err)
@@ -81,7 +81,9 @@ func documentedMetrics(t *testing.T, ts *testscript.TestScript, adminPort int) {
 		has[name] = true
 	}
 	named := 0
-	for file, text := range documents(t) {
+	texts := documents(t)
+	texts[alertsFile] = readText(t, alertsFile)
+	for file, text := range texts {
 		for _, name := range metric.FindAllString(text, -1) {
 			named++
 			if !has[name] {

@@ -1,101 +1,129 @@
-# Alerts for Prometheus, those of docs/OPERATIONS.md, "What to watch". Load it with rule_files, and scrape the nodes as the job chronik:
+# Prometheus alerts for Chronik. Load this file with rule_files, and scrape the admin port of every node in a job whose
+# name starts with "chronik". If one Prometheus scrapes several clusters, they must differ in the label job, namespace
+# or cluster:
 #
 #   scrape_configs:
 #     - job_name: chronik
 #       static_configs:
 #         - targets: [node-1.example.com:9644, node-2.example.com:9644, node-3.example.com:9644]
+#           labels: {cluster: production}
 #
-# severity: page wakes a person, ticket can wait until the morning.
+# The severity "page" needs immediate attention; "ticket" can wait for working hours.
+# After a change, run: promtool test rules alerts_test.yml
 groups:
   - name: chronik
     rules:
       - alert: ChronikNodeDown
-        expr: up{job="chronik"} == 0
+        expr: up{job=~"chronik.*"} == 0
         for: 1m
         labels: {severity: ticket}
-        annotations: {summary: "{{ $labels.instance }} is down, or its admin port cannot be reached"}
+        annotations: {summary: "{{ $labels.instance }} is down, or its admin port is unreachable"}
       - alert: ChronikPartitionsWithoutLeader
-        expr: sum(chronik_controller_leaderless_partitions) > 0
+        expr: sum by (job, namespace, cluster) (chronik_controller_leaderless_partitions) > 0
         for: 1m
         labels: {severity: page}
-        annotations: {summary: "{{ $value }} partitions wait for nodes that are down"}
+        annotations: {summary: "{{ $value }} partitions have no leader"}
       - alert: ChronikUnderMinISR
-        expr: sum(chronik_replica_under_min_isr) > 0
+        expr: sum by (job, namespace, cluster) (chronik_replica_under_min_isr) > 0
         for: 1m
         labels: {severity: page}
-        annotations: {summary: "{{ $value }} partitions take no writes with acks=all"}
+        annotations: {summary: "{{ $value }} partitions are below min.insync.replicas and reject writes with acks=all"}
       - alert: ChronikUnderReplicated
-        expr: sum(chronik_replica_under_replicated) > 0
+        expr: sum by (job, namespace, cluster) (chronik_replica_under_replicated) > 0
         for: 10m
         labels: {severity: ticket}
-        annotations: {summary: "{{ $value }} partitions lack a replica in sync: a node is down, or too slow for what is written"}
+        annotations: {summary: "{{ $value }} partitions are under-replicated: a node is down or cannot keep up"}
       - alert: ChronikUncleanElection
         expr: increase(chronik_controller_unclean_elections_total[1h]) > 0
         labels: {severity: page}
-        annotations: {summary: "records may have been lost; 'chronik-server cluster status' names the partitions"}
+        annotations: {summary: "An unclean leader election may have lost records; 'chronik-server cluster status' lists the partitions"}
+      # Also fires if all nodes of a cluster are down, or if no node is scraped at all.
       - alert: ChronikNoMajority
-        expr: (sum(chronik_controller_active) or vector(0)) != 1
+        expr: |
+          (
+            group by (job, namespace, cluster) (up{job=~"chronik.*"} or chronik_controller_active)
+            unless sum by (job, namespace, cluster) (chronik_controller_active) > 0
+          )
+          or absent(up{job=~"chronik.*"} or chronik_controller_active)
         for: 1m
         labels: {severity: page}
-        annotations: {summary: "no majority of the voters: no new leaders, and nothing can be created or changed"}
+        annotations: {summary: "The metadata quorum is lost: no leader can be elected, and metadata cannot be changed"}
       - alert: ChronikDiskNearlyFull
         expr: chronik_log_dir_free_bytes / chronik_log_dir_total_bytes < 0.15
         for: 5m
         labels: {severity: page}
-        annotations: {summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"}
+        annotations: {summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} free disk space"}
       - alert: ChronikPartitionsDamaged
         expr: chronik_replica_offline > 0 or chronik_log_partitions_unreadable > 0
         labels: {severity: page}
-        annotations: {summary: "{{ $labels.instance }} has damaged records, or a disk that fails"}
+        annotations: {summary: "{{ $labels.instance }} has corrupt records or a failing disk"}
       - alert: ChronikGroupsWithoutCoordinator
         expr: chronik_coordinator_failed_shards > 0
         for: 1m
         labels: {severity: page}
-        annotations: {summary: "{{ $labels.instance }} cannot read {{ $value }} partitions of {{ $labels.topic }}: their groups have no coordinator"}
+        annotations: {summary: "{{ $labels.instance }} cannot load {{ $value }} partitions of {{ $labels.topic }}, so their groups have no coordinator"}
       - alert: ChronikCompactionFailed
         expr: chronik_log_uncleanable_partitions > 0
         labels: {severity: ticket}
-        annotations: {summary: "compaction has failed on {{ $value }} logs of {{ $labels.instance }}, which only grow until its next start"}
+        annotations: {summary: "Compaction failed for {{ $value }} logs on {{ $labels.instance }}; they grow until the node restarts"}
       - alert: ChronikDiskProblem
         expr: chronik_cluster_disk_problem == 1
         for: 5m
         labels: {severity: page}
-        annotations: {summary: "the disk of node {{ $labels.node }} is slow or nearly full: other nodes lead its partitions where they can"}
+        annotations: {summary: "The disk of node {{ $labels.node }} is slow or nearly full; other nodes take over its leadership where they can"}
       - alert: ChronikSlowFlushes
-        expr: (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m])) / (rate(chronik_log_fsync_seconds_count[5m]) + rate(chronik_log_volume_sync_seconds_count[5m])) > 0.1
+        expr: |
+          (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))
+          / (rate(chronik_log_fsync_seconds_count[5m]) + rate(chronik_log_volume_sync_seconds_count[5m])) > 0.1
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: "a flush takes {{ $value | humanizeDuration }} at {{ $labels.instance }}: so long, at least, waits each producer"}
+        annotations: {summary: "An fsync takes {{ $value | humanizeDuration }} on {{ $labels.instance }}, which delays every producer"}
       - alert: ChronikManyElections
         expr: increase(chronik_raft_elections_won_total[1h]) > 3
         labels: {severity: ticket}
-        annotations: {summary: "slow disks or network between nodes: raise raft.heartbeat.timeout.ms and its like"}
+        annotations: {summary: "Frequent Raft elections: check the disks and the network, or raise raft.heartbeat.timeout.ms"}
       - alert: ChronikRequestsWaitForMemory
         expr: chronik_client_memory_waiting > 0
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: "requests wait for memory at {{ $labels.instance }}: raise queued.max.request.bytes, and memory.limit to four times that at least"}
+        annotations: {summary: "Requests wait for memory on {{ $labels.instance }}: raise queued.max.request.bytes, and set memory.limit to at least four times that"}
       - alert: ChronikCertificateEnds
-        expr: chronik_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or chronik_tls_trusted_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: |
+          chronik_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          or chronik_tls_trusted_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: ticket}
-        annotations: {summary: "a certificate of {{ $labels.instance }}, or one that it trusts, ends in {{ $value | humanizeDuration }}"}
+        annotations: {summary: "A certificate or trusted CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       - alert: ChronikCertificateNotRenewed
         expr: chronik_tls_renewal_failed == 1
         labels: {severity: ticket}
-        annotations: {summary: "{{ $labels.instance }} cannot use a new certificate: its log says why"}
+        annotations: {summary: "{{ $labels.instance }} cannot load a renewed certificate; see its log"}
       - alert: ChronikLoginsRefused
         expr: rate(chronik_logins_total{result="refused"}[5m]) > 1
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: "somebody guesses passwords at {{ $labels.instance }}, or a program has a wrong one: the audit log has the address"}
+        annotations: {summary: "Authentication keeps failing on {{ $labels.instance }}; the audit log has the client's address"}
       - alert: ChronikDescriptors
-        expr: process_open_fds / process_max_fds > 0.8
+        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) chronik_controller_active
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open: raise LimitNOFILE in the unit"}
-      # What lag to allow is yours to say: kafka_consumergroup_lag_sum has it for each group and topic.
+        annotations: {summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors: raise LimitNOFILE in the unit"}
+      # Adjust the next two thresholds to your consumers. The age follows the record timestamps, so exclude topics whose
+      # producers set timestamps in the past.
+      - alert: ChronikConsumerLag
+        expr: max by (job, namespace, cluster, consumergroup, topic) (chronik_consumergroup_lag_records) > 10000
+        for: 15m
+        labels: {severity: ticket}
+        annotations: {summary: "Group {{ $labels.consumergroup }} is {{ $value }} records behind on {{ $labels.topic }}"}
+      - alert: ChronikConsumerLagTime
+        expr: max by (job, namespace, cluster, consumergroup, topic) (chronik_consumergroup_lag_seconds) > 600
+        for: 5m
+        labels: {severity: ticket}
+        annotations: {summary: "Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}"}
       - alert: ChronikLagUnknown
-        expr: chronik_consumergroup_lag_unknown > 0 or chronik_consumergroup_shards_unknown > 0
+        expr: |
+          chronik_consumergroup_lag_unknown > 0
+          or chronik_consumergroup_shards_unknown > 0
+          or chronik_kafka_exporter_left_out{what=~"groups|lags"} > 0
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: "the lag of groups is not known: a leader does not tell how far its partitions go, or a coordinator what its groups have read"}
+        annotations: {summary: "{{ $labels.instance }} cannot report some consumer lag: a leader or coordinator does not respond, or metrics.kafka.series.max is too low"}

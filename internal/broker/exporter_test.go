@@ -28,6 +28,9 @@ func (b *box) export(maxSeries int) {
 	e := exporter.New(exporter.Options{
 		NodeID: o.NodeID, Image: b.ctl.Image, Replicas: o.Replicas, Groups: o.Groups, MaxSeries: maxSeries,
 		Peers: peeroffsets.New(o.NodeID, "", nil, dial, o.Logger),
+		Backlogs: func(_ context.Context, _ int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
+			return exporter.AnswerBacklogs(o.Replicas, o.Clock, req), nil
+		},
 	})
 	b.t.Cleanup(e.Close)
 	o.Registerer.MustRegister(e)
@@ -79,6 +82,7 @@ func TestKafkaExporter(t *testing.T) {
 
 		wantSeries(t, b.scrape("kafka_broker", "kafka_consumergroup", "chronik_kafka_exporter"), `
 chronik_kafka_exporter_left_out{what="groups"} 1
+chronik_kafka_exporter_left_out{what="lags"} 0
 chronik_kafka_exporter_left_out{what="topics"} 0
 kafka_broker_info{address="b1:9092",id="1"} 1
 kafka_broker_info{address="b2:9092",id="2"} 1
@@ -175,6 +179,7 @@ func TestKafkaExporterIsBounded(t *testing.T) {
 		}
 		wantSeries(t, b.scrape("chronik_kafka_exporter"), `
 chronik_kafka_exporter_left_out{what="groups"} 8
+chronik_kafka_exporter_left_out{what="lags"} 0
 chronik_kafka_exporter_left_out{what="topics"} 1`)
 		wantEqual(t, "the next scrape", b.scrape("kafka_topic", "kafka_consumergroup"), series)
 	})

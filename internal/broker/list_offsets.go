@@ -78,6 +78,9 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 			if asked {
 				b.tellUnreadable(t.Topic, &rp)
 			}
+			if committed, ok := wire.BacklogAgeTag(&p.UnknownTags); ok {
+				b.addBacklogAge(t.Topic, committed, &rp)
+			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -91,6 +94,13 @@ func (b *Broker) tellUnreadable(topic string, r *kmsg.ListOffsetsResponseTopicPa
 		if why := p.Unreadable(); why != nil {
 			r.UnknownTags.Set(wire.TagUnreadable, []byte(*message(why)))
 		}
+	}
+}
+
+// addBacklogAge adds the lag in time of a consumer at the committed offset, for "group describe".
+func (b *Broker) addBacklogAge(topic string, committed int64, r *kmsg.ListOffsetsResponseTopicPartition) {
+	if p, err := b.o.Replicas.ByName([]byte(topic), r.Partition); err == nil && r.ErrorCode == codeNone {
+		wire.SetBacklogAgeTag(&r.UnknownTags, p.BacklogAge(committed, b.o.Clock.NowMillis()))
 	}
 }
 

@@ -123,6 +123,9 @@ type Options struct {
 	// HighWatermark returns that of a partition that this node leads, else -1. Default: it leads none.
 	HighWatermark func(topic metadata.ID, partition int32) int64
 
+	// Backlogs answers a request for the lag of consumers. Default: an empty response.
+	Backlogs func(*clusterv1.BacklogsRequest) *clusterv1.BacklogsResponse
+
 	// Quotas are the client quotas; the controller checks changes of partitions against
 	// them. Default: none.
 	Quotas *quota.Quotas

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
 	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // newExporter creates the metrics of topics and consumer groups, and registers them unless they are disabled.
@@ -13,10 +14,15 @@ func (n *Node) newExporter() *exporter.Exporter {
 		Replicas:  n.replicas,
 		Groups:    n.groups,
 		Peers:     peeroffsets.New(n.cfg.NodeID, n.cfg.InterBroker().Name, n.askHighWatermarks, n.dialBroker, n.loggers.Logger("broker")),
+		Backlogs:  n.cluster.Backlogs,
 		MaxSeries: int(n.cfg.MetricsKafkaSeries),
 	})
 	if n.cfg.MetricsKafkaSeries > 0 {
 		n.env.Registry.MustRegister(e)
 	}
 	return e
+}
+
+func (n *Node) answerBacklogs(req *clusterv1.BacklogsRequest) *clusterv1.BacklogsResponse {
+	return exporter.AnswerBacklogs(n.replicas, n.env.Clock, req)
 }

@@ -53,7 +53,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Health:       n.health,
 
 		UncleanElection: c.UncleanLeaderElection, MinInsyncReplicas: c.MinInsyncReplicas, ReplicationFactor: int32(c.DefaultReplicationFactor),
-		LogEnd: n.logEnd, HighWatermark: n.highWatermark,
+		LogEnd: n.logEnd, HighWatermark: n.highWatermark, Backlogs: n.answerBacklogs,
 		Timing: cluster.Timing{
 			Heartbeat:        c.RaftHeartbeatTimeout,
 			Election:         c.RaftElectionTimeout,

@@ -20,15 +20,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Options configure an Exporter. All fields are required.
 type Options struct {
-	NodeID    int32
-	Image     func() *metadata.Image // returns the current metadata
-	Replicas  *replica.Manager
-	Groups    *binding.Groups
-	Peers     *peeroffsets.Client
+	NodeID   int32
+	Image    func() *metadata.Image // returns the current metadata
+	Replicas *replica.Manager
+	Groups   *binding.Groups
+	Peers    *peeroffsets.Client
+	// Backlogs sends a request to a broker, which may be this one. The broker calls AnswerBacklogs.
+	Backlogs func(ctx context.Context, broker int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error)
+
 	MaxSeries int // of topics, and again of groups
 }
 
@@ -43,7 +47,7 @@ type Exporter struct {
 	partitions, leader, preferred, replicas, inSync, under *prometheus.Desc
 	newest, oldest                                         *prometheus.Desc
 	members, committed, committedSum, lag, lagSum          *prometheus.Desc
-	unknownLag, unknownGroups                              *prometheus.Desc
+	lagRecords, lagSeconds, unknownLag, unknownGroups      *prometheus.Desc
 }
 
 // New returns an Exporter. It starts nothing.
@@ -62,7 +66,7 @@ func New(o Options) *Exporter {
 		return desc(name, help, append([]string{"consumergroup"}, labels...)...)
 	}
 	e.leftOut = desc("chronik_kafka_exporter_left_out",
-		"Number of topics or groups whose series are omitted because of metrics.kafka.series.max.", "what")
+		"Number of topics or groups whose series are omitted because of metrics.kafka.series.max. With what=lags: groups that lack only lag_records and lag_seconds.", "what")
 	e.brokers = desc("kafka_brokers", "Number of registered, unfenced brokers.")
 	e.brokerInfo = desc("kafka_broker_info", "1 for each registered, unfenced broker.", "id", "address")
 	e.partitions = desc("kafka_topic_partitions", "Number of partitions of the topic.", "topic")
@@ -79,6 +83,10 @@ func New(o Options) *Exporter {
 	e.lag = group("kafka_consumergroup_lag", "High watermark minus the group's committed offset.", "topic", "partition")
 	e.lagSum = group("kafka_consumergroup_lag_sum",
 		"Sum of the group's lag over the partitions that have a committed offset. Absent if any of these lags is unknown.", "topic")
+	e.lagRecords = group("chronik_consumergroup_lag_records",
+		"Lag of the group on the topic, as 'group describe' shows it. A partition without a committed offset counts in full.", "topic")
+	e.lagSeconds = group("chronik_consumergroup_lag_seconds",
+		"Age of the oldest batch of the topic that the group has not consumed, by its record timestamps. 0 if there is no lag.", "topic")
 	e.unknownLag = desc("chronik_consumergroup_lag_unknown",
 		"Number of consumed partitions whose lag is unknown because their leader did not respond.")
 	e.unknownGroups = desc("chronik_consumergroup_shards_unknown",
@@ -124,14 +132,15 @@ func (s *series) room(n int) bool {
 	return true
 }
 
-// take passes on all series of a group, or none.
-func (s *series) take(all []prometheus.Metric) {
+// take passes on all series of a group and reports true, or passes on none.
+func (s *series) take(all []prometheus.Metric) bool {
 	if !s.room(len(all)) {
-		return
+		return false
 	}
 	for _, m := range all {
 		s.c <- m
 	}
+	return true
 }
 
 func gauge(c chan<- prometheus.Metric, d *prometheus.Desc, v int64, labels ...string) {

@@ -17,70 +17,107 @@ import (
 // shardTimeout is how long a scrape waits for the shards of groups. Groups of shards that have not answered are left out.
 const shardTimeout = time.Second
 
-// groups serves the groups of the shards that answer in time, in the order of the shards and of the groups' names.
+// groups serves the groups of the shards that respond in time, in the order of the shards and of the groups' names.
 func (e *Exporter) groups(img *metadata.Image, out *series) {
-	list, leftOut, unknown := e.usage(out.left)
-	out.leftOut += leftOut
-	gauge(out.c, e.unknownGroups, int64(unknown))
-	wanted := map[peeroffsets.Partition]struct{}{}
-	for i := range list {
-		for _, c := range list[i].Offsets {
-			if _, _, ok := e.offsets(img.TopicByName(c.Topic), c.Partition); !ok {
-				wanted[peeroffsets.Partition{Topic: c.Topic, Index: c.Partition}] = struct{}{}
+	u := e.usage(img)
+	out.leftOut += u.leftOut
+	gauge(out.c, e.unknownGroups, int64(u.unknownShards))
+	gauge(out.c, e.leftOut, int64(u.withoutLag), "lags")
+	known := e.askLeaders(img, u.groups)
+	for i := range u.groups {
+		if g := &u.groups[i]; !utf8.ValidString(g.Group) {
+			out.leftOut++ // it cannot be a label
+		} else if out.take(e.group(img, &g.Usage, known.ends)) {
+			e.topicLags(out.c, g, known)
+		}
+	}
+	gauge(out.c, e.unknownLag, int64(len(known.unknown)))
+}
+
+// askLeaders requests what the lags of the groups depend on.
+func (e *Exporter) askLeaders(img *metadata.Image, groups []consumer) *lags {
+	awaitBacklogs := e.requestBacklogs(groups)
+	remote := map[peeroffsets.Partition]struct{}{}
+	for i := range groups {
+		for _, c := range groups[i].Offsets {
+			t := img.TopicByName(c.Topic)
+			if _, _, local := e.offsets(t, c.Partition); !local && t != nil && c.Partition >= 0 && int(c.Partition) < len(t.Partitions) {
+				remote[peeroffsets.Partition{Topic: c.Topic, Index: c.Partition}] = struct{}{}
 			}
 		}
 	}
-	theirs, unknown := e.o.Peers.HighWatermarks(e.ctx, img, wanted)
-	gauge(out.c, e.unknownLag, int64(unknown))
-	for i := range list {
-		if u := &list[i]; utf8.ValidString(u.Group) {
-			out.take(e.group(img, u, theirs))
-		} else {
-			out.leftOut++ // it cannot be a label
-		}
+	ends, _ := e.o.Peers.HighWatermarks(e.ctx, img, remote)
+	for partition := range ends {
+		delete(remote, partition)
 	}
+	return &lags{ends: ends, backlogs: awaitBacklogs(), unknown: remote}
 }
 
-// usage asks the shards, one after the other. Together they copy no more groups and offsets than limit. A shard answers at
-// once: a metric need not wait until a commit is in the log. unknown is how many have not told of their groups.
-func (e *Exporter) usage(limit int) (list []group.Usage, leftOut, unknown int) {
-	g := e.o.Groups
+// usage is the state of the groups of one or more shards.
+type usage struct {
+	groups        []consumer
+	leftOut       int // groups beyond the limit of series
+	withoutLag    int // groups beyond the limit of positions
+	unknownShards int // shards that did not report all their offsets
+}
+
+// usage queries the shards one after the other. Together they copy at most MaxSeries groups and offsets, and as many
+// positions.
+func (e *Exporter) usage(img *metadata.Image) (all usage) {
 	timeout := time.NewTimer(shardTimeout)
 	defer timeout.Stop()
-	partitions := g.Shards().Partitions()
+	offsetsLeft, positionsLeft := e.o.MaxSeries, e.o.MaxSeries
+	shards := e.o.Groups.Shards()
+	partitions := shards.Partitions()
 	for i, p := range partitions {
-		answer := make(chan usage, 1) // so that the shard does not wait for a scrape that has ended
-		left := limit
-		g.Shards().Submit(p, coordinator.Event[*group.Machine]{
+		response := make(chan usage, 1) // so that the shard does not wait for a scrape that has ended
+		maxOffsets, maxPositions := offsetsLeft, positionsLeft
+		shards.Submit(p, coordinator.Event[*group.Machine]{
 			Run: func(m *group.Machine, _ coordinator.Now) coordinator.Result {
-				used, out := m.Usage(left)
-				answer <- usage{groups: used, leftOut: out}
+				response <- shardUsage(img, m, maxOffsets, maxPositions)
 				return coordinator.Result{}
 			},
-			Fail: func(err error) { answer <- usage{err: err} },
+			Fail: func(err error) {
+				var u usage
+				if errors.Is(err, coordinator.ErrLoadFailed) || !errors.Is(err, coordinator.ErrNotCoordinator) {
+					u.unknownShards = 1 // otherwise another broker has the shard
+				}
+				response <- u
+			},
 		})
 		select {
-		case a := <-answer:
-			leftOut += a.leftOut
-			if a.err != nil && (errors.Is(a.err, coordinator.ErrLoadFailed) || !errors.Is(a.err, coordinator.ErrNotCoordinator)) {
-				unknown++ // else another broker has the shard
+		case u := <-response:
+			all.groups = append(all.groups, u.groups...)
+			all.leftOut += u.leftOut
+			all.withoutLag += u.withoutLag
+			all.unknownShards += u.unknownShards
+			for i := range u.groups {
+				offsetsLeft -= 1 + len(u.groups[i].Offsets)
+				positionsLeft -= len(u.groups[i].positions)
 			}
-			for i := range a.groups {
-				limit -= 1 + len(a.groups[i].Offsets)
-			}
-			list = append(list, a.groups...)
 		case <-timeout.C:
-			return list, leftOut, unknown + len(partitions) - i
+			all.unknownShards += len(partitions) - i
+			return all
 		}
 	}
-	return list, leftOut, unknown
+	return all
 }
 
-// usage is the answer of one shard.
-type usage struct {
-	groups  []group.Usage
-	leftOut int
-	err     error
+// shardUsage runs on the goroutine of a shard.
+func shardUsage(img *metadata.Image, m *group.Machine, maxOffsets, maxPositions int) (u usage) {
+	var groups []group.Usage
+	groups, u.leftOut = m.Usage(maxOffsets)
+	for _, g := range groups {
+		c, fits := consumer{Usage: g}, true
+		if g.Incomplete {
+			u.unknownShards = 1
+		} else if c.positions, fits = positionsOf(img, g.Offsets, m.Subscribed(g.Group), maxPositions); !fits {
+			u.withoutLag++
+		}
+		maxPositions -= len(c.positions)
+		u.groups = append(u.groups, c)
+	}
+	return u
 }
 
 // group makes the series of one group. theirs has the ends of partitions that other brokers lead.
@@ -106,8 +143,8 @@ func (e *Exporter) topicOf(
 	sum, lagSum, lags, n := int64(0), int64(0), 0, 0
 	for i := range offsets {
 		c := &offsets[i]
-		if t == nil || c.TopicID != (metadata.ID{}) && c.TopicID != t.ID {
-			continue // of a topic that was deleted
+		if !isCurrent(c, t) {
+			continue
 		}
 		n++
 		sum += c.Offset

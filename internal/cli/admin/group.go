@@ -119,7 +119,8 @@ func withoutLeader(partitions kadm.PartitionDetails) (n int) {
 type groupDescription struct {
 	groupRow
 	Protocol   string           `json:"protocol"`
-	Lag        int64            `json:"lag"` // of the partitions where it is known
+	Lag        int64            `json:"lag"`        // of the partitions where it is known
+	LagSeconds *float64         `json:"lagSeconds"` // the greatest of the partitions where it is known
 	Members    []memberRow      `json:"members"`
 	Partitions []groupPartition `json:"partitions"`
 }
@@ -133,21 +134,25 @@ type memberRow struct {
 }
 
 type groupPartition struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"` // null: nothing committed
-	End       *int64 `json:"end"`       // null: not known
-	Lag       *int64 `json:"lag"`
-	MemberID  string `json:"memberId,omitempty"`
-	ClientID  string `json:"clientId,omitempty"`
+	Topic      string   `json:"topic"`
+	Partition  int32    `json:"partition"`
+	Committed  *int64   `json:"committed"` // null: nothing committed
+	End        *int64   `json:"end"`       // null: not known
+	Lag        *int64   `json:"lag"`
+	LagSeconds *float64 `json:"lagSeconds"` // age of the next batch to consume; null: not known
+	MemberID   string   `json:"memberId,omitempty"`
+	ClientID   string   `json:"clientId,omitempty"`
 }
 
 func (c *client) groupDescribe() *cobra.Command {
 	var members bool
 	var w command.WatchFlags
 	cmd := &cobra.Command{
-		Use:               "describe GROUP...",
-		Short:             "Describe consumer groups: members, committed offsets, lag",
+		Use:   "describe GROUP...",
+		Short: "Describe consumer groups: members, committed offsets, lag",
+		Long: "Shows the members, committed offsets and lag of consumer groups. The lag covers every partition of the topics that\n" +
+			"a group subscribes to or has committed offsets for; a partition without a committed offset counts in full.\n" +
+			"LAG-SECONDS is the age of the next batch to consume, by its record timestamps.",
 		Args:              command.RangeArgs(1, 0, "the name of a group"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
@@ -186,7 +191,9 @@ func (c *client) describeGroups(ctx context.Context, names []string) ([]groupDes
 		case l.Error() != nil:
 			return nil, fmt.Errorf("cannot describe group %s: %w", name, c.Explain(l.Error()))
 		}
-		list = append(list, describeGroup(l))
+		d := describeGroup(l)
+		c.addLagSeconds(ctx, &d)
+		list = append(list, d)
 	}
 	return list, nil
 }
@@ -244,7 +251,8 @@ func groupTable(t *command.Table, list []groupDescription, members bool) {
 		if i > 0 {
 			t.Line("")
 		}
-		t.Line("%s: %s, %s, lag %d, coordinator %d, assignor %s", d.Name, d.State, command.Plural(len(d.Members), "member"), d.Lag, d.Coordinator, command.OrDash(d.Protocol))
+		t.Line("%s: %s, %s, lag %d, coordinator %d, assignor %s, lag in seconds %s",
+			d.Name, d.State, command.Plural(len(d.Members), "member"), d.Lag, d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
 		if members {
 			t.Head("CLIENT", "HOST", "INSTANCE", "ASSIGNED", "MEMBER")
 			for _, m := range d.Members {
@@ -252,9 +260,9 @@ func groupTable(t *command.Table, list []groupDescription, members bool) {
 			}
 			continue
 		}
-		t.Head("TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "CLIENT")
+		t.Head("TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "CLIENT", "LAG-SECONDS")
 		for _, p := range d.Partitions {
-			t.Row(p.Topic, p.Partition, text(p.Committed), text(p.End), text(p.Lag), command.OrDash(p.ClientID))
+			t.Row(p.Topic, p.Partition, text(p.Committed), text(p.End), text(p.Lag), command.OrDash(p.ClientID), secondsText(p.LagSeconds))
 		}
 	}
 }

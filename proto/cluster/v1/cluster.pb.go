@@ -696,6 +696,95 @@ func (x *HighWatermarksResponse) GetOffsets() []int64 {
 	return nil
 }
 
+type BacklogsRequest struct {
+	state         protoimpl.MessageState      `protogen:"open.v1"`
+	Positions     []*BacklogsRequest_Position `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacklogsRequest) Reset() {
+	*x = BacklogsRequest{}
+	mi := &file_cluster_v1_cluster_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacklogsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacklogsRequest) ProtoMessage() {}
+
+func (x *BacklogsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_cluster_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacklogsRequest.ProtoReflect.Descriptor instead.
+func (*BacklogsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BacklogsRequest) GetPositions() []*BacklogsRequest_Position {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+type BacklogsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the request.
+	Backlogs      []*BacklogsResponse_Backlog `protobuf:"bytes,1,rep,name=backlogs,proto3" json:"backlogs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacklogsResponse) Reset() {
+	*x = BacklogsResponse{}
+	mi := &file_cluster_v1_cluster_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacklogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacklogsResponse) ProtoMessage() {}
+
+func (x *BacklogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_cluster_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacklogsResponse.ProtoReflect.Descriptor instead.
+func (*BacklogsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BacklogsResponse) GetBacklogs() []*BacklogsResponse_Backlog {
+	if x != nil {
+		return x.Backlogs
+	}
+	return nil
+}
+
 // Founder is one of the nodes that a cluster began with.
 type Founder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -707,7 +796,7 @@ type Founder struct {
 
 func (x *Founder) Reset() {
 	*x = Founder{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +808,7 @@ func (x *Founder) String() string {
 func (*Founder) ProtoMessage() {}
 
 func (x *Founder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +821,7 @@ func (x *Founder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founder.ProtoReflect.Descriptor instead.
 func (*Founder) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Founder) GetNodeId() int32 {
@@ -788,7 +877,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +889,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +902,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Hello) GetProtocolMin() uint32 {
@@ -960,7 +1049,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1061,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1074,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Ping) GetHello() *Hello {
@@ -1055,7 +1144,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1156,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1169,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JoinRequest) GetNodeId() int32 {
@@ -1145,7 +1234,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1246,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1259,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JoinResponse) GetCode() int32 {
@@ -1238,7 +1327,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1339,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1352,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LeaveRequest) GetNodeId() int32 {
@@ -1282,7 +1371,7 @@ type CurrentIndexRequest struct {
 
 func (x *CurrentIndexRequest) Reset() {
 	*x = CurrentIndexRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1383,7 @@ func (x *CurrentIndexRequest) String() string {
 func (*CurrentIndexRequest) ProtoMessage() {}
 
 func (x *CurrentIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1396,7 @@ func (x *CurrentIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CurrentIndexRequest.ProtoReflect.Descriptor instead.
 func (*CurrentIndexRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CurrentIndexRequest) GetShown() uint64 {
@@ -1331,7 +1420,7 @@ type CurrentIndexResponse struct {
 
 func (x *CurrentIndexResponse) Reset() {
 	*x = CurrentIndexResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1432,7 @@ func (x *CurrentIndexResponse) String() string {
 func (*CurrentIndexResponse) ProtoMessage() {}
 
 func (x *CurrentIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1445,7 @@ func (x *CurrentIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CurrentIndexResponse.ProtoReflect.Descriptor instead.
 func (*CurrentIndexResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CurrentIndexResponse) GetTerm() uint64 {
@@ -1401,7 +1490,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1502,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1515,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Listener) GetName() string {
@@ -1469,7 +1558,7 @@ type FeatureRange struct {
 
 func (x *FeatureRange) Reset() {
 	*x = FeatureRange{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1570,7 @@ func (x *FeatureRange) String() string {
 func (*FeatureRange) ProtoMessage() {}
 
 func (x *FeatureRange) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1583,7 @@ func (x *FeatureRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureRange.ProtoReflect.Descriptor instead.
 func (*FeatureRange) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FeatureRange) GetName() string {
@@ -1552,7 +1641,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1653,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1666,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegisterRequest) GetNodeId() int32 {
@@ -1698,7 +1787,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1799,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1812,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RegisterResponse) GetBrokerEpoch() int64 {
@@ -1776,7 +1865,7 @@ type Beat struct {
 
 func (x *Beat) Reset() {
 	*x = Beat{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1877,7 @@ func (x *Beat) String() string {
 func (*Beat) ProtoMessage() {}
 
 func (x *Beat) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1890,7 @@ func (x *Beat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Beat.ProtoReflect.Descriptor instead.
 func (*Beat) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Beat) GetBrokerId() int32 {
@@ -1894,7 +1983,7 @@ type BeatReply struct {
 
 func (x *BeatReply) Reset() {
 	*x = BeatReply{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +1995,7 @@ func (x *BeatReply) String() string {
 func (*BeatReply) ProtoMessage() {}
 
 func (x *BeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2008,7 @@ func (x *BeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatReply.ProtoReflect.Descriptor instead.
 func (*BeatReply) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BeatReply) GetTerm() uint64 {
@@ -1988,7 +2077,7 @@ type PeerAddress struct {
 
 func (x *PeerAddress) Reset() {
 	*x = PeerAddress{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2089,7 @@ func (x *PeerAddress) String() string {
 func (*PeerAddress) ProtoMessage() {}
 
 func (x *PeerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2102,7 @@ func (x *PeerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddress.ProtoReflect.Descriptor instead.
 func (*PeerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PeerAddress) GetNodeId() int32 {
@@ -2042,7 +2131,7 @@ type RequestId struct {
 
 func (x *RequestId) Reset() {
 	*x = RequestId{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2143,7 @@ func (x *RequestId) String() string {
 func (*RequestId) ProtoMessage() {}
 
 func (x *RequestId) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2156,7 @@ func (x *RequestId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestId.ProtoReflect.Descriptor instead.
 func (*RequestId) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RequestId) GetNode() int32 {
@@ -2103,7 +2192,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2204,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2217,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Client) GetUser() string {
@@ -2187,7 +2276,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2288,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2301,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Command) GetRequestId() *RequestId {
@@ -2664,7 +2753,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2765,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2778,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -2980,7 +3069,7 @@ type ConfigEntry struct {
 
 func (x *ConfigEntry) Reset() {
 	*x = ConfigEntry{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2992,7 +3081,7 @@ func (x *ConfigEntry) String() string {
 func (*ConfigEntry) ProtoMessage() {}
 
 func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3094,7 @@ func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigEntry.ProtoReflect.Descriptor instead.
 func (*ConfigEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ConfigEntry) GetName() string {
@@ -3033,7 +3122,7 @@ type ReplicaAssignment struct {
 
 func (x *ReplicaAssignment) Reset() {
 	*x = ReplicaAssignment{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3134,7 @@ func (x *ReplicaAssignment) String() string {
 func (*ReplicaAssignment) ProtoMessage() {}
 
 func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3147,7 @@ func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaAssignment.ProtoReflect.Descriptor instead.
 func (*ReplicaAssignment) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReplicaAssignment) GetPartition() int32 {
@@ -3085,7 +3174,7 @@ type CreateTopics struct {
 
 func (x *CreateTopics) Reset() {
 	*x = CreateTopics{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3186,7 @@ func (x *CreateTopics) String() string {
 func (*CreateTopics) ProtoMessage() {}
 
 func (x *CreateTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3199,7 @@ func (x *CreateTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics.ProtoReflect.Descriptor instead.
 func (*CreateTopics) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CreateTopics) GetTopics() []*CreateTopics_Topic {
@@ -3136,7 +3225,7 @@ type CreateTopicsAnswer struct {
 
 func (x *CreateTopicsAnswer) Reset() {
 	*x = CreateTopicsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3237,7 @@ func (x *CreateTopicsAnswer) String() string {
 func (*CreateTopicsAnswer) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3250,7 @@ func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateTopicsAnswer) GetTopics() []*CreateTopicsAnswer_Topic {
@@ -3180,7 +3269,7 @@ type DeleteTopics struct {
 
 func (x *DeleteTopics) Reset() {
 	*x = DeleteTopics{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3192,7 +3281,7 @@ func (x *DeleteTopics) String() string {
 func (*DeleteTopics) ProtoMessage() {}
 
 func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3205,7 +3294,7 @@ func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics.ProtoReflect.Descriptor instead.
 func (*DeleteTopics) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteTopics) GetTopics() []*DeleteTopics_Topic {
@@ -3224,7 +3313,7 @@ type DeleteTopicsAnswer struct {
 
 func (x *DeleteTopicsAnswer) Reset() {
 	*x = DeleteTopicsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3236,7 +3325,7 @@ func (x *DeleteTopicsAnswer) String() string {
 func (*DeleteTopicsAnswer) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3249,7 +3338,7 @@ func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteTopicsAnswer) GetTopics() []*DeleteTopicsAnswer_Topic {
@@ -3269,7 +3358,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3370,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3383,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CreatePartitions) GetTopics() []*CreatePartitions_Topic {
@@ -3320,7 +3409,7 @@ type CreatePartitionsAnswer struct {
 
 func (x *CreatePartitionsAnswer) Reset() {
 	*x = CreatePartitionsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3421,7 @@ func (x *CreatePartitionsAnswer) String() string {
 func (*CreatePartitionsAnswer) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3434,7 @@ func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CreatePartitionsAnswer) GetTopics() []*CreatePartitionsAnswer_Topic {
@@ -3365,7 +3454,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3466,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3479,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AllocateProducerIds) GetBrokerId() int32 {
@@ -3417,7 +3506,7 @@ type AllocateProducerIdsAnswer struct {
 
 func (x *AllocateProducerIdsAnswer) Reset() {
 	*x = AllocateProducerIdsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3518,7 @@ func (x *AllocateProducerIdsAnswer) String() string {
 func (*AllocateProducerIdsAnswer) ProtoMessage() {}
 
 func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3531,7 @@ func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIdsAnswer.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIdsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AllocateProducerIdsAnswer) GetFirst() int64 {
@@ -3470,7 +3559,7 @@ type AlterConfigs struct {
 
 func (x *AlterConfigs) Reset() {
 	*x = AlterConfigs{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3571,7 @@ func (x *AlterConfigs) String() string {
 func (*AlterConfigs) ProtoMessage() {}
 
 func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3584,7 @@ func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs.ProtoReflect.Descriptor instead.
 func (*AlterConfigs) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AlterConfigs) GetResources() []*AlterConfigs_Resource {
@@ -3522,7 +3611,7 @@ type AlterConfigsAnswer struct {
 
 func (x *AlterConfigsAnswer) Reset() {
 	*x = AlterConfigsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3623,7 @@ func (x *AlterConfigsAnswer) String() string {
 func (*AlterConfigsAnswer) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3636,7 @@ func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AlterConfigsAnswer) GetResources() []*AlterConfigsAnswer_Resource {
@@ -3571,7 +3660,7 @@ type QuotaEntity struct {
 
 func (x *QuotaEntity) Reset() {
 	*x = QuotaEntity{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3672,7 @@ func (x *QuotaEntity) String() string {
 func (*QuotaEntity) ProtoMessage() {}
 
 func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3685,7 @@ func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaEntity.ProtoReflect.Descriptor instead.
 func (*QuotaEntity) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *QuotaEntity) GetUser() string {
@@ -3631,7 +3720,7 @@ type QuotaValue struct {
 
 func (x *QuotaValue) Reset() {
 	*x = QuotaValue{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3732,7 @@ func (x *QuotaValue) String() string {
 func (*QuotaValue) ProtoMessage() {}
 
 func (x *QuotaValue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3745,7 @@ func (x *QuotaValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaValue.ProtoReflect.Descriptor instead.
 func (*QuotaValue) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *QuotaValue) GetKey() string {
@@ -3684,7 +3773,7 @@ type AlterClientQuotas struct {
 
 func (x *AlterClientQuotas) Reset() {
 	*x = AlterClientQuotas{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3785,7 @@ func (x *AlterClientQuotas) String() string {
 func (*AlterClientQuotas) ProtoMessage() {}
 
 func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3798,7 @@ func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AlterClientQuotas) GetEntries() []*AlterClientQuotas_Entry {
@@ -3736,7 +3825,7 @@ type AlterClientQuotasAnswer struct {
 
 func (x *AlterClientQuotasAnswer) Reset() {
 	*x = AlterClientQuotasAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3837,7 @@ func (x *AlterClientQuotasAnswer) String() string {
 func (*AlterClientQuotasAnswer) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3850,7 @@ func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AlterClientQuotasAnswer) GetResults() []*AlterClientQuotasAnswer_Result {
@@ -3782,7 +3871,7 @@ type AlterScramCredentials struct {
 
 func (x *AlterScramCredentials) Reset() {
 	*x = AlterScramCredentials{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +3883,7 @@ func (x *AlterScramCredentials) String() string {
 func (*AlterScramCredentials) ProtoMessage() {}
 
 func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +3896,7 @@ func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AlterScramCredentials) GetRemovals() []*AlterScramCredentials_Removal {
@@ -3834,7 +3923,7 @@ type AlterScramCredentialsAnswer struct {
 
 func (x *AlterScramCredentialsAnswer) Reset() {
 	*x = AlterScramCredentialsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3846,7 +3935,7 @@ func (x *AlterScramCredentialsAnswer) String() string {
 func (*AlterScramCredentialsAnswer) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3859,7 +3948,7 @@ func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentialsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AlterScramCredentialsAnswer) GetResults() []*AlterScramCredentialsAnswer_Result {
@@ -3885,7 +3974,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3897,7 +3986,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3910,7 +3999,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Acl) GetResourceType() int32 {
@@ -3972,7 +4061,7 @@ type CreateAcls struct {
 
 func (x *CreateAcls) Reset() {
 	*x = CreateAcls{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3984,7 +4073,7 @@ func (x *CreateAcls) String() string {
 func (*CreateAcls) ProtoMessage() {}
 
 func (x *CreateAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3997,7 +4086,7 @@ func (x *CreateAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAcls.ProtoReflect.Descriptor instead.
 func (*CreateAcls) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateAcls) GetAcls() []*Acl {
@@ -4017,7 +4106,7 @@ type CreateAclsAnswer struct {
 
 func (x *CreateAclsAnswer) Reset() {
 	*x = CreateAclsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4029,7 +4118,7 @@ func (x *CreateAclsAnswer) String() string {
 func (*CreateAclsAnswer) ProtoMessage() {}
 
 func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4042,7 +4131,7 @@ func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateAclsAnswer) GetResults() []*CreateAclsAnswer_Result {
@@ -4062,7 +4151,7 @@ type DeleteAcls struct {
 
 func (x *DeleteAcls) Reset() {
 	*x = DeleteAcls{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4163,7 @@ func (x *DeleteAcls) String() string {
 func (*DeleteAcls) ProtoMessage() {}
 
 func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4176,7 @@ func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls.ProtoReflect.Descriptor instead.
 func (*DeleteAcls) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteAcls) GetFilters() []*DeleteAcls_Filter {
@@ -4107,7 +4196,7 @@ type DeleteAclsAnswer struct {
 
 func (x *DeleteAclsAnswer) Reset() {
 	*x = DeleteAclsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4208,7 @@ func (x *DeleteAclsAnswer) String() string {
 func (*DeleteAclsAnswer) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4221,7 @@ func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteAclsAnswer) GetResults() []*DeleteAclsAnswer_Result {
@@ -4153,7 +4242,7 @@ type UpdateFeatures struct {
 
 func (x *UpdateFeatures) Reset() {
 	*x = UpdateFeatures{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4254,7 @@ func (x *UpdateFeatures) String() string {
 func (*UpdateFeatures) ProtoMessage() {}
 
 func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4267,7 @@ func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UpdateFeatures) GetUpdates() []*UpdateFeatures_Update {
@@ -4208,7 +4297,7 @@ type ElectLeaders struct {
 
 func (x *ElectLeaders) Reset() {
 	*x = ElectLeaders{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4220,7 +4309,7 @@ func (x *ElectLeaders) String() string {
 func (*ElectLeaders) ProtoMessage() {}
 
 func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4233,7 +4322,7 @@ func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders.ProtoReflect.Descriptor instead.
 func (*ElectLeaders) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ElectLeaders) GetUnclean() bool {
@@ -4267,7 +4356,7 @@ type ElectLeadersAnswer struct {
 
 func (x *ElectLeadersAnswer) Reset() {
 	*x = ElectLeadersAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4279,7 +4368,7 @@ func (x *ElectLeadersAnswer) String() string {
 func (*ElectLeadersAnswer) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4292,7 +4381,7 @@ func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ElectLeadersAnswer) GetTopics() []*ElectLeadersAnswer_Topic {
@@ -4315,7 +4404,7 @@ type AlterPartitionReassignments struct {
 
 func (x *AlterPartitionReassignments) Reset() {
 	*x = AlterPartitionReassignments{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4416,7 @@ func (x *AlterPartitionReassignments) String() string {
 func (*AlterPartitionReassignments) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4429,7 @@ func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionReassignments.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AlterPartitionReassignments) GetTopics() []*AlterPartitionReassignments_Topic {
@@ -4367,7 +4456,7 @@ type AlterPartitionReassignmentsAnswer struct {
 
 func (x *AlterPartitionReassignmentsAnswer) Reset() {
 	*x = AlterPartitionReassignmentsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4379,7 +4468,7 @@ func (x *AlterPartitionReassignmentsAnswer) String() string {
 func (*AlterPartitionReassignmentsAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4392,7 +4481,7 @@ func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AlterPartitionReassignmentsAnswer) GetTopics() []*AlterPartitionReassignmentsAnswer_Topic {
@@ -4414,7 +4503,7 @@ type RegisterBroker struct {
 
 func (x *RegisterBroker) Reset() {
 	*x = RegisterBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4515,7 @@ func (x *RegisterBroker) String() string {
 func (*RegisterBroker) ProtoMessage() {}
 
 func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4528,7 @@ func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBroker.ProtoReflect.Descriptor instead.
 func (*RegisterBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RegisterBroker) GetRequest() *RegisterRequest {
@@ -4470,7 +4559,7 @@ type RegisterBrokerAnswer struct {
 
 func (x *RegisterBrokerAnswer) Reset() {
 	*x = RegisterBrokerAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4482,7 +4571,7 @@ func (x *RegisterBrokerAnswer) String() string {
 func (*RegisterBrokerAnswer) ProtoMessage() {}
 
 func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4495,7 +4584,7 @@ func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBrokerAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterBrokerAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RegisterBrokerAnswer) GetBrokerEpoch() int64 {
@@ -4530,7 +4619,7 @@ type FenceBroker struct {
 
 func (x *FenceBroker) Reset() {
 	*x = FenceBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4631,7 @@ func (x *FenceBroker) String() string {
 func (*FenceBroker) ProtoMessage() {}
 
 func (x *FenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4644,7 @@ func (x *FenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceBroker.ProtoReflect.Descriptor instead.
 func (*FenceBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FenceBroker) GetBrokerId() int32 {
@@ -4589,7 +4678,7 @@ type UnfenceBroker struct {
 
 func (x *UnfenceBroker) Reset() {
 	*x = UnfenceBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4601,7 +4690,7 @@ func (x *UnfenceBroker) String() string {
 func (*UnfenceBroker) ProtoMessage() {}
 
 func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4614,7 +4703,7 @@ func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceBroker.ProtoReflect.Descriptor instead.
 func (*UnfenceBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UnfenceBroker) GetBrokerId() int32 {
@@ -4642,7 +4731,7 @@ type ShutdownBroker struct {
 
 func (x *ShutdownBroker) Reset() {
 	*x = ShutdownBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4654,7 +4743,7 @@ func (x *ShutdownBroker) String() string {
 func (*ShutdownBroker) ProtoMessage() {}
 
 func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4667,7 +4756,7 @@ func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBroker.ProtoReflect.Descriptor instead.
 func (*ShutdownBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ShutdownBroker) GetBrokerId() int32 {
@@ -4696,7 +4785,7 @@ type AssignDirectories struct {
 
 func (x *AssignDirectories) Reset() {
 	*x = AssignDirectories{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4797,7 @@ func (x *AssignDirectories) String() string {
 func (*AssignDirectories) ProtoMessage() {}
 
 func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4810,7 @@ func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories.ProtoReflect.Descriptor instead.
 func (*AssignDirectories) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AssignDirectories) GetBrokerId() int32 {
@@ -4755,7 +4844,7 @@ type AssignDirectoriesAnswer struct {
 
 func (x *AssignDirectoriesAnswer) Reset() {
 	*x = AssignDirectoriesAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4767,7 +4856,7 @@ func (x *AssignDirectoriesAnswer) String() string {
 func (*AssignDirectoriesAnswer) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4780,7 +4869,7 @@ func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AssignDirectoriesAnswer) GetRefused() []*AssignDirectoriesAnswer_Refused {
@@ -4803,7 +4892,7 @@ type AlterPartition struct {
 
 func (x *AlterPartition) Reset() {
 	*x = AlterPartition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4815,7 +4904,7 @@ func (x *AlterPartition) String() string {
 func (*AlterPartition) ProtoMessage() {}
 
 func (x *AlterPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4828,7 +4917,7 @@ func (x *AlterPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition.ProtoReflect.Descriptor instead.
 func (*AlterPartition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AlterPartition) GetBrokerId() int32 {
@@ -4862,7 +4951,7 @@ type AlterPartitionAnswer struct {
 
 func (x *AlterPartitionAnswer) Reset() {
 	*x = AlterPartitionAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +4963,7 @@ func (x *AlterPartitionAnswer) String() string {
 func (*AlterPartitionAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +4976,7 @@ func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AlterPartitionAnswer) GetPartitions() []*AlterPartitionAnswer_Partition {
@@ -4911,7 +5000,7 @@ type FailReplicas struct {
 
 func (x *FailReplicas) Reset() {
 	*x = FailReplicas{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4923,7 +5012,7 @@ func (x *FailReplicas) String() string {
 func (*FailReplicas) ProtoMessage() {}
 
 func (x *FailReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4936,7 +5025,7 @@ func (x *FailReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas.ProtoReflect.Descriptor instead.
 func (*FailReplicas) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FailReplicas) GetBrokerId() int32 {
@@ -4971,7 +5060,7 @@ type FailReplicasAnswer struct {
 
 func (x *FailReplicasAnswer) Reset() {
 	*x = FailReplicasAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5072,7 @@ func (x *FailReplicasAnswer) String() string {
 func (*FailReplicasAnswer) ProtoMessage() {}
 
 func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5085,7 @@ func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicasAnswer.ProtoReflect.Descriptor instead.
 func (*FailReplicasAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FailReplicasAnswer) GetCodes() []int32 {
@@ -5020,7 +5109,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5032,7 +5121,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5045,7 +5134,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetStorage) GetBrokerId() int32 {
@@ -5083,7 +5172,7 @@ type FormCluster struct {
 
 func (x *FormCluster) Reset() {
 	*x = FormCluster{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5095,7 +5184,7 @@ func (x *FormCluster) String() string {
 func (*FormCluster) ProtoMessage() {}
 
 func (x *FormCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5108,7 +5197,7 @@ func (x *FormCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormCluster.ProtoReflect.Descriptor instead.
 func (*FormCluster) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FormCluster) GetClusterId() string {
@@ -5150,7 +5239,7 @@ type ActivateController struct {
 
 func (x *ActivateController) Reset() {
 	*x = ActivateController{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5251,7 @@ func (x *ActivateController) String() string {
 func (*ActivateController) ProtoMessage() {}
 
 func (x *ActivateController) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5264,7 @@ func (x *ActivateController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateController.ProtoReflect.Descriptor instead.
 func (*ActivateController) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ActivateController) GetNode() int32 {
@@ -5204,7 +5293,7 @@ type RepairPartitions struct {
 
 func (x *RepairPartitions) Reset() {
 	*x = RepairPartitions{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5216,7 +5305,7 @@ func (x *RepairPartitions) String() string {
 func (*RepairPartitions) ProtoMessage() {}
 
 func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5229,7 +5318,7 @@ func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairPartitions.ProtoReflect.Descriptor instead.
 func (*RepairPartitions) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
@@ -5243,7 +5332,7 @@ type UnregisterBroker struct {
 
 func (x *UnregisterBroker) Reset() {
 	*x = UnregisterBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5255,7 +5344,7 @@ func (x *UnregisterBroker) String() string {
 func (*UnregisterBroker) ProtoMessage() {}
 
 func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5268,7 +5357,7 @@ func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBroker.ProtoReflect.Descriptor instead.
 func (*UnregisterBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UnregisterBroker) GetBrokerId() int32 {
@@ -5297,7 +5386,7 @@ type AdmitNode struct {
 
 func (x *AdmitNode) Reset() {
 	*x = AdmitNode{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5309,7 +5398,7 @@ func (x *AdmitNode) String() string {
 func (*AdmitNode) ProtoMessage() {}
 
 func (x *AdmitNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5322,7 +5411,7 @@ func (x *AdmitNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitNode.ProtoReflect.Descriptor instead.
 func (*AdmitNode) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AdmitNode) GetRequest() *JoinRequest {
@@ -5349,7 +5438,7 @@ type LogEndsRequest_Partition struct {
 
 func (x *LogEndsRequest_Partition) Reset() {
 	*x = LogEndsRequest_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5361,7 +5450,7 @@ func (x *LogEndsRequest_Partition) String() string {
 func (*LogEndsRequest_Partition) ProtoMessage() {}
 
 func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5497,7 @@ type LogEndsResponse_LogEnd struct {
 
 func (x *LogEndsResponse_LogEnd) Reset() {
 	*x = LogEndsResponse_LogEnd{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5420,7 +5509,7 @@ func (x *LogEndsResponse_LogEnd) String() string {
 func (*LogEndsResponse_LogEnd) ProtoMessage() {}
 
 func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5570,7 @@ type HighWatermarksRequest_Partition struct {
 
 func (x *HighWatermarksRequest_Partition) Reset() {
 	*x = HighWatermarksRequest_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5582,7 @@ func (x *HighWatermarksRequest_Partition) String() string {
 func (*HighWatermarksRequest_Partition) ProtoMessage() {}
 
 func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,6 +5612,121 @@ func (x *HighWatermarksRequest_Partition) GetIndex() int32 {
 	return 0
 }
 
+type BacklogsRequest_Position struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index   int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// The committed offset; -1 if there is none.
+	Offset        int64 `protobuf:"zigzag64,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacklogsRequest_Position) Reset() {
+	*x = BacklogsRequest_Position{}
+	mi := &file_cluster_v1_cluster_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacklogsRequest_Position) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacklogsRequest_Position) ProtoMessage() {}
+
+func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_cluster_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacklogsRequest_Position.ProtoReflect.Descriptor instead.
+func (*BacklogsRequest_Position) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{8, 0}
+}
+
+func (x *BacklogsRequest_Position) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *BacklogsRequest_Position) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *BacklogsRequest_Position) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+type BacklogsResponse_Backlog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Offsets between the position and the high watermark; -1 if the node does not lead the partition.
+	Records int64 `protobuf:"zigzag64,1,opt,name=records,proto3" json:"records,omitempty"`
+	// Age of the next batch to consume; 0 if there is none, -1 if the age is unknown.
+	AgeMs         int64 `protobuf:"zigzag64,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacklogsResponse_Backlog) Reset() {
+	*x = BacklogsResponse_Backlog{}
+	mi := &file_cluster_v1_cluster_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacklogsResponse_Backlog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacklogsResponse_Backlog) ProtoMessage() {}
+
+func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_cluster_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacklogsResponse_Backlog.ProtoReflect.Descriptor instead.
+func (*BacklogsResponse_Backlog) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{9, 0}
+}
+
+func (x *BacklogsResponse_Backlog) GetRecords() int64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
+func (x *BacklogsResponse_Backlog) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 type CreateTopics_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -5541,7 +5745,7 @@ type CreateTopics_Topic struct {
 
 func (x *CreateTopics_Topic) Reset() {
 	*x = CreateTopics_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5553,7 +5757,7 @@ func (x *CreateTopics_Topic) String() string {
 func (*CreateTopics_Topic) ProtoMessage() {}
 
 func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5566,7 +5770,7 @@ func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{29, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{31, 0}
 }
 
 func (x *CreateTopics_Topic) GetName() string {
@@ -5625,7 +5829,7 @@ type CreateTopicsAnswer_Topic struct {
 
 func (x *CreateTopicsAnswer_Topic) Reset() {
 	*x = CreateTopicsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5637,7 +5841,7 @@ func (x *CreateTopicsAnswer_Topic) String() string {
 func (*CreateTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5650,7 +5854,7 @@ func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{30, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{32, 0}
 }
 
 func (x *CreateTopicsAnswer_Topic) GetName() string {
@@ -5706,7 +5910,7 @@ type DeleteTopics_Topic struct {
 
 func (x *DeleteTopics_Topic) Reset() {
 	*x = DeleteTopics_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5922,7 @@ func (x *DeleteTopics_Topic) String() string {
 func (*DeleteTopics_Topic) ProtoMessage() {}
 
 func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5935,7 @@ func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{31, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
 }
 
 func (x *DeleteTopics_Topic) GetName() string {
@@ -5760,7 +5964,7 @@ type DeleteTopicsAnswer_Topic struct {
 
 func (x *DeleteTopicsAnswer_Topic) Reset() {
 	*x = DeleteTopicsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5772,7 +5976,7 @@ func (x *DeleteTopicsAnswer_Topic) String() string {
 func (*DeleteTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5785,7 +5989,7 @@ func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{32, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *DeleteTopicsAnswer_Topic) GetName() string {
@@ -5830,7 +6034,7 @@ type CreatePartitions_Topic struct {
 
 func (x *CreatePartitions_Topic) Reset() {
 	*x = CreatePartitions_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5842,7 +6046,7 @@ func (x *CreatePartitions_Topic) String() string {
 func (*CreatePartitions_Topic) ProtoMessage() {}
 
 func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5855,7 +6059,7 @@ func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitions_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *CreatePartitions_Topic) GetName() string {
@@ -5890,7 +6094,7 @@ type CreatePartitionsAnswer_Topic struct {
 
 func (x *CreatePartitionsAnswer_Topic) Reset() {
 	*x = CreatePartitionsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5902,7 +6106,7 @@ func (x *CreatePartitionsAnswer_Topic) String() string {
 func (*CreatePartitionsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5915,7 +6119,7 @@ func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
 }
 
 func (x *CreatePartitionsAnswer_Topic) GetName() string {
@@ -5951,7 +6155,7 @@ type AlterConfigs_Change struct {
 
 func (x *AlterConfigs_Change) Reset() {
 	*x = AlterConfigs_Change{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5963,7 +6167,7 @@ func (x *AlterConfigs_Change) String() string {
 func (*AlterConfigs_Change) ProtoMessage() {}
 
 func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5976,7 +6180,7 @@ func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Change.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Change) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{37, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 0}
 }
 
 func (x *AlterConfigs_Change) GetName() string {
@@ -6014,7 +6218,7 @@ type AlterConfigs_Resource struct {
 
 func (x *AlterConfigs_Resource) Reset() {
 	*x = AlterConfigs_Resource{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6026,7 +6230,7 @@ func (x *AlterConfigs_Resource) String() string {
 func (*AlterConfigs_Resource) ProtoMessage() {}
 
 func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6039,7 +6243,7 @@ func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{37, 1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 1}
 }
 
 func (x *AlterConfigs_Resource) GetType() int32 {
@@ -6082,7 +6286,7 @@ type AlterConfigsAnswer_Resource struct {
 
 func (x *AlterConfigsAnswer_Resource) Reset() {
 	*x = AlterConfigsAnswer_Resource{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6094,7 +6298,7 @@ func (x *AlterConfigsAnswer_Resource) String() string {
 func (*AlterConfigsAnswer_Resource) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6107,7 +6311,7 @@ func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer_Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{38, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{40, 0}
 }
 
 func (x *AlterConfigsAnswer_Resource) GetType() int32 {
@@ -6148,7 +6352,7 @@ type AlterClientQuotas_Entry struct {
 
 func (x *AlterClientQuotas_Entry) Reset() {
 	*x = AlterClientQuotas_Entry{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6160,7 +6364,7 @@ func (x *AlterClientQuotas_Entry) String() string {
 func (*AlterClientQuotas_Entry) ProtoMessage() {}
 
 func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6173,7 +6377,7 @@ func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas_Entry.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas_Entry) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{41, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43, 0}
 }
 
 func (x *AlterClientQuotas_Entry) GetEntity() *QuotaEntity {
@@ -6200,7 +6404,7 @@ type AlterClientQuotasAnswer_Result struct {
 
 func (x *AlterClientQuotasAnswer_Result) Reset() {
 	*x = AlterClientQuotasAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6416,7 @@ func (x *AlterClientQuotasAnswer_Result) String() string {
 func (*AlterClientQuotasAnswer_Result) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6429,7 @@ func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{42, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{44, 0}
 }
 
 func (x *AlterClientQuotasAnswer_Result) GetCode() int32 {
@@ -6252,7 +6456,7 @@ type AlterScramCredentials_Removal struct {
 
 func (x *AlterScramCredentials_Removal) Reset() {
 	*x = AlterScramCredentials_Removal{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6468,7 @@ func (x *AlterScramCredentials_Removal) String() string {
 func (*AlterScramCredentials_Removal) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6481,7 @@ func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Removal.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Removal) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 0}
 }
 
 func (x *AlterScramCredentials_Removal) GetUser() string {
@@ -6308,7 +6512,7 @@ type AlterScramCredentials_Credential struct {
 
 func (x *AlterScramCredentials_Credential) Reset() {
 	*x = AlterScramCredentials_Credential{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6524,7 @@ func (x *AlterScramCredentials_Credential) String() string {
 func (*AlterScramCredentials_Credential) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6537,7 @@ func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Credential.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Credential) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43, 1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 1}
 }
 
 func (x *AlterScramCredentials_Credential) GetUser() string {
@@ -6389,7 +6593,7 @@ type AlterScramCredentialsAnswer_Result struct {
 
 func (x *AlterScramCredentialsAnswer_Result) Reset() {
 	*x = AlterScramCredentialsAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6401,7 +6605,7 @@ func (x *AlterScramCredentialsAnswer_Result) String() string {
 func (*AlterScramCredentialsAnswer_Result) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6414,7 +6618,7 @@ func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use AlterScramCredentialsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{44, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *AlterScramCredentialsAnswer_Result) GetUser() string {
@@ -6448,7 +6652,7 @@ type CreateAclsAnswer_Result struct {
 
 func (x *CreateAclsAnswer_Result) Reset() {
 	*x = CreateAclsAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6460,7 +6664,7 @@ func (x *CreateAclsAnswer_Result) String() string {
 func (*CreateAclsAnswer_Result) ProtoMessage() {}
 
 func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6473,7 +6677,7 @@ func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{49, 0}
 }
 
 func (x *CreateAclsAnswer_Result) GetCode() int32 {
@@ -6506,7 +6710,7 @@ type DeleteAcls_Filter struct {
 
 func (x *DeleteAcls_Filter) Reset() {
 	*x = DeleteAcls_Filter{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6518,7 +6722,7 @@ func (x *DeleteAcls_Filter) String() string {
 func (*DeleteAcls_Filter) ProtoMessage() {}
 
 func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6531,7 +6735,7 @@ func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls_Filter.ProtoReflect.Descriptor instead.
 func (*DeleteAcls_Filter) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{48, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{50, 0}
 }
 
 func (x *DeleteAcls_Filter) GetResourceType() int32 {
@@ -6595,7 +6799,7 @@ type DeleteAclsAnswer_Result struct {
 
 func (x *DeleteAclsAnswer_Result) Reset() {
 	*x = DeleteAclsAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6607,7 +6811,7 @@ func (x *DeleteAclsAnswer_Result) String() string {
 func (*DeleteAclsAnswer_Result) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6620,7 +6824,7 @@ func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{49, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *DeleteAclsAnswer_Result) GetCode() int32 {
@@ -6655,7 +6859,7 @@ type UpdateFeatures_Update struct {
 
 func (x *UpdateFeatures_Update) Reset() {
 	*x = UpdateFeatures_Update{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6667,7 +6871,7 @@ func (x *UpdateFeatures_Update) String() string {
 func (*UpdateFeatures_Update) ProtoMessage() {}
 
 func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6680,7 +6884,7 @@ func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures_Update.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures_Update) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{50, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *UpdateFeatures_Update) GetName() string {
@@ -6714,7 +6918,7 @@ type ElectLeaders_Topic struct {
 
 func (x *ElectLeaders_Topic) Reset() {
 	*x = ElectLeaders_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6726,7 +6930,7 @@ func (x *ElectLeaders_Topic) String() string {
 func (*ElectLeaders_Topic) ProtoMessage() {}
 
 func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6739,7 +6943,7 @@ func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaders_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *ElectLeaders_Topic) GetName() string {
@@ -6766,7 +6970,7 @@ type ElectLeadersAnswer_Partition struct {
 
 func (x *ElectLeadersAnswer_Partition) Reset() {
 	*x = ElectLeadersAnswer_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6778,7 +6982,7 @@ func (x *ElectLeadersAnswer_Partition) String() string {
 func (*ElectLeadersAnswer_Partition) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6791,7 +6995,7 @@ func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
 }
 
 func (x *ElectLeadersAnswer_Partition) GetIndex() int32 {
@@ -6818,7 +7022,7 @@ type ElectLeadersAnswer_Topic struct {
 
 func (x *ElectLeadersAnswer_Topic) Reset() {
 	*x = ElectLeadersAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +7034,7 @@ func (x *ElectLeadersAnswer_Topic) String() string {
 func (*ElectLeadersAnswer_Topic) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +7047,7 @@ func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 1}
 }
 
 func (x *ElectLeadersAnswer_Topic) GetName() string {
@@ -6875,7 +7079,7 @@ type AlterPartitionReassignments_Partition struct {
 
 func (x *AlterPartitionReassignments_Partition) Reset() {
 	*x = AlterPartitionReassignments_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6887,7 +7091,7 @@ func (x *AlterPartitionReassignments_Partition) String() string {
 func (*AlterPartitionReassignments_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6900,7 +7104,7 @@ func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AlterPartitionReassignments_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
 }
 
 func (x *AlterPartitionReassignments_Partition) GetIndex() int32 {
@@ -6941,7 +7145,7 @@ type AlterPartitionReassignments_Topic struct {
 
 func (x *AlterPartitionReassignments_Topic) Reset() {
 	*x = AlterPartitionReassignments_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6953,7 +7157,7 @@ func (x *AlterPartitionReassignments_Topic) String() string {
 func (*AlterPartitionReassignments_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6966,7 +7170,7 @@ func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignments_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 1}
 }
 
 func (x *AlterPartitionReassignments_Topic) GetName() string {
@@ -6994,7 +7198,7 @@ type AlterPartitionReassignmentsAnswer_Partition struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7006,7 +7210,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) String() string {
 func (*AlterPartitionReassignmentsAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7019,7 +7223,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflec
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) GetIndex() int32 {
@@ -7053,7 +7257,7 @@ type AlterPartitionReassignmentsAnswer_Topic struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7065,7 +7269,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) String() string {
 func (*AlterPartitionReassignmentsAnswer_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7078,7 +7282,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 1}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) GetName() string {
@@ -7106,7 +7310,7 @@ type AssignDirectories_Assignment struct {
 
 func (x *AssignDirectories_Assignment) Reset() {
 	*x = AssignDirectories_Assignment{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7118,7 +7322,7 @@ func (x *AssignDirectories_Assignment) String() string {
 func (*AssignDirectories_Assignment) ProtoMessage() {}
 
 func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7131,7 +7335,7 @@ func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories_Assignment.ProtoReflect.Descriptor instead.
 func (*AssignDirectories_Assignment) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
 }
 
 func (x *AssignDirectories_Assignment) GetTopicId() []byte {
@@ -7167,7 +7371,7 @@ type AssignDirectoriesAnswer_Refused struct {
 
 func (x *AssignDirectoriesAnswer_Refused) Reset() {
 	*x = AssignDirectoriesAnswer_Refused{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7179,7 +7383,7 @@ func (x *AssignDirectoriesAnswer_Refused) String() string {
 func (*AssignDirectoriesAnswer_Refused) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7192,7 +7396,7 @@ func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer_Refused.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer_Refused) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 0}
 }
 
 func (x *AssignDirectoriesAnswer_Refused) GetTopicId() []byte {
@@ -7235,7 +7439,7 @@ type AlterPartition_Member struct {
 
 func (x *AlterPartition_Member) Reset() {
 	*x = AlterPartition_Member{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7247,7 +7451,7 @@ func (x *AlterPartition_Member) String() string {
 func (*AlterPartition_Member) ProtoMessage() {}
 
 func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7260,7 +7464,7 @@ func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Member.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Member) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 0}
 }
 
 func (x *AlterPartition_Member) GetBrokerId() int32 {
@@ -7294,7 +7498,7 @@ type AlterPartition_Partition struct {
 
 func (x *AlterPartition_Partition) Reset() {
 	*x = AlterPartition_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7306,7 +7510,7 @@ func (x *AlterPartition_Partition) String() string {
 func (*AlterPartition_Partition) ProtoMessage() {}
 
 func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7319,7 +7523,7 @@ func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 1}
 }
 
 func (x *AlterPartition_Partition) GetTopicId() []byte {
@@ -7380,7 +7584,7 @@ type AlterPartitionAnswer_Partition struct {
 
 func (x *AlterPartitionAnswer_Partition) Reset() {
 	*x = AlterPartitionAnswer_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7392,7 +7596,7 @@ func (x *AlterPartitionAnswer_Partition) String() string {
 func (*AlterPartitionAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7405,7 +7609,7 @@ func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{65, 0}
 }
 
 func (x *AlterPartitionAnswer_Partition) GetTopicId() []byte {
@@ -7455,7 +7659,7 @@ type FailReplicas_Partition struct {
 
 func (x *FailReplicas_Partition) Reset() {
 	*x = FailReplicas_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7467,7 +7671,7 @@ func (x *FailReplicas_Partition) String() string {
 func (*FailReplicas_Partition) ProtoMessage() {}
 
 func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_cluster_v1_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7480,7 +7684,7 @@ func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas_Partition.ProtoReflect.Descriptor instead.
 func (*FailReplicas_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 0}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{66, 0}
 }
 
 func (x *FailReplicas_Partition) GetTopicId() []byte {
@@ -7537,7 +7741,18 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\"2\n" +
 	"\x16HighWatermarksResponse\x12\x18\n" +
-	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\"E\n" +
+	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\"\xb2\x01\n" +
+	"\x0fBacklogsRequest\x12J\n" +
+	"\tpositions\x18\x01 \x03(\v2,.chronik.cluster.v1.BacklogsRequest.PositionR\tpositions\x1aS\n" +
+	"\bPosition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x12R\x06offset\"\x98\x01\n" +
+	"\x10BacklogsResponse\x12H\n" +
+	"\bbacklogs\x18\x01 \x03(\v2,.chronik.cluster.v1.BacklogsResponse.BacklogR\bbacklogs\x1a:\n" +
+	"\aBacklog\x12\x18\n" +
+	"\arecords\x18\x01 \x01(\x12R\arecords\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\x12R\x05ageMs\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\x8d\x05\n" +
@@ -8084,7 +8299,7 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x1bFENCE_CAUSE_SESSION_EXPIRED\x10\x01\x12\x1e\n" +
 	"\x1aFENCE_CAUSE_CONFIRMED_DEAD\x10\x02\x12\x1e\n" +
 	"\x1aFENCE_CAUSE_STORAGE_FAILED\x10\x03\x12\x17\n" +
-	"\x13FENCE_CAUSE_GOODBYE\x10\x042\xc6\a\n" +
+	"\x13FENCE_CAUSE_GOODBYE\x10\x042\x9d\b\n" +
 	"\aCluster\x12A\n" +
 	"\tHandshake\x12\x19.chronik.cluster.v1.Hello\x1a\x19.chronik.cluster.v1.Hello\x12U\n" +
 	"\bIdentify\x12#.chronik.cluster.v1.IdentifyRequest\x1a$.chronik.cluster.v1.IdentifyResponse\x12?\n" +
@@ -8095,7 +8310,8 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06Submit\x12\x1b.chronik.cluster.v1.Command\x1a\x1a.chronik.cluster.v1.Answer\x12L\n" +
 	"\x05Probe\x12 .chronik.cluster.v1.ProbeRequest\x1a!.chronik.cluster.v1.ProbeResponse\x12R\n" +
 	"\aLogEnds\x12\".chronik.cluster.v1.LogEndsRequest\x1a#.chronik.cluster.v1.LogEndsResponse\x12g\n" +
-	"\x0eHighWatermarks\x12).chronik.cluster.v1.HighWatermarksRequest\x1a*.chronik.cluster.v1.HighWatermarksResponse\x12I\n" +
+	"\x0eHighWatermarks\x12).chronik.cluster.v1.HighWatermarksRequest\x1a*.chronik.cluster.v1.HighWatermarksResponse\x12U\n" +
+	"\bBacklogs\x12#.chronik.cluster.v1.BacklogsRequest\x1a$.chronik.cluster.v1.BacklogsResponse\x12I\n" +
 	"\x04Join\x12\x1f.chronik.cluster.v1.JoinRequest\x1a .chronik.cluster.v1.JoinResponse\x12E\n" +
 	"\x05Leave\x12 .chronik.cluster.v1.LeaveRequest\x1a\x1a.chronik.cluster.v1.AnswerB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
 
@@ -8112,7 +8328,7 @@ func file_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
+var file_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
 var file_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
 	(Want)(0),                                           // 1: chronik.cluster.v1.Want
@@ -8128,238 +8344,246 @@ var file_cluster_v1_cluster_proto_goTypes = []any{
 	(*LogEndsResponse)(nil),                             // 11: chronik.cluster.v1.LogEndsResponse
 	(*HighWatermarksRequest)(nil),                       // 12: chronik.cluster.v1.HighWatermarksRequest
 	(*HighWatermarksResponse)(nil),                      // 13: chronik.cluster.v1.HighWatermarksResponse
-	(*Founder)(nil),                                     // 14: chronik.cluster.v1.Founder
-	(*Hello)(nil),                                       // 15: chronik.cluster.v1.Hello
-	(*Ping)(nil),                                        // 16: chronik.cluster.v1.Ping
-	(*JoinRequest)(nil),                                 // 17: chronik.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),                                // 18: chronik.cluster.v1.JoinResponse
-	(*LeaveRequest)(nil),                                // 19: chronik.cluster.v1.LeaveRequest
-	(*CurrentIndexRequest)(nil),                         // 20: chronik.cluster.v1.CurrentIndexRequest
-	(*CurrentIndexResponse)(nil),                        // 21: chronik.cluster.v1.CurrentIndexResponse
-	(*Listener)(nil),                                    // 22: chronik.cluster.v1.Listener
-	(*FeatureRange)(nil),                                // 23: chronik.cluster.v1.FeatureRange
-	(*RegisterRequest)(nil),                             // 24: chronik.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),                            // 25: chronik.cluster.v1.RegisterResponse
-	(*Beat)(nil),                                        // 26: chronik.cluster.v1.Beat
-	(*BeatReply)(nil),                                   // 27: chronik.cluster.v1.BeatReply
-	(*PeerAddress)(nil),                                 // 28: chronik.cluster.v1.PeerAddress
-	(*RequestId)(nil),                                   // 29: chronik.cluster.v1.RequestId
-	(*Client)(nil),                                      // 30: chronik.cluster.v1.Client
-	(*Command)(nil),                                     // 31: chronik.cluster.v1.Command
-	(*Answer)(nil),                                      // 32: chronik.cluster.v1.Answer
-	(*ConfigEntry)(nil),                                 // 33: chronik.cluster.v1.ConfigEntry
-	(*ReplicaAssignment)(nil),                           // 34: chronik.cluster.v1.ReplicaAssignment
-	(*CreateTopics)(nil),                                // 35: chronik.cluster.v1.CreateTopics
-	(*CreateTopicsAnswer)(nil),                          // 36: chronik.cluster.v1.CreateTopicsAnswer
-	(*DeleteTopics)(nil),                                // 37: chronik.cluster.v1.DeleteTopics
-	(*DeleteTopicsAnswer)(nil),                          // 38: chronik.cluster.v1.DeleteTopicsAnswer
-	(*CreatePartitions)(nil),                            // 39: chronik.cluster.v1.CreatePartitions
-	(*CreatePartitionsAnswer)(nil),                      // 40: chronik.cluster.v1.CreatePartitionsAnswer
-	(*AllocateProducerIds)(nil),                         // 41: chronik.cluster.v1.AllocateProducerIds
-	(*AllocateProducerIdsAnswer)(nil),                   // 42: chronik.cluster.v1.AllocateProducerIdsAnswer
-	(*AlterConfigs)(nil),                                // 43: chronik.cluster.v1.AlterConfigs
-	(*AlterConfigsAnswer)(nil),                          // 44: chronik.cluster.v1.AlterConfigsAnswer
-	(*QuotaEntity)(nil),                                 // 45: chronik.cluster.v1.QuotaEntity
-	(*QuotaValue)(nil),                                  // 46: chronik.cluster.v1.QuotaValue
-	(*AlterClientQuotas)(nil),                           // 47: chronik.cluster.v1.AlterClientQuotas
-	(*AlterClientQuotasAnswer)(nil),                     // 48: chronik.cluster.v1.AlterClientQuotasAnswer
-	(*AlterScramCredentials)(nil),                       // 49: chronik.cluster.v1.AlterScramCredentials
-	(*AlterScramCredentialsAnswer)(nil),                 // 50: chronik.cluster.v1.AlterScramCredentialsAnswer
-	(*Acl)(nil),                                         // 51: chronik.cluster.v1.Acl
-	(*CreateAcls)(nil),                                  // 52: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 53: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 54: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 55: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 56: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 57: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 58: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 59: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 60: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 61: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 62: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 63: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 64: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 65: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 66: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 67: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 68: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 69: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 70: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 71: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 72: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 73: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 74: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 75: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 76: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 77: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 78: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 79: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 80: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*CreateTopics_Topic)(nil),                          // 81: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 82: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 83: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 84: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 85: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 86: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 87: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 88: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 89: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 90: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 91: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 92: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 93: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 94: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*CreateAclsAnswer_Result)(nil),                     // 95: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 96: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 97: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 98: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 99: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 100: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 101: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 102: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 103: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 104: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 105: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 106: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 107: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 108: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 109: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 110: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 111: chronik.cluster.v1.FailReplicas.Partition
+	(*BacklogsRequest)(nil),                             // 14: chronik.cluster.v1.BacklogsRequest
+	(*BacklogsResponse)(nil),                            // 15: chronik.cluster.v1.BacklogsResponse
+	(*Founder)(nil),                                     // 16: chronik.cluster.v1.Founder
+	(*Hello)(nil),                                       // 17: chronik.cluster.v1.Hello
+	(*Ping)(nil),                                        // 18: chronik.cluster.v1.Ping
+	(*JoinRequest)(nil),                                 // 19: chronik.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),                                // 20: chronik.cluster.v1.JoinResponse
+	(*LeaveRequest)(nil),                                // 21: chronik.cluster.v1.LeaveRequest
+	(*CurrentIndexRequest)(nil),                         // 22: chronik.cluster.v1.CurrentIndexRequest
+	(*CurrentIndexResponse)(nil),                        // 23: chronik.cluster.v1.CurrentIndexResponse
+	(*Listener)(nil),                                    // 24: chronik.cluster.v1.Listener
+	(*FeatureRange)(nil),                                // 25: chronik.cluster.v1.FeatureRange
+	(*RegisterRequest)(nil),                             // 26: chronik.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),                            // 27: chronik.cluster.v1.RegisterResponse
+	(*Beat)(nil),                                        // 28: chronik.cluster.v1.Beat
+	(*BeatReply)(nil),                                   // 29: chronik.cluster.v1.BeatReply
+	(*PeerAddress)(nil),                                 // 30: chronik.cluster.v1.PeerAddress
+	(*RequestId)(nil),                                   // 31: chronik.cluster.v1.RequestId
+	(*Client)(nil),                                      // 32: chronik.cluster.v1.Client
+	(*Command)(nil),                                     // 33: chronik.cluster.v1.Command
+	(*Answer)(nil),                                      // 34: chronik.cluster.v1.Answer
+	(*ConfigEntry)(nil),                                 // 35: chronik.cluster.v1.ConfigEntry
+	(*ReplicaAssignment)(nil),                           // 36: chronik.cluster.v1.ReplicaAssignment
+	(*CreateTopics)(nil),                                // 37: chronik.cluster.v1.CreateTopics
+	(*CreateTopicsAnswer)(nil),                          // 38: chronik.cluster.v1.CreateTopicsAnswer
+	(*DeleteTopics)(nil),                                // 39: chronik.cluster.v1.DeleteTopics
+	(*DeleteTopicsAnswer)(nil),                          // 40: chronik.cluster.v1.DeleteTopicsAnswer
+	(*CreatePartitions)(nil),                            // 41: chronik.cluster.v1.CreatePartitions
+	(*CreatePartitionsAnswer)(nil),                      // 42: chronik.cluster.v1.CreatePartitionsAnswer
+	(*AllocateProducerIds)(nil),                         // 43: chronik.cluster.v1.AllocateProducerIds
+	(*AllocateProducerIdsAnswer)(nil),                   // 44: chronik.cluster.v1.AllocateProducerIdsAnswer
+	(*AlterConfigs)(nil),                                // 45: chronik.cluster.v1.AlterConfigs
+	(*AlterConfigsAnswer)(nil),                          // 46: chronik.cluster.v1.AlterConfigsAnswer
+	(*QuotaEntity)(nil),                                 // 47: chronik.cluster.v1.QuotaEntity
+	(*QuotaValue)(nil),                                  // 48: chronik.cluster.v1.QuotaValue
+	(*AlterClientQuotas)(nil),                           // 49: chronik.cluster.v1.AlterClientQuotas
+	(*AlterClientQuotasAnswer)(nil),                     // 50: chronik.cluster.v1.AlterClientQuotasAnswer
+	(*AlterScramCredentials)(nil),                       // 51: chronik.cluster.v1.AlterScramCredentials
+	(*AlterScramCredentialsAnswer)(nil),                 // 52: chronik.cluster.v1.AlterScramCredentialsAnswer
+	(*Acl)(nil),                                         // 53: chronik.cluster.v1.Acl
+	(*CreateAcls)(nil),                                  // 54: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 55: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 56: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 57: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 58: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 59: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 60: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 61: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 62: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 63: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 64: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 65: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 66: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 67: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 68: chronik.cluster.v1.AssignDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 69: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 70: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 71: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 72: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 73: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 74: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 75: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 76: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 77: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 78: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 79: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 80: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 81: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 82: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 83: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 84: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*CreateTopics_Topic)(nil),                          // 85: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 86: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 87: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 88: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 89: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 90: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 91: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 92: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 93: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 94: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 95: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 96: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 97: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 98: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*CreateAclsAnswer_Result)(nil),                     // 99: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 100: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 101: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 102: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 103: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 104: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 105: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 106: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 107: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 108: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 110: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 111: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 112: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 113: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 114: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 115: chronik.cluster.v1.FailReplicas.Partition
 }
 var file_cluster_v1_cluster_proto_depIdxs = []int32{
-	78,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	79,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	80,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	0,   // 3: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
-	14,  // 4: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
-	28,  // 5: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
-	15,  // 6: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
-	23,  // 7: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	14,  // 8: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	28,  // 9: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
-	22,  // 10: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
-	23,  // 11: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	93,  // 12: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	1,   // 13: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
-	2,   // 14: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	28,  // 15: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	29,  // 16: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	30,  // 17: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	35,  // 18: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	37,  // 19: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	39,  // 20: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	41,  // 21: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	43,  // 22: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	47,  // 23: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	56,  // 24: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	57,  // 25: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	59,  // 26: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	49,  // 27: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	52,  // 28: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	54,  // 29: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	61,  // 30: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	63,  // 31: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	64,  // 32: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	65,  // 33: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	66,  // 34: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	68,  // 35: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	70,  // 36: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	72,  // 37: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	73,  // 38: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	74,  // 39: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	75,  // 40: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	77,  // 41: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	76,  // 42: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	36,  // 43: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	38,  // 44: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	40,  // 45: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	42,  // 46: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	44,  // 47: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	48,  // 48: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	58,  // 49: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	60,  // 50: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	50,  // 51: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	53,  // 52: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	55,  // 53: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	62,  // 54: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	67,  // 55: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	69,  // 56: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	71,  // 57: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	81,  // 58: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	82,  // 59: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	83,  // 60: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	84,  // 61: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	85,  // 62: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	86,  // 63: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	88,  // 64: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	89,  // 65: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	90,  // 66: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	91,  // 67: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	92,  // 68: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	93,  // 69: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	94,  // 70: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	51,  // 71: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	95,  // 72: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	96,  // 73: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	97,  // 74: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	98,  // 75: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	99,  // 76: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	101, // 77: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	103, // 78: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	105, // 79: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	24,  // 80: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	5,   // 81: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	106, // 82: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	107, // 83: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	109, // 84: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	110, // 85: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	111, // 86: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	2,   // 87: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	14,  // 88: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	17,  // 89: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	34,  // 90: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	33,  // 91: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	34,  // 92: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	3,   // 93: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	87,  // 94: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	45,  // 95: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	46,  // 96: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	51,  // 97: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	4,   // 98: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	100, // 99: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	102, // 100: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	104, // 101: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	108, // 102: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	15,  // 103: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	6,   // 104: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	16,  // 105: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	20,  // 106: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	24,  // 107: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	26,  // 108: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	31,  // 109: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	8,   // 110: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	10,  // 111: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	12,  // 112: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	17,  // 113: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	19,  // 114: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	15,  // 115: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	7,   // 116: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	16,  // 117: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	21,  // 118: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	25,  // 119: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	27,  // 120: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	32,  // 121: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	9,   // 122: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	11,  // 123: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	13,  // 124: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	18,  // 125: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	32,  // 126: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	115, // [115:127] is the sub-list for method output_type
-	103, // [103:115] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	80,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	81,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	82,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	83,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	84,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
+	16,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
+	30,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
+	17,  // 8: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
+	25,  // 9: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	16,  // 10: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
+	30,  // 11: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	24,  // 12: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
+	25,  // 13: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	97,  // 14: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	1,   // 15: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
+	2,   // 16: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
+	30,  // 17: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	31,  // 18: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	32,  // 19: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	37,  // 20: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	39,  // 21: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	41,  // 22: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	43,  // 23: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	45,  // 24: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	49,  // 25: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	58,  // 26: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	59,  // 27: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	61,  // 28: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	51,  // 29: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	54,  // 30: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	56,  // 31: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	63,  // 32: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	65,  // 33: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	66,  // 34: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	67,  // 35: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	68,  // 36: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	70,  // 37: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	72,  // 38: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	74,  // 39: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	75,  // 40: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	76,  // 41: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	77,  // 42: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	79,  // 43: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	78,  // 44: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	38,  // 45: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	40,  // 46: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	42,  // 47: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	44,  // 48: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	46,  // 49: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	50,  // 50: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	60,  // 51: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	62,  // 52: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	52,  // 53: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	55,  // 54: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	57,  // 55: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	64,  // 56: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	69,  // 57: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	71,  // 58: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	73,  // 59: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	85,  // 60: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	86,  // 61: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	87,  // 62: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	88,  // 63: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	89,  // 64: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	90,  // 65: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	92,  // 66: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	93,  // 67: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	94,  // 68: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	95,  // 69: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	96,  // 70: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	97,  // 71: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	98,  // 72: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	53,  // 73: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	99,  // 74: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	100, // 75: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	101, // 76: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	102, // 77: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	103, // 78: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	105, // 79: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	107, // 80: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	109, // 81: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	26,  // 82: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	5,   // 83: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	110, // 84: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	111, // 85: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	113, // 86: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	114, // 87: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	115, // 88: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	2,   // 89: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	16,  // 90: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	19,  // 91: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	36,  // 92: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	35,  // 93: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	36,  // 94: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	3,   // 95: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	91,  // 96: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	47,  // 97: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	48,  // 98: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	53,  // 99: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	4,   // 100: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	104, // 101: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	106, // 102: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	108, // 103: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	112, // 104: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	17,  // 105: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	6,   // 106: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	18,  // 107: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	22,  // 108: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	26,  // 109: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	28,  // 110: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	33,  // 111: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	8,   // 112: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	10,  // 113: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	12,  // 114: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	14,  // 115: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	19,  // 116: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	21,  // 117: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	17,  // 118: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	7,   // 119: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	18,  // 120: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	23,  // 121: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	27,  // 122: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	29,  // 123: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	34,  // 124: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	9,   // 125: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	11,  // 126: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	13,  // 127: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	15,  // 128: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	20,  // 129: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	34,  // 130: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	118, // [118:131] is the sub-list for method output_type
+	105, // [105:118] is the sub-list for method input_type
+	105, // [105:105] is the sub-list for extension type_name
+	105, // [105:105] is the sub-list for extension extendee
+	0,   // [0:105] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_cluster_proto_init() }
@@ -8367,7 +8591,7 @@ func file_cluster_v1_cluster_proto_init() {
 	if File_cluster_v1_cluster_proto != nil {
 		return
 	}
-	file_cluster_v1_cluster_proto_msgTypes[25].OneofWrappers = []any{
+	file_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
 		(*Command_CreatePartitions)(nil),
@@ -8394,7 +8618,7 @@ func file_cluster_v1_cluster_proto_init() {
 		(*Command_AdmitNode)(nil),
 		(*Command_UnregisterBroker)(nil),
 	}
-	file_cluster_v1_cluster_proto_msgTypes[26].OneofWrappers = []any{
+	file_cluster_v1_cluster_proto_msgTypes[28].OneofWrappers = []any{
 		(*Answer_CreateTopics)(nil),
 		(*Answer_DeleteTopics)(nil),
 		(*Answer_CreatePartitions)(nil),
@@ -8411,17 +8635,17 @@ func file_cluster_v1_cluster_proto_init() {
 		(*Answer_AlterPartition)(nil),
 		(*Answer_FailReplicas)(nil),
 	}
-	file_cluster_v1_cluster_proto_msgTypes[39].OneofWrappers = []any{}
-	file_cluster_v1_cluster_proto_msgTypes[40].OneofWrappers = []any{}
-	file_cluster_v1_cluster_proto_msgTypes[90].OneofWrappers = []any{}
-	file_cluster_v1_cluster_proto_msgTypes[96].OneofWrappers = []any{}
+	file_cluster_v1_cluster_proto_msgTypes[41].OneofWrappers = []any{}
+	file_cluster_v1_cluster_proto_msgTypes[42].OneofWrappers = []any{}
+	file_cluster_v1_cluster_proto_msgTypes[94].OneofWrappers = []any{}
+	file_cluster_v1_cluster_proto_msgTypes[100].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_cluster_proto_rawDesc), len(file_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   106,
+			NumMessages:   110,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

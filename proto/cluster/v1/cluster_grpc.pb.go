@@ -41,6 +41,7 @@ const (
 	Cluster_Probe_FullMethodName          = "/chronik.cluster.v1.Cluster/Probe"
 	Cluster_LogEnds_FullMethodName        = "/chronik.cluster.v1.Cluster/LogEnds"
 	Cluster_HighWatermarks_FullMethodName = "/chronik.cluster.v1.Cluster/HighWatermarks"
+	Cluster_Backlogs_FullMethodName       = "/chronik.cluster.v1.Cluster/Backlogs"
 	Cluster_Join_FullMethodName           = "/chronik.cluster.v1.Cluster/Join"
 	Cluster_Leave_FullMethodName          = "/chronik.cluster.v1.Cluster/Leave"
 )
@@ -71,6 +72,8 @@ type ClusterClient interface {
 	LogEnds(ctx context.Context, in *LogEndsRequest, opts ...grpc.CallOption) (*LogEndsResponse, error)
 	// HighWatermarks tells where partitions end that the node leads.
 	HighWatermarks(ctx context.Context, in *HighWatermarksRequest, opts ...grpc.CallOption) (*HighWatermarksResponse, error)
+	// Backlogs reports how far consumers lag on partitions that the node leads. Since 0.3.0.
+	Backlogs(ctx context.Context, in *BacklogsRequest, opts ...grpc.CallOption) (*BacklogsResponse, error)
 	// Join makes the caller a member of the cluster. Any member takes the call, and passes it on to the Raft leader.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
 	// Leave takes a dead node out of the cluster. It is answered by the Raft leader.
@@ -191,6 +194,16 @@ func (c *clusterClient) HighWatermarks(ctx context.Context, in *HighWatermarksRe
 	return out, nil
 }
 
+func (c *clusterClient) Backlogs(ctx context.Context, in *BacklogsRequest, opts ...grpc.CallOption) (*BacklogsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BacklogsResponse)
+	err := c.cc.Invoke(ctx, Cluster_Backlogs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterClient) Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(JoinResponse)
@@ -237,6 +250,8 @@ type ClusterServer interface {
 	LogEnds(context.Context, *LogEndsRequest) (*LogEndsResponse, error)
 	// HighWatermarks tells where partitions end that the node leads.
 	HighWatermarks(context.Context, *HighWatermarksRequest) (*HighWatermarksResponse, error)
+	// Backlogs reports how far consumers lag on partitions that the node leads. Since 0.3.0.
+	Backlogs(context.Context, *BacklogsRequest) (*BacklogsResponse, error)
 	// Join makes the caller a member of the cluster. Any member takes the call, and passes it on to the Raft leader.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
 	// Leave takes a dead node out of the cluster. It is answered by the Raft leader.
@@ -280,6 +295,9 @@ func (UnimplementedClusterServer) LogEnds(context.Context, *LogEndsRequest) (*Lo
 }
 func (UnimplementedClusterServer) HighWatermarks(context.Context, *HighWatermarksRequest) (*HighWatermarksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method HighWatermarks not implemented")
+}
+func (UnimplementedClusterServer) Backlogs(context.Context, *BacklogsRequest) (*BacklogsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Backlogs not implemented")
 }
 func (UnimplementedClusterServer) Join(context.Context, *JoinRequest) (*JoinResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Join not implemented")
@@ -466,6 +484,24 @@ func _Cluster_HighWatermarks_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Cluster_Backlogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BacklogsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).Backlogs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_Backlogs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).Backlogs(ctx, req.(*BacklogsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Cluster_Join_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(JoinRequest)
 	if err := dec(in); err != nil {
@@ -540,6 +576,10 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "HighWatermarks",
 			Handler:    _Cluster_HighWatermarks_Handler,
+		},
+		{
+			MethodName: "Backlogs",
+			Handler:    _Cluster_Backlogs_Handler,
 		},
 		{
 			MethodName: "Join",

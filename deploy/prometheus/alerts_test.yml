@@ -1,0 +1,122 @@
+# promtool test rules alerts_test.yml
+rule_files: [alerts.yml]
+tests:
+  - name: healthy clusters raise no alert
+    interval: 1m
+    input_series:
+      # Two clusters that differ in a label.
+      - {series: 'up{job="chronik", cluster="a", instance="a1"}', values: 1x30}
+      - {series: 'up{job="chronik", cluster="a", instance="a2"}', values: 1x30}
+      - {series: 'up{job="chronik", cluster="b", instance="b1"}', values: 1x30}
+      - {series: 'chronik_controller_active{job="chronik", cluster="a", instance="a1"}', values: 1x30}
+      - {series: 'chronik_controller_active{job="chronik", cluster="a", instance="a2"}', values: 0x30}
+      - {series: 'chronik_controller_active{job="chronik", cluster="b", instance="b1"}', values: 1x30}
+      # Two that do not.
+      - {series: 'chronik_controller_active{job="chronik", instance="c1"}', values: 1x30}
+      - {series: 'chronik_controller_active{job="chronik", instance="d1"}', values: 1x30}
+      # Other programs.
+      - {series: 'up{job="shop", instance="s1"}', values: 0x30}
+      - {series: 'process_open_fds{job="shop", instance="s2"}', values: 99x30}
+      - {series: 'process_max_fds{job="shop", instance="s2"}', values: 100x30}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+
+  - name: a healthy cluster does not hide a failed one
+    interval: 1m
+    input_series:
+      - {series: 'up{job="chronik", cluster="healthy", instance="a1"}', values: 1x30}
+      - {series: 'chronik_controller_active{job="chronik", cluster="healthy", instance="a1"}', values: 1x30}
+      - {series: 'chronik_replica_under_min_isr{job="chronik", cluster="healthy", instance="a1"}', values: 0x30}
+      - {series: 'chronik_controller_active{job="chronik", cluster="minority", instance="b1"}', values: 0x30}
+      - {series: 'chronik_replica_under_min_isr{job="chronik", cluster="minority", instance="b1"}', values: 2x30}
+      - {series: 'chronik_replica_under_min_isr{job="chronik", cluster="minority", instance="b2"}', values: 3x30}
+      - {series: 'chronik_replica_under_replicated{job="chronik", cluster="minority", instance="b1"}', values: 2x30}
+      - {series: 'chronik_controller_leaderless_partitions{job="chronik", cluster="minority", instance="b1"}', values: 1x30}
+      - {series: 'up{job="chronik-down", instance="c1"}', values: 0x30}
+    promql_expr_test:
+      - expr: count by (alertname, job, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ChronikNoMajority", job="chronik", cluster="minority"}', value: 1}
+          - {labels: '{alertname="ChronikUnderMinISR", job="chronik", cluster="minority"}', value: 1}
+          - {labels: '{alertname="ChronikUnderReplicated", job="chronik", cluster="minority"}', value: 1}
+          - {labels: '{alertname="ChronikPartitionsWithoutLeader", job="chronik", cluster="minority"}', value: 1}
+          - {labels: '{alertname="ChronikNoMajority", job="chronik-down"}', value: 1}
+          - {labels: '{alertname="ChronikNodeDown", job="chronik-down"}', value: 1}
+    alert_rule_test:
+      - alertname: ChronikUnderMinISR
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: chronik, cluster: minority}
+            exp_annotations: {summary: 5 partitions are below min.insync.replicas and reject writes with acks=all}
+
+  - name: no node is scraped
+    interval: 1m
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ChronikNoMajority"}', value: 1}
+
+  - name: lag fires across a change of the coordinator, and counts partitions without a commit
+    interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_lag_sum{job="chronik", instance="a1", consumergroup="g", topic="t"}', values: 1529x30}
+      - {series: 'chronik_consumergroup_lag_records{job="chronik", instance="a1", consumergroup="g", topic="t"}', values: 15000x9 stale}
+      - {series: 'chronik_consumergroup_lag_records{job="chronik", instance="a2", consumergroup="g", topic="t"}', values: _x10 15000x20}
+      - {series: 'chronik_consumergroup_lag_records{job="chronik", instance="a2", consumergroup="h", topic="t"}', values: 5x30}
+      - {series: 'chronik_consumergroup_lag_seconds{job="chronik", instance="a2", consumergroup="h", topic="t"}', values: 0+60x30}
+    alert_rule_test:
+      - {alertname: ChronikConsumerLag, eval_time: 14m, exp_alerts: []}
+      - alertname: ChronikConsumerLag
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: chronik, consumergroup: g, topic: t}
+            exp_annotations: {summary: Group g is 15000 records behind on t}
+      - alertname: ChronikConsumerLagTime
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: chronik, consumergroup: h, topic: t}
+            exp_annotations: {summary: Group h is 20m 0s behind on t}
+
+  - name: the alerts of a node fire
+    interval: 1m
+    input_series:
+      - {series: 'chronik_controller_active{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_controller_unclean_elections_total{job="chronik", instance="a1"}', values: 0 1x30}
+      - {series: 'chronik_log_dir_free_bytes{job="chronik", instance="a1"}', values: 10x30}
+      - {series: 'chronik_log_dir_total_bytes{job="chronik", instance="a1"}', values: 100x30}
+      - {series: 'chronik_log_partitions_unreadable{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_coordinator_failed_shards{job="chronik", instance="a1", topic="__consumer_offsets"}', values: 1x30}
+      - {series: 'chronik_log_uncleanable_partitions{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_cluster_disk_problem{job="chronik", instance="a1", node="1"}', values: 1x30}
+      - {series: 'chronik_log_fsync_seconds_sum{job="chronik", instance="a1"}', values: 0+20x30}
+      - {series: 'chronik_log_fsync_seconds_count{job="chronik", instance="a1"}', values: 0+100x30}
+      - {series: 'chronik_log_volume_sync_seconds_sum{job="chronik", instance="a1"}', values: 0x30}
+      - {series: 'chronik_log_volume_sync_seconds_count{job="chronik", instance="a1"}', values: 0x30}
+      - {series: 'chronik_raft_elections_won_total{job="chronik", instance="a1"}', values: 0+1x30}
+      - {series: 'chronik_client_memory_waiting{job="chronik", instance="a1"}', values: 4x30}
+      - {series: 'chronik_tls_trusted_expiry_timestamp_seconds{job="chronik", instance="a1", listener="SSL"}', values: 86400x30}
+      - {series: 'chronik_tls_renewal_failed{job="chronik", instance="a1", listener="SSL"}', values: 1x30}
+      - {series: 'chronik_logins_total{job="chronik", instance="a1", result="refused"}', values: 0+120x30}
+      - {series: 'process_open_fds{job="chronik", instance="a1"}', values: 90x30}
+      - {series: 'process_max_fds{job="chronik", instance="a1"}', values: 100x30}
+      - {series: 'chronik_kafka_exporter_left_out{job="chronik", instance="a1", what="lags"}', values: 1x30}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", instance="a1"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ChronikUncleanElection"}', value: 1}
+          - {labels: '{alertname="ChronikDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="ChronikPartitionsDamaged"}', value: 1}
+          - {labels: '{alertname="ChronikGroupsWithoutCoordinator"}', value: 1}
+          - {labels: '{alertname="ChronikCompactionFailed"}', value: 1}
+          - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
+          - {labels: '{alertname="ChronikSlowFlushes"}', value: 1}
+          - {labels: '{alertname="ChronikManyElections"}', value: 1}
+          - {labels: '{alertname="ChronikRequestsWaitForMemory"}', value: 1}
+          - {labels: '{alertname="ChronikCertificateEnds"}', value: 1}
+          - {labels: '{alertname="ChronikCertificateNotRenewed"}', value: 1}
+          - {labels: '{alertname="ChronikLoginsRefused"}', value: 1}
+          - {labels: '{alertname="ChronikDescriptors"}', value: 1}
+          - {labels: '{alertname="ChronikLagUnknown"}', value: 1}

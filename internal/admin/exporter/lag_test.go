@@ -1,0 +1,182 @@
+package exporter_test
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/goleak"
+
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// lagging is a cluster of three nodes. Each node leads one partition of orders and one of clicks. Every partition has
+// 10 records in a batch each; record i is 100-10*i minutes old.
+type lagging struct {
+	*testcluster.Cluster
+	t     *testing.T
+	kafka *kgo.Client
+	admin *kadm.Client
+}
+
+func withLag(t *testing.T, maxSeries string, test func(c *lagging)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &lagging{t: t, Cluster: testcluster.New(t, testcluster.Options{Nodes: 3, Properties: map[string]string{
+			"metrics.kafka.series.max": maxSeries, "offsets.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
+		}})}
+		defer c.Close()
+		c.Start()
+		c.must(c.AwaitReady(t.Context()))
+		c.kafka = c.Client("client", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+		defer c.kafka.Close()
+		c.admin = kadm.NewClient(c.kafka)
+		for _, topic := range []string{"orders", "clicks"} {
+			_, err := c.admin.CreateTopic(t.Context(), 3, 1, nil, topic)
+			c.must(err)
+			for i := range 30 {
+				age := time.Duration(100-10*(i/3)) * time.Minute
+				c.must(c.kafka.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: int32(i % 3), Timestamp: time.Now().Add(-age)}).FirstErr())
+			}
+		}
+		test(c)
+	})
+}
+
+func (c *lagging) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// commit commits offsets for the first partitions of orders.
+func (c *lagging) commit(offsets ...int64) {
+	c.t.Helper()
+	var all kadm.Offsets
+	for p, offset := range offsets {
+		all.AddOffset("orders", int32(p), offset, -1)
+	}
+	c.must(c.admin.CommitAllOffsets(c.t.Context(), "g", all))
+}
+
+// subscribe makes the client the only member of the group.
+func (c *lagging) subscribe(topics ...string) {
+	c.t.Helper()
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Group, join.InstanceID, join.ProtocolType = "g", kmsg.StringPtr("static"), "consumer"
+	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 60_000, 60_000
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: topics}).AppendTo(nil)}}
+	joined, err := join.RequestWith(c.t.Context(), c.kafka)
+	c.must(err)
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Group, sync.InstanceID, sync.MemberID, sync.Generation = "g", join.InstanceID, joined.MemberID, joined.Generation
+	sync.ProtocolType, sync.Protocol = joined.ProtocolType, joined.Protocol
+	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: new(kmsg.ConsumerMemberAssignment).AppendTo(nil)}}
+	synced, err := sync.RequestWith(c.t.Context(), c.kafka)
+	if err != nil || synced.ErrorCode != 0 {
+		c.t.Fatalf("SyncGroup: %+v, %v", synced, err)
+	}
+}
+
+// want compares the sums over all nodes of the metrics with the given prefix. Seconds are rounded to minutes.
+func (c *lagging) want(prefix string, want map[string]int) {
+	c.t.Helper()
+	got := map[string]int{}
+	for _, n := range c.Nodes {
+		families, err := n.Series().Gather()
+		c.must(err)
+		for _, f := range families {
+			suffix, ok := strings.CutPrefix(f.GetName(), prefix)
+			if !ok {
+				continue
+			}
+			for _, m := range f.GetMetric() {
+				key, value := suffix, m.GetGauge().GetValue()
+				if suffix == "seconds" {
+					key, value = "minutes", math.Round(value/60)
+				}
+				for _, l := range m.GetLabel() {
+					key += " " + l.GetValue()
+				}
+				got[strings.TrimSpace(key)] += int(value)
+			}
+		}
+	}
+	delete(got, "topics") // how many are left out depends on the placement
+	if !maps.Equal(got, want) {
+		c.t.Errorf("%s*: got %v, want %v", prefix, got, want)
+	}
+}
+
+const lagPrefix = "chronik_consumergroup_lag_"
+
+func TestLagCoversPartitionsWithoutACommit(t *testing.T) {
+	withLag(t, "1000", func(c *lagging) {
+		var trim kadm.Offsets
+		trim.AddOffset("orders", 2, 4, -1)
+		_, err := c.admin.DeleteRecords(c.t.Context(), trim)
+		c.must(err)
+		c.commit(7, 10)
+		c.subscribe("orders", "clicks", "missing")
+		c.want("kafka_consumergroup_lag_", map[string]int{"sum g orders": 3})
+		c.want(lagPrefix, map[string]int{
+			"records g orders": 3 + 0 + 6, "minutes g orders": 60, "records g clicks": 30, "minutes g clicks": 100, "unknown": 0,
+		})
+
+		described, err := c.admin.Lag(c.t.Context(), "g") // the source of "group describe"
+		c.must(err)
+		byTopic := described["g"].Lag.TotalByTopic()
+		if got := fmt.Sprint(byTopic["orders"].Lag, byTopic["clicks"].Lag); got != "9 30" {
+			c.t.Errorf("a client computes the lags %s", got)
+		}
+	})
+}
+
+func TestLagFollowsTheCommittedOffsets(t *testing.T) {
+	withLag(t, "1000", func(c *lagging) {
+		c.commit(7, 9, 8)
+		c.want(lagPrefix, map[string]int{"records g orders": 6, "minutes g orders": 30, "unknown": 0})
+		time.Sleep(time.Minute)
+		c.want(lagPrefix, map[string]int{"records g orders": 6, "minutes g orders": 31, "unknown": 0})
+		c.commit(10, 10, 99)
+		c.want(lagPrefix, map[string]int{"records g orders": 0, "minutes g orders": 0, "unknown": 0})
+	})
+}
+
+func TestLagWithAnUnreachableLeader(t *testing.T) {
+	withLag(t, "1000", func(c *lagging) {
+		c.commit(0)
+		coordinator := c.Nodes[c.admin.FindGroupCoordinators(c.t.Context(), "g")["g"].NodeID-1]
+		c.Net.Between(coordinator.Name, c.Nodes[coordinator.ID%3].Name, vnet.Cut)
+		c.want(lagPrefix, map[string]int{"records g orders": 20, "minutes g orders": 100, "unknown": 1})
+	})
+}
+
+// The limit of positions is separate, so that a group keeps the series of kafka_exporter.
+func TestLagBeyondTheLimit(t *testing.T) {
+	withLag(t, "5", func(c *lagging) {
+		c.commit(7)
+		c.subscribe("orders", "clicks")
+		c.want("kafka_consumergroup_lag_", map[string]int{"sum g orders": 3})
+		c.want(lagPrefix, map[string]int{"unknown": 0})
+		c.want("chronik_kafka_exporter_left_out", map[string]int{"lags": 1, "groups": 0})
+	})
+}
+
+func TestExporterCanBeDisabled(t *testing.T) {
+	withLag(t, "0", func(c *lagging) {
+		c.commit(7)
+		c.want("kafka_", nil)
+		c.want(lagPrefix, nil)
+	})
+}

@@ -1,0 +1,23 @@
+package cluster
+
+import (
+	"context"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Backlogs asks a node, which may be this one, how far consumers lag on the partitions that it leads.
+func (c *Cluster) Backlogs(ctx context.Context, node int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
+	if node == c.o.NodeID {
+		return service{c: c}.Backlogs(ctx, req)
+	}
+	return clusterv1.NewClusterClient(c.conn(node)).Backlogs(ctx, req)
+}
+
+// Backlogs implements clusterv1.ClusterServer.
+func (s service) Backlogs(_ context.Context, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
+	if s.c.o.Backlogs == nil {
+		return &clusterv1.BacklogsResponse{}, nil
+	}
+	return s.c.o.Backlogs(req), nil
+}

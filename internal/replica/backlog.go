@@ -1,0 +1,40 @@
+package replica
+
+// Backlog returns how many offsets lie between a consumer's committed offset and the high watermark. A negative
+// offset means that nothing is committed, so the whole log counts. This broker must lead the partition.
+func (p *Partition) Backlog(committed int64) (int64, error) {
+	end, err := p.Latest()
+	if err != nil {
+		return -1, err
+	}
+	log, err := p.Log()
+	if err != nil {
+		return -1, err
+	}
+	if committed < 0 {
+		committed = log.Start()
+	}
+	return max(end-committed, 0), nil
+}
+
+// BacklogAge returns the age in milliseconds of the next batch that a consumer at the committed offset would read,
+// measured from the batch's greatest timestamp. It is 0 if there is nothing to read, and -1 if the age is unknown.
+// It may read from the disk.
+func (p *Partition) BacklogAge(committed, nowMillis int64) int64 {
+	log, err := p.Log()
+	if err != nil {
+		return -1
+	}
+	from, end := max(committed, log.Start()), p.HighWatermark()
+	if from >= end {
+		return 0
+	}
+	switch timestamp, found, err := log.BatchTimestamp(from, end); {
+	case err == nil && !found:
+		return 0
+	case err != nil || timestamp < 0:
+		return -1
+	default:
+		return max(nowMillis-timestamp, 0)
+	}
+}
