@@ -48,31 +48,31 @@ func TestMistakesEndTheStart(t *testing.T) {
 	for _, tt := range []struct{ options, want string }{
 		{
 			tls + " ssl.keystore.location=DIR/node.p12 ssl.keystore.password=wrong",
-			"-o ssl.keystore.password: does not open the file that ssl.keystore.location names; give the password that the file was written with",
+			"-o ssl.keystore.password: is incorrect for the file in ssl.keystore.location; use the password that the store was created with",
 		},
 		{
 			tls + " ssl.keystore.location=DIR/mixed.pem",
-			"-o ssl.keystore.location=DIR/mixed.pem: none of its certificates belongs to the private key; put the key and the certificate that was issued for it together",
+			"-o ssl.keystore.location=DIR/mixed.pem: no certificate matches the private key; add the certificate that was issued for the key",
 		},
 		{
 			"listener.security.protocol.map=RAFT:SSL kafka.port=0 raft.addr=127.0.0.1:0 ssl.keystore.location=DIR/server.pem ssl.truststore.location=DIR/ca.pem",
-			"-o ssl.keystore.location=DIR/server.pem: the extended key usage of the certificate lacks clientAuth, so other nodes refuse it when this one connects to them; have one issued with serverAuth and clientAuth",
+			"-o ssl.keystore.location=DIR/server.pem: the extended key usage of the certificate lacks clientAuth, so other nodes reject connections from this node; reissue it with serverAuth and clientAuth",
 		},
 		{
 			"listener.security.protocol.map=RAFT:SSL kafka.port=0 raft.addr=127.0.0.1:0 ssl.keystore.location=DIR/node-2.pem ssl.truststore.location=DIR/ca.pem",
 			"-o ssl.keystore.location=DIR/node-2.pem: the certificate is for node 2, and this is node 1, so the others would refuse it; take the file that 'chronik-server cert node --id 1' makes",
 		},
-		{tls + " ssl.keystore.location=DIR/pipe", "-o ssl.keystore.location=DIR/pipe: cannot be read: it is no file but a pipe, a socket or a device; give a file that the user of this process may read"},
-		{tls + " inter.broker.listener.name=INSIDE", "-o inter.broker.listener.name=INSIDE: there is no listener INSIDE whose address is told; name it in listeners, or take one that is there: SSL"},
-		{tls + " listener.name.inside.ssl.keystore.password=x", "-o listener.name.inside.ssl.keystore.password=***: there is no listener INSIDE; name it in listeners, or take one that is there: SSL"},
-		{"listeners=SSL://127.0.0.1:9093,PLAINTEXT://127.0.0.1:9093", "-o listeners: SSL and PLAINTEXT have the same port 9093; give each a port of its own"},
+		{tls + " ssl.keystore.location=DIR/pipe", "-o ssl.keystore.location=DIR/pipe: cannot be read: not a regular file; use a file that this process has permission to read"},
+		{tls + " inter.broker.listener.name=INSIDE", "-o inter.broker.listener.name=INSIDE: no advertised listener is named INSIDE; add it to listeners, or use an existing listener: SSL"},
+		{tls + " listener.name.inside.ssl.keystore.password=x", "-o listener.name.inside.ssl.keystore.password=***: unknown listener INSIDE; add it to listeners, or use an existing listener: SSL"},
+		{"listeners=SSL://127.0.0.1:9093,PLAINTEXT://127.0.0.1:9093", "-o listeners: SSL and PLAINTEXT have the same port 9093; use a separate port for each"},
 		{
 			sasl,
-			"sasl.enabled.mechanisms=GSSAPI: clients of the listener SASL_PLAINTEXT cannot log in with it; take one or more of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
+			"sasl.enabled.mechanisms=GSSAPI: unsupported mechanism for listener SASL_PLAINTEXT; use one or more of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
 		},
 		{
 			tls + " principal.builder.class=com.example.Builder",
-			"-o principal.builder.class=com.example.Builder: classes are not loaded: leave it out, or take org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
+			"-o principal.builder.class=com.example.Builder: custom classes are not supported; remove the property or use org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
 		},
 	} {
 		args := []string{"--data-dir", filepath.Join(dir, "data")}

@@ -276,7 +276,7 @@ func TestSecretsStayHidden(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-ended
-	for _, text := range []string{"goroutine ", "level=DEBUG", "the keys of the identity provider cannot be fetched"} {
+	for _, text := range []string{"goroutine ", "level=DEBUG", "cannot fetch JWKS"} {
 		if !bytes.Contains(log.Bytes(), []byte(text)) {
 			t.Errorf("the log with the stacks of the end lacks %q: %s", text, log.Bytes())
 		}

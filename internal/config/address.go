@@ -23,9 +23,9 @@ func ParsePeers(items []string) ([]Peer, error) {
 		for _, other := range peers {
 			switch {
 			case other.ID == p.ID:
-				return nil, fmt.Errorf("names node %d twice, as %s and as %s: every node has an id of its own", p.ID, other, p)
+				return nil, fmt.Errorf("lists node %d twice, as %s and as %s; node ids must be unique", p.ID, other, p)
 			case other.Addr() == p.Addr():
-				return nil, fmt.Errorf("nodes %d and %d have the same address %s: every node has a Raft address of its own", other.ID, p.ID, p.Addr())
+				return nil, fmt.Errorf("nodes %d and %d have the same address %s; Raft addresses must be unique", other.ID, p.ID, p.Addr())
 			}
 		}
 		peers = append(peers, p)
@@ -37,21 +37,21 @@ func ParsePeers(items []string) ([]Peer, error) {
 func parsePeer(item string) (Peer, error) {
 	id, addr, ok := strings.Cut(item, "@")
 	if !ok {
-		return Peer{}, fmt.Errorf("%q is not a peer: write id@host:port, as in 2@localhost:5002", item)
+		return Peer{}, fmt.Errorf("invalid peer %q; use id@host:port, as in 2@localhost:5002", item)
 	}
 	n, err := strconv.ParseInt(id, 10, 32)
 	if err != nil || n < 1 {
-		return Peer{}, fmt.Errorf("%q is not a peer: %q is not a node id (1 to 2147483647)", item, id)
+		return Peer{}, fmt.Errorf("invalid peer %q: %q is not a node id (1 to 2147483647)", item, id)
 	}
 	host, port, err := splitAddr(addr)
 	if err != nil {
-		return Peer{}, fmt.Errorf("%q is not a peer: %v", item, err)
+		return Peer{}, fmt.Errorf("invalid peer %q: %v", item, err)
 	}
 	if port == 0 {
-		return Peer{}, fmt.Errorf("%q is not a peer: its port must lie between 1 and 65535", item)
+		return Peer{}, fmt.Errorf("invalid peer %q: the port must be between 1 and 65535", item)
 	}
 	if isWildcard(host) {
-		return Peer{}, fmt.Errorf("%q is not a peer: %s is no address to connect to; give the host's name or address", item, hostText(host))
+		return Peer{}, fmt.Errorf("invalid peer %q: cannot connect to %s; use the node's host name or IP address", item, hostText(host))
 	}
 	return Peer{ID: int32(n), Host: host, Port: port}, nil
 }
@@ -68,9 +68,9 @@ func checkJoin(addr string) error {
 	case err != nil:
 		return err
 	case port == 0:
-		return fmt.Errorf("%q: the port must lie between 1 and 65535", addr)
+		return fmt.Errorf("%q: the port must be between 1 and 65535", addr)
 	case isWildcard(host):
-		return fmt.Errorf("%q: %s is no address to connect to; give the host's name or address", addr, hostText(host))
+		return fmt.Errorf("%q: cannot connect to %s; use the node's host name or IP address", addr, hostText(host))
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func splitAddr(addr string) (host string, port int32, err error) {
 	}
 	n, err := strconv.ParseUint(p, 10, 32)
 	if err != nil || n > 65535 {
-		return "", 0, fmt.Errorf("port %q must lie between 0 and 65535", p)
+		return "", 0, fmt.Errorf("port %q must be between 0 and 65535", p)
 	}
 	if err := checkHost(host); err != nil {
 		return "", 0, err
@@ -96,7 +96,7 @@ func splitAddr(addr string) (host string, port int32, err error) {
 
 func notURL(s string) error {
 	if scheme, rest, ok := strings.Cut(s, "://"); ok {
-		return fmt.Errorf("%q is a URL: leave out %s:// and write %s", s, scheme, strings.TrimSuffix(rest, "/"))
+		return fmt.Errorf("%q is a URL; remove %s:// and use %s", s, scheme, strings.TrimSuffix(rest, "/"))
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func checkBindAddr(s string) error {
 		return nil
 	}
 	if _, _, err := net.SplitHostPort(s); err == nil {
-		return fmt.Errorf("takes no port: the port is kafka.port")
+		return fmt.Errorf("must not include a port; set the port with kafka.port")
 	}
 	return checkHost(s)
 }
@@ -133,9 +133,9 @@ func checkAdvertisedAddr(s string) error {
 	case err != nil:
 		return err
 	case isWildcard(host):
-		return fmt.Errorf("clients cannot connect to %s: give the name or address by which they reach this node", hostText(host))
+		return fmt.Errorf("clients cannot connect to %s; use a host name or IP address that they can reach", hostText(host))
 	case port == 0 && strings.HasSuffix(s, ":0"):
-		return fmt.Errorf("clients cannot connect to port 0: leave the port out to advertise the Kafka port")
+		return fmt.Errorf("clients cannot connect to port 0; omit the port to advertise the Kafka port")
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (m Machine) reachedBy(ctx context.Context, bound string) (host, why string)
 	case bound == "127.0.0.1" || bound == "::1" || bound == "localhost":
 		return "localhost", "the Kafka port is bound to loopback"
 	case !isWildcard(bound):
-		return bound, "the address the Kafka port is bound to"
+		return bound, "the bind address of the Kafka port"
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostNameWait)
 	defer cancel()
@@ -205,16 +205,16 @@ func (m Machine) reachedBy(ctx context.Context, bound string) (host, why string)
 	}
 	late := ""
 	if ctx.Err() != nil {
-		late = fmt.Sprintf("; no name server has told within %v whether its host name resolves, set advertised.addr or advertised.listeners", hostNameWait)
+		late = fmt.Sprintf("; the DNS lookup of its host name timed out after %v, so set advertised.addr or advertised.listeners", hostNameWait)
 	}
 	if addrs, err := m.Interfaces(); err == nil {
 		for _, a := range addrs {
 			if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
-				return n.IP.String(), "the machine's first address that is not loopback" + late
+				return n.IP.String(), "the machine's first non-loopback address" + late
 			}
 		}
 	}
-	return "localhost", "the machine has no name that resolves and no address but loopback" + late
+	return "localhost", "the machine has no resolvable host name and only loopback addresses" + late
 }
 
 // Override is the number of connections that one host may have.
@@ -233,11 +233,11 @@ func ParseOverrides(text string) ([]Override, error) {
 		}
 		n, err := strconv.ParseInt(strings.TrimSpace(item[at+1:]), 10, 32)
 		if err != nil || n < 0 {
-			return nil, fmt.Errorf("%q does not end with a number of connections", item)
+			return nil, fmt.Errorf("%q does not end with a connection count", item)
 		}
 		host := strings.Trim(strings.TrimSpace(item[:at]), "[]")
 		if host == "" {
-			return nil, fmt.Errorf("%q names no host", item)
+			return nil, fmt.Errorf("%q has no host", item)
 		}
 		list = append(list, Override{Host: host, Connections: int32(n)})
 	}

@@ -132,13 +132,13 @@ func (c *Config) completeLog() {
 func (c *Config) checkMode() *Error {
 	switch {
 	case c.mode == RaftCluster && !c.Given("node.id"):
-		return &Error{Name: "node.id", Why: "raft-cluster needs an id of its own for every node", Hint: "give --node-id, as in --node-id 1"}
+		return &Error{Name: "node.id", Why: "raft-cluster requires a unique id for each node", Hint: "set --node-id, as in --node-id 1"}
 	case c.Join != "" && len(c.Peers) > 0:
-		return &Error{Name: "join", Why: "a node either founds a cluster with its peers or joins one", Hint: "leave peers or join out"}
+		return &Error{Name: "join", Why: "a node either bootstraps a cluster with its peers or joins an existing one", Hint: "remove peers or join"}
 	case c.mode == Standalone && c.Join != "":
-		return &Error{Name: "join", Why: "a standalone node joins no cluster", Hint: "start it with raft-cluster"}
+		return &Error{Name: "join", Why: "a standalone node cannot join a cluster", Hint: "start it with raft-cluster"}
 	case c.mode == Standalone && len(c.Peers) > 0:
-		return &Error{Name: "peers", Why: "a standalone node has none", Hint: "start it with raft-cluster, or leave peers out"}
+		return &Error{Name: "peers", Why: "a standalone node cannot have peers", Hint: "start it with raft-cluster, or remove peers"}
 	}
 	return nil
 }
@@ -146,8 +146,8 @@ func (c *Config) checkMode() *Error {
 // MissingPeers is the error of a new node that is started with raft-cluster and does not know of any other.
 func MissingPeers() *Error {
 	return &Error{
-		Name: "peers", Why: "raft-cluster needs the other founders",
-		Hint: `give --peers, as in --peers "2@localhost:5002,3@localhost:5003", or --join to add this node to a cluster, or start a single node with standalone`,
+		Name: "peers", Why: "raft-cluster requires the other initial voters",
+		Hint: `set --peers, as in --peers "2@localhost:5002,3@localhost:5003", use --join to add this node to a cluster, or start a single node with standalone`,
 	}
 }
 
@@ -156,8 +156,8 @@ func (c *Config) checkPeers() *Error {
 	self := func(p Peer) bool { return p.ID == c.NodeID }
 	if i := slices.IndexFunc(c.Peers, self); i >= 0 && c.Peers[i].Port != c.RaftPort() {
 		return &Error{
-			Name: "peers", Why: fmt.Sprintf("the list names this node (%s) with another port than raft.addr=%s has", c.Peers[i], c.RaftAddr),
-			Hint: "correct the port, or node.id if this is another node",
+			Name: "peers", Why: fmt.Sprintf("lists this node (%s) with a port that differs from raft.addr=%s", c.Peers[i], c.RaftAddr),
+			Hint: "correct the port, or correct node.id if the entry is for another node",
 		}
 	}
 	c.Peers = slices.DeleteFunc(slices.Clone(c.Peers), self)
@@ -165,8 +165,8 @@ func (c *Config) checkPeers() *Error {
 	for _, p := range c.Peers {
 		if advertisedHost != "" && p.Host == advertisedHost && p.Port == c.RaftPort() {
 			return &Error{
-				Name: "peers", Why: fmt.Sprintf("%s is this node's own Raft address, but node %d is another one", p.Addr(), p.ID),
-				Hint: "give the address of node " + strconv.Itoa(int(p.ID)),
+				Name: "peers", Why: fmt.Sprintf("%s is the Raft address of this node, but is listed for node %d", p.Addr(), p.ID),
+				Hint: "use the address of node " + strconv.Itoa(int(p.ID)),
 			}
 		}
 	}
@@ -175,7 +175,7 @@ func (c *Config) checkPeers() *Error {
 
 func (c *Config) checkPorts() *Error {
 	if c.mode == RaftCluster && c.RaftPort() == 0 {
-		return &Error{Name: "raft.addr", Value: c.RaftAddr, Why: "the other nodes cannot know a free port", Hint: "give a port between 1 and 65535"}
+		return &Error{Name: "raft.addr", Value: c.RaftAddr, Why: "other nodes cannot discover a randomly chosen port", Hint: "use a port between 1 and 65535"}
 	}
 	_, adminPort, _ := splitAddr(c.AdminAddr)
 	type use struct {
@@ -195,7 +195,7 @@ func (c *Config) checkPorts() *Error {
 		for _, b := range uses[:i] {
 			clash := a.port != 0 && a.port == b.port && a.name != b.name // listeners are compared with each other before
 			if clash && (a.name != "admin.addr" || !c.AdminFallback()) {
-				return &Error{Name: a.name, Why: fmt.Sprintf("its port %d is that of %s too", a.port, b.name), Hint: "give each a port of its own"}
+				return &Error{Name: a.name, Why: fmt.Sprintf("port %d is also used by %s", a.port, b.name), Hint: "use a separate port for each"}
 			}
 		}
 	}
@@ -205,20 +205,20 @@ func (c *Config) checkPorts() *Error {
 func (c *Config) checkTimeouts() *Error {
 	switch {
 	case c.RaftLeaderLeaseTimeout > c.RaftHeartbeatTimeout:
-		return &Error{Name: "raft.leader.lease.timeout.ms", Why: fmt.Sprintf("%d exceeds raft.heartbeat.timeout.ms=%d: a leader that is cut off would go on beside its successor",
-			c.RaftLeaderLeaseTimeout.Milliseconds(), c.RaftHeartbeatTimeout.Milliseconds()), Hint: "lower it to at most that"}
+		return &Error{Name: "raft.leader.lease.timeout.ms", Why: fmt.Sprintf("%d exceeds raft.heartbeat.timeout.ms=%d: an isolated leader would stay active after its successor is elected",
+			c.RaftLeaderLeaseTimeout.Milliseconds(), c.RaftHeartbeatTimeout.Milliseconds()), Hint: "lower it to that value or less"}
 	case c.RaftElectionTimeout < c.RaftHeartbeatTimeout:
 		return &Error{Name: "raft.election.timeout.ms", Why: fmt.Sprintf("%d is below raft.heartbeat.timeout.ms=%d",
-			c.RaftElectionTimeout.Milliseconds(), c.RaftHeartbeatTimeout.Milliseconds()), Hint: "raise it to at least that"}
+			c.RaftElectionTimeout.Milliseconds(), c.RaftHeartbeatTimeout.Milliseconds()), Hint: "raise it to that value or more"}
 	case c.BrokerSessionTimeout < 3*c.BrokerHeartbeatInterval:
 		return &Error{Name: "broker.session.timeout.ms", Why: fmt.Sprintf("%d is less than three times broker.heartbeat.interval.ms=%d: one late heartbeat would fence the broker",
 			c.BrokerSessionTimeout.Milliseconds(), c.BrokerHeartbeatInterval.Milliseconds()), Hint: "raise it, or lower the interval"}
 	case c.GroupMinSessionTimeout > c.GroupMaxSessionTimeout:
 		return &Error{Name: "group.min.session.timeout.ms", Why: fmt.Sprintf("%d exceeds group.max.session.timeout.ms=%d",
-			c.GroupMinSessionTimeout.Milliseconds(), c.GroupMaxSessionTimeout.Milliseconds()), Hint: "lower the one or raise the other"}
+			c.GroupMinSessionTimeout.Milliseconds(), c.GroupMaxSessionTimeout.Milliseconds()), Hint: "lower the minimum or raise the maximum"}
 	case c.DiskStallTimeout < c.RaftStorageStallTimeout:
-		return &Error{Name: "disk.stall.timeout.ms", Why: fmt.Sprintf("%d is below raft.storage.stall.timeout.ms=%d: the node would end before it could give up its leadership",
-			c.DiskStallTimeout.Milliseconds(), c.RaftStorageStallTimeout.Milliseconds()), Hint: "raise it to at least that"}
+		return &Error{Name: "disk.stall.timeout.ms", Why: fmt.Sprintf("%d is below raft.storage.stall.timeout.ms=%d: the node would exit before it could transfer its leadership",
+			c.DiskStallTimeout.Milliseconds(), c.RaftStorageStallTimeout.Milliseconds()), Hint: "raise it to that value or more"}
 	}
 	return nil
 }
@@ -226,9 +226,9 @@ func (c *Config) checkTimeouts() *Error {
 func (c *Config) checkLog() *Error {
 	switch {
 	case c.LogRetentionMillis == 0:
-		return &Error{Name: c.first("log.retention.ms", "log.retention.minutes", "log.retention.hours"), Why: "0 would keep nothing at all", Hint: "give at least 1, or -1 to keep records for ever"}
+		return &Error{Name: c.first("log.retention.ms", "log.retention.minutes", "log.retention.hours"), Why: "0 would retain no records", Hint: "use at least 1, or -1 for unlimited retention"}
 	case c.CleanerLoadFactor <= 0:
-		return &Error{Name: "log.cleaner.io.buffer.load.factor", Why: "0 would leave no room for a key", Hint: "give more than 0, and 1 at the most"}
+		return &Error{Name: "log.cleaner.io.buffer.load.factor", Why: "0 would leave no room for keys", Hint: "use a value above 0 and at most 1"}
 	}
 	return nil
 }

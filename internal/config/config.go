@@ -1,12 +1,12 @@
-// Package config declares every property of the broker once, in one table. Flags, environment variables, the YAML file, the
-// checks, the typed settings and the reference are made from it.
+// Package config declares every broker property once, in one table. Flags, environment variables, the YAML file,
+// validation, the typed settings and the reference page are derived from that table.
 //
-// A value comes from the first of: a flag (--kafka-port 9092 or -o kafka.port=9092), the environment (CHRONIK_KAFKA_PORT), the
-// file, the default. The dots of a name become dashes in a flag and underscores in a variable. An unknown name is an error with a
-// suggestion.
+// The precedence of sources is: a flag (--kafka-port 9092 or -o kafka.port=9092), the environment
+// (CHRONIK_KAFKA_PORT), the file, the default. The dots in a name become dashes in a flag and underscores in a
+// variable. An unknown name is an error that suggests the closest match. Errors never quote a secret.
 //
-// A Config is immutable after Load and may be read by any goroutine. Only package node and the command line read it; other parts
-// of the broker get options of their own. The controller and the request handlers use Topic, CheckTopicConfig and
+// A Config is immutable after Load and safe for concurrent use. Only package node and the command line read it; other
+// components receive their own options. The controller and the request handlers use Topic, CheckTopicConfig and
 // TopicProperties.
 package config
 

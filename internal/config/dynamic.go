@@ -71,7 +71,7 @@ func (c *Config) With(d Dynamic) (*Config, error) {
 		}
 		return used
 	}
-	d.ClusterDefault = lay(d.ClusterDefault, Origin{FromCluster, "the cluster's default"})
+	d.ClusterDefault = lay(d.ClusterDefault, Origin{FromCluster, "the cluster-wide default"})
 	d.Broker = lay(d.Broker, Origin{FromBroker, "the broker's dynamic configuration"})
 	n, err := l.assemble(c.mode)
 	if err != nil {
@@ -191,7 +191,7 @@ func (l *Live) CheckBroker(d Dynamic) error {
 	overrides, _ := ParseOverrides(c.MaxConnectionsPerIPOverrides)
 	letIn := func(o Override) bool { return o.Connections > 0 }
 	if c.MaxConnectionsPerIP == 0 && !slices.ContainsFunc(overrides, letIn) {
-		return &Error{Name: "max.connections.per.ip", Why: "0 would let nobody connect", Hint: "give at least 1, or name who may in max.connections.per.ip.overrides"}
+		return &Error{Name: "max.connections.per.ip", Why: "0 would reject all connections", Hint: "use at least 1, or list the allowed hosts in max.connections.per.ip.overrides"}
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func TestAWayInIsLeft(t *testing.T) {
 	if err := KindBroker.Check("max.connections", "0"); err == nil {
 		t.Error("max.connections=0 is taken")
 	}
-	if err := KindBroker.Check("log.retention.ms", " "); err == nil || err.Error() != "log.retention.ms: is not a whole number" {
+	if err := KindBroker.Check("log.retention.ms", " "); err == nil || err.Error() != "log.retention.ms: is not an integer" {
 		t.Errorf("log.retention.ms without a value: %v", err)
 	}
 	if n, err := c.With(Dynamic{ClusterDefault: map[string]string{"max.connections": "0"}}); err != nil || n.MaxConnections == 0 {

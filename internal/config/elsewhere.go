@@ -45,11 +45,11 @@ func referred(provider, rest string, environ []string) (string, error) {
 				return value, nil
 			}
 		}
-		return "", fmt.Errorf("there is no variable %s in the environment", rest)
+		return "", fmt.Errorf("environment variable %s is not set", rest)
 	}
 	at := strings.LastIndexByte(rest, ':') // a path of Windows has one, too
 	if at < 0 {
-		return "", fmt.Errorf("${%s:%s} has no second part: write ${file:/path/of/file:key} or ${directory:/path:file}", provider, rest)
+		return "", fmt.Errorf("${%s:%s} is incomplete; use ${file:/path/of/file:key} or ${directory:/path:file}", provider, rest)
 	}
 	path, key := rest[:at], rest[at+1:]
 	if provider == "directory" {
@@ -106,11 +106,11 @@ func (l *loader) fromFile(p *Property, variable, path string) {
 	value, err := readValue(path)
 	switch before, ok := l.found[p.Name]; {
 	case err != nil:
-		l.fail(&Error{Why: err.Error(), Hint: "name a file that the user of this process may read"}, variable)
+		l.fail(&Error{Why: err.Error(), Hint: "use a file that this process has permission to read"}, variable)
 	case ok && before.origin.Place+fileSuffix == variable:
-		l.fail(&Error{Why: before.origin.Place + " is set too", Hint: "leave one of them out"}, variable)
+		l.fail(&Error{Why: before.origin.Place + " is also set", Hint: "remove one of them"}, variable)
 	case value == "":
-		l.fail(&Error{Why: path + " is empty", Hint: "write the value into it, or leave it out"}, variable)
+		l.fail(&Error{Why: path + " is empty", Hint: "write the value to the file, or remove the setting"}, variable)
 	case ok && before.origin.Kind > o.Kind: // a flag
 	default:
 		l.found[p.Name] = raw{text: value, origin: o}

@@ -56,7 +56,7 @@ func (e Errors) Error() string {
 	if len(e) == 1 {
 		return e[0].Error()
 	}
-	return fmt.Sprintf("%v (and %d more: chronik-server config validate lists them)", e[0], len(e)-1)
+	return fmt.Sprintf("%v (and %d more; run 'chronik-server config validate' to list them)", e[0], len(e)-1)
 }
 
 // Unwrap gives the single errors to errors.Is and errors.As.
@@ -64,7 +64,7 @@ func (e Errors) Unwrap() []error { return e }
 
 // unknown reports a name that is not among the known ones, with the nearest of them.
 func unknown(what, name string, known []string, hint string) *Error {
-	e := &Error{Name: name, Why: "there is no such " + what, Hint: hint}
+	e := &Error{Name: name, Why: "unknown " + what, Hint: hint}
 	if e.Hint == "" {
 		if near := Nearest(name, known); near != "" {
 			e.Hint = "did you mean " + near + "?"

@@ -117,15 +117,15 @@ func (k Kind) CheckTogether(values map[string]string) error {
 func (p *Property) ChangeableAt(clusterDefault bool) error {
 	switch {
 	case p.Sensitive():
-		return &Error{Name: p.Name, Why: "is a secret, and what is set while brokers run is kept in the cluster's metadata", Hint: "set it by the environment or the file, and start the node again"}
+		return &Error{Name: p.Name, Why: "is a secret, and dynamic configuration is stored in the cluster metadata", Hint: "set it in the environment or the configuration file, and restart the node"}
 	case p.bare == "" && p.Change == PerBroker && strings.HasPrefix(p.Name, "ssl."):
-		return &Error{Name: p.Name, Why: "can be changed for single listeners while brokers run", Hint: "set listener.name.<name>." + p.Name}
+		return &Error{Name: p.Name, Why: "can be changed at runtime only for a specific listener", Hint: "set listener.name.<name>." + p.Name}
 	case p.Change == ReadOnly && p.Instead != "":
-		return &Error{Name: p.Name, Why: "shows what other properties make it, and is read at a start", Hint: p.Instead}
+		return &Error{Name: p.Name, Why: "is read-only and derived from other properties", Hint: p.Instead}
 	case p.Change == ReadOnly:
-		return &Error{Name: p.Name, Why: "is read at a start and cannot be changed while brokers run", Hint: "set it by a flag, the environment or the file, and start the node again"}
+		return &Error{Name: p.Name, Why: "is read at startup and cannot be changed at runtime", Hint: "set it with a flag, the environment or the configuration file, and restart the node"}
 	case p.Change == PerBroker && clusterDefault:
-		return &Error{Name: p.Name, Why: "cannot be set for all brokers at once", Hint: "set it for each broker"}
+		return &Error{Name: p.Name, Why: "cannot be set as a cluster-wide default", Hint: "set it for each broker"}
 	default:
 		return nil
 	}
@@ -205,7 +205,7 @@ func (p *Property) Subtract(current string, unset bool, value string) (string, e
 
 func (p *Property) list(current string, unset bool) ([]string, error) {
 	if p.Type != List {
-		return nil, &Error{Name: p.Name, Why: fmt.Sprintf("is a %s and not a list, so nothing can be appended or subtracted", p.Type), Hint: "set it"}
+		return nil, &Error{Name: p.Name, Why: fmt.Sprintf("is a %s; only lists support append and subtract", p.Type), Hint: "set the whole value"}
 	}
 	if unset {
 		current = p.Default

@@ -83,7 +83,7 @@ func (c *Config) completeListeners() *Error {
 	if !c.NamesListeners() {
 		c.listeners = []Listener{{Name: protocols[Plaintext], Host: c.BindAddr, Port: c.KafkaPort}}
 		if p, _ := c.protocolOf(protocols[Plaintext]); p != Plaintext {
-			return &Error{Name: "listener.security.protocol.map", Value: c.ProtocolMap, Why: "the listener that kafka.port makes is plaintext", Hint: "name the listeners with listeners"}
+			return &Error{Name: "listener.security.protocol.map", Value: c.ProtocolMap, Why: "the listener defined by kafka.port is always plaintext", Hint: "define the listeners with the listeners property"}
 		}
 	}
 	for _, item := range c.ListenerList {
@@ -93,15 +93,15 @@ func (c *Config) completeListeners() *Error {
 		}
 		if a.name == controllerListener {
 			return &Error{
-				Name: "listeners", Value: item, Why: "Kafka's controllers have it for each other, and here it would be open to clients",
-				Hint: "leave it out: raft.addr is the port for that",
+				Name: "listeners", Value: item, Why: "this is Kafka's controller listener, but here it would serve clients",
+				Hint: "remove it, and use raft.addr for traffic between nodes",
 			}
 		}
 		l := Listener{Name: a.name, Host: a.host, Port: a.port}
 		known := false
 		if l.Protocol, known = c.protocolOf(l.Name); !known {
 			return &Error{
-				Name: "listeners", Value: item, Why: "nothing says which security protocol the listener " + l.Name + " has",
+				Name: "listeners", Value: item, Why: "listener " + l.Name + " has no security protocol",
 				Hint: "add " + l.Name + ":PLAINTEXT, or another protocol, to listener.security.protocol.map",
 			}
 		}
@@ -131,8 +131,8 @@ func (c *Config) checkOneWay() *Error {
 		for _, name := range onePort {
 			if r, both := c.found[name]; both {
 				return &Error{
-					Name: name, Value: r.text, Why: fmt.Sprintf("makes one plaintext listener, and %s is set too (%s)", many, by.origin),
-					Hint: "leave out the one, or listeners and advertised.listeners",
+					Name: name, Value: r.text, Why: fmt.Sprintf("defines a single plaintext listener and conflicts with %s (%s)", many, by.origin),
+					Hint: "remove this property, or remove listeners and advertised.listeners",
 				}
 			}
 		}
@@ -145,12 +145,12 @@ func (c *Config) checkOneWay() *Error {
 func (c *Config) addListener(l Listener) *Error {
 	for _, o := range c.listeners {
 		if o.Name == l.Name {
-			return &Error{Name: "listeners", Why: "names " + l.Name + " twice", Hint: "give each listener a name of its own, and its protocol in listener.security.protocol.map"}
+			return &Error{Name: "listeners", Why: "lists " + l.Name + " twice", Hint: "give each listener a unique name, and map its protocol in listener.security.protocol.map"}
 		}
 		a, b := net.ParseIP(o.Host), net.ParseIP(l.Host)
 		families := a != nil && b != nil && (a.To4() == nil) != (b.To4() == nil)
 		if o.Port == l.Port && l.Port != 0 && !families {
-			return &Error{Name: "listeners", Why: fmt.Sprintf("%s and %s have the same port %d", o.Name, l.Name, l.Port), Hint: "give each a port of its own"}
+			return &Error{Name: "listeners", Why: fmt.Sprintf("%s and %s have the same port %d", o.Name, l.Name, l.Port), Hint: "use a separate port for each"}
 		}
 	}
 	c.listeners = append(c.listeners, l)
@@ -175,14 +175,14 @@ func (c *Config) checkProtocolMap() *Error {
 	for _, item := range splitList(c.ProtocolMap) {
 		name, protocol, _ := parseMapping(item)
 		if other, twice := seen[name]; twice && other != protocol {
-			return &Error{Name: "listener.security.protocol.map", Why: fmt.Sprintf("gives %s two protocols, %s and %s", name, other, protocol), Hint: "leave one out"}
+			return &Error{Name: "listener.security.protocol.map", Why: fmt.Sprintf("maps %s to two protocols, %s and %s", name, other, protocol), Hint: "remove one"}
 		}
 		seen[name] = protocol
 		if c.NamesListeners() && protocol != Plaintext && name != protocol.String() && !slices.Contains(ownPorts, name) && !slices.ContainsFunc(c.ListenerList, func(item string) bool {
 			a, _ := parseListener(item)
 			return a.name == name
 		}) {
-			return &Error{Name: "listener.security.protocol.map", Value: item, Why: "there is no listener " + name, Hint: "name it in listeners, or leave it out here"}
+			return &Error{Name: "listener.security.protocol.map", Value: item, Why: "unknown listener " + name, Hint: "add it to listeners, or remove this entry"}
 		}
 	}
 	return nil
@@ -193,7 +193,7 @@ func (c *Config) advertise() *Error {
 	if c.AdvertisedAddr != "" {
 		v, _ := c.Lookup("advertised.addr")
 		host, port, _ := advertised(c.AdvertisedAddr)
-		c.listeners[0].told = Endpoint{host, port, "given by " + v.Origin.String()}
+		c.listeners[0].told = Endpoint{host, port, "set by " + v.Origin.String()}
 		return nil
 	}
 	if len(c.AdvertisedList) == 0 {
@@ -209,11 +209,11 @@ func (c *Config) advertise() *Error {
 		i := slices.IndexFunc(c.listeners, func(l Listener) bool { return l.Name == a.name })
 		switch {
 		case i < 0:
-			return &Error{Name: "advertised.listeners", Value: item, Why: "there is no listener " + a.name, Hint: c.listenerHint()}
+			return &Error{Name: "advertised.listeners", Value: item, Why: "unknown listener " + a.name, Hint: c.listenerHint()}
 		case !c.listeners[i].private:
-			return &Error{Name: "advertised.listeners", Value: item, Why: "names " + a.name + " twice", Hint: "give each listener one address"}
+			return &Error{Name: "advertised.listeners", Value: item, Why: "lists " + a.name + " twice", Hint: "give each listener one address"}
 		}
-		c.listeners[i].private, c.listeners[i].told = false, Endpoint{a.host, a.port, "given by " + v.Origin.String()}
+		c.listeners[i].private, c.listeners[i].told = false, Endpoint{a.host, a.port, "set by " + v.Origin.String()}
 	}
 	c.tellLoopbackApart()
 	return nil
@@ -223,7 +223,7 @@ func (c *Config) advertise() *Error {
 func (c *Config) tellLoopbackApart() {
 	for i, l := range c.listeners {
 		if l.told.Host == "" && isLoopback(l.Host) && l.Port != 0 && slices.ContainsFunc(c.listeners, func(o Listener) bool { return o.Name != l.Name && o.Port == l.Port && isLoopback(o.Host) }) {
-			c.listeners[i].told = Endpoint{l.Host, l.told.Port, "the address the listener is bound to; another one has the port at another loopback address"}
+			c.listeners[i].told = Endpoint{l.Host, l.told.Port, "the listener's bind address; another listener uses the same port on a different loopback address"}
 		}
 	}
 }
@@ -233,14 +233,14 @@ func (c *Config) listenerHint() string {
 	for _, l := range c.listeners {
 		names = append(names, l.Name)
 	}
-	return "name it in listeners, or take one that is there: " + strings.Join(names, ", ")
+	return "add it to listeners, or use an existing listener: " + strings.Join(names, ", ")
 }
 
 // checkListenerNames refuses settings for a listener that does not exist.
 func (c *Config) checkListenerNames() *Error {
 	for _, v := range c.values {
 		if name := v.Property.listener; name != "" && !c.hasListener(name) {
-			return &Error{Name: v.Property.Name, Value: v.Property.shown(v.Text), Why: "there is no listener " + name, Hint: c.listenerHint()}
+			return &Error{Name: v.Property.Name, Value: v.Property.shown(v.Text), Why: "unknown listener " + name, Hint: c.listenerHint()}
 		}
 	}
 	return nil
@@ -259,13 +259,13 @@ func (c *Config) chooseInterBroker() *Error {
 	}
 	if c.Given("security.inter.broker.protocol") && c.NamesListeners() {
 		if name != "" {
-			return &Error{Name: property, Value: name, Why: "security.inter.broker.protocol is set too", Hint: "leave one of them out"}
+			return &Error{Name: property, Value: name, Why: "security.inter.broker.protocol is also set", Hint: "remove one of them"}
 		}
 		property, name = "security.inter.broker.protocol", c.InterBrokerProtocol
 	}
 	i := slices.IndexFunc(c.listeners, func(l Listener) bool { return l.Name == name && !l.private })
 	if i < 0 && name != "" {
-		return &Error{Name: property, Value: name, Why: "there is no listener " + name + " whose address is told", Hint: c.listenerHint()}
+		return &Error{Name: property, Value: name, Why: "no advertised listener is named " + name, Hint: c.listenerHint()}
 	}
 	if i < 0 {
 		i = slices.IndexFunc(c.listeners, func(l Listener) bool { return l.Name == protocols[Plaintext] && !l.private })
@@ -338,11 +338,11 @@ var listenerName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 func parseListener(item string) (namedAddr, error) {
 	name, addr, ok := strings.Cut(strings.TrimSpace(item), "://")
 	if !ok || !listenerName.MatchString(name) {
-		return namedAddr{}, fmt.Errorf("%q is not a listener: write NAME://host:port, as in PLAINTEXT://:9092", item)
+		return namedAddr{}, fmt.Errorf("invalid listener %q; use NAME://host:port, as in PLAINTEXT://:9092", item)
 	}
 	host, port, err := splitAddr(addr)
 	if err != nil {
-		return namedAddr{}, fmt.Errorf("%q is not a listener: %v", item, err)
+		return namedAddr{}, fmt.Errorf("invalid listener %q: %v", item, err)
 	}
 	return namedAddr{strings.ToUpper(name), host, port}, nil
 }
@@ -359,9 +359,9 @@ func checkAdvertisedListener(item string) error {
 	case err != nil:
 		return err
 	case a.host != "" && isWildcard(a.host):
-		return fmt.Errorf("%q: clients cannot connect to %s: give the name or address by which they reach this node", item, a.host)
+		return fmt.Errorf("%q: clients cannot connect to %s; use a host name or IP address that they can reach", item, a.host)
 	case a.port == 0:
-		return fmt.Errorf("%q: clients cannot connect to port 0: give the port by which they reach this node", item)
+		return fmt.Errorf("%q: clients cannot connect to port 0; use the port at which they reach this node", item)
 	}
 	return nil
 }
@@ -373,9 +373,9 @@ func parseMapping(item string) (name string, p Protocol, err error) {
 	i := slices.Index(protocols, protocol)
 	switch {
 	case !ok || !listenerName.MatchString(name):
-		return "", 0, fmt.Errorf("%q is not the protocol of a listener: write NAME:PROTOCOL, as in INTERNAL:PLAINTEXT", item)
+		return "", 0, fmt.Errorf("invalid mapping %q; use NAME:PROTOCOL, as in INTERNAL:PLAINTEXT", item)
 	case i < 0:
-		return "", 0, fmt.Errorf("%q is not a security protocol: it must be one of %s", protocol, strings.Join(protocols, ", "))
+		return "", 0, fmt.Errorf("unknown security protocol %q; use one of %s", protocol, strings.Join(protocols, ", "))
 	}
 	return name, Protocol(i), nil
 }

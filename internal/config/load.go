@@ -196,11 +196,11 @@ func (l *loader) flags(settings []Setting) {
 	first := map[string]Setting{}
 	for _, s := range settings {
 		if f, twice := first[s.Name]; twice && f.Value != s.Value {
-			why := fmt.Sprintf("is given twice, by %s and by %s", f.Flag, s.Flag)
+			why := fmt.Sprintf("is set twice, by %s and by %s", f.Flag, s.Flag)
 			if p := Lookup(s.Name); p != nil && !p.Sensitive() {
-				why = fmt.Sprintf("is given twice, as %q by %s and as %q by %s", p.shown(f.Value), f.Flag, p.shown(s.Value), s.Flag)
+				why = fmt.Sprintf("is set twice, to %q by %s and to %q by %s", p.shown(f.Value), f.Flag, p.shown(s.Value), s.Flag)
 			}
-			l.fail(&Error{Name: ShownName(s.Name), Why: why, Hint: "give it once"}, "")
+			l.fail(&Error{Name: ShownName(s.Name), Why: why, Hint: "set it once"}, "")
 			continue
 		}
 		first[s.Name] = s
@@ -276,7 +276,7 @@ func envNames() []string {
 func (l *loader) file(path string) {
 	f, err := os.Open(path)
 	if err != nil {
-		l.fail(&Error{Why: "cannot read the configuration file: " + reason(err), Hint: "check the path given by --config or CHRONIK_CONFIG"}, path)
+		l.fail(&Error{Why: "cannot read the configuration file: " + reason(err), Hint: "check the path in --config or CHRONIK_CONFIG"}, path)
 		return
 	}
 	defer f.Close()
@@ -294,7 +294,7 @@ func (l *loader) yaml(path string, in io.Reader) {
 	line := 0
 	for part := range bytes.Lines(content) {
 		if line++; !utf8.Valid(part) || bytes.IndexByte(part, 0) >= 0 { // a 0 is in UTF-16 and UTF-32 without a mark
-			l.fail(&Error{Why: "is not UTF-8: save the file in that encoding"}, fmt.Sprintf("%s:%d", path, line))
+			l.fail(&Error{Why: "is not valid UTF-8; save the file as UTF-8"}, fmt.Sprintf("%s:%d", path, line))
 			return
 		}
 	}
@@ -314,7 +314,7 @@ func (l *loader) yaml(path string, in io.Reader) {
 		switch next := doc.Content[0]; {
 		case next.Kind == yaml.ScalarNode && next.Tag == "!!null": // nothing between two marks, or comments
 		case root != nil:
-			l.fail(&Error{Why: "stands in a second document, which begins after a line ---", Hint: "remove that line, for all properties belong to one document"},
+			l.fail(&Error{Why: "is in a second YAML document, which starts after a --- line", Hint: "remove that line; all properties must be in one document"},
 				fmt.Sprintf("%s:%d", path, next.Line))
 			return
 		default:
@@ -325,7 +325,7 @@ func (l *loader) yaml(path string, in io.Reader) {
 		return // an empty file sets nothing
 	}
 	if root.Kind != yaml.MappingNode {
-		l.fail(&Error{Why: "must hold lines of the form name: value", Hint: fromProperties(content)}, fmt.Sprintf("%s:%d", path, root.Line))
+		l.fail(&Error{Why: "must contain lines of the form name: value", Hint: fromProperties(content)}, fmt.Sprintf("%s:%d", path, root.Line))
 		return
 	}
 	seen := map[string]int{}
@@ -334,7 +334,7 @@ func (l *loader) yaml(path string, in io.Reader) {
 		place := fmt.Sprintf("%s:%d", path, key.Line)
 		name := ShownName(key.Value)
 		if line, twice := seen[key.Value]; twice {
-			l.fail(&Error{Name: name, Why: fmt.Sprintf("stands here for the second time, first in line %d", line), Hint: "remove one"}, place)
+			l.fail(&Error{Name: name, Why: fmt.Sprintf("is already set in line %d", line), Hint: "remove one"}, place)
 			continue
 		}
 		seen[key.Value] = key.Line
@@ -362,7 +362,7 @@ func cutByComment(name string, n *yaml.Node) *Error {
 	if end == "" || n.LineComment == "" || strings.HasSuffix(strings.TrimSpace(n.Value), end) {
 		return nil
 	}
-	return &Error{Name: name, Why: "ends before its #, which begins a comment in YAML", Hint: "put the whole value in single quotes"}
+	return &Error{Name: name, Why: "is truncated at #, which starts a comment in YAML", Hint: "put the whole value in single quotes"}
 }
 
 func yamlText(name string, n *yaml.Node) (string, *Error) {
@@ -376,7 +376,7 @@ func yamlText(name string, n *yaml.Node) (string, *Error) {
 			mark = "!"
 		}
 		if mark != "" { // the value would be what stands behind the word: nothing, of most passwords
-			return "", &Error{Name: name, Why: "begins with " + mark + ", which has a meaning of its own in YAML", Hint: "put the value in single quotes"}
+			return "", &Error{Name: name, Why: "starts with " + mark + ", which is a special character in YAML", Hint: "put the value in single quotes"}
 		}
 		value := n.Value
 		if n.Tag == "!!null" {
@@ -390,15 +390,15 @@ func yamlText(name string, n *yaml.Node) (string, *Error) {
 		var items []string
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode {
-				return "", &Error{Name: name, Why: "its list must hold plain values only"}
+				return "", &Error{Name: name, Why: "list items must be scalar values"}
 			}
 			items = append(items, item.Value)
 		}
 		return strings.Join(items, ","), nil
 	case yaml.MappingNode:
-		return "", &Error{Name: name, Why: "holds a mapping, but properties are written flat", Hint: "write num.partitions: 3, not num: {partitions: 3}"}
+		return "", &Error{Name: name, Why: "is a nested mapping, but property names are flat", Hint: "write num.partitions: 3, not num: {partitions: 3}"}
 	default:
-		return "", &Error{Name: name, Why: "must be a plain value or a list of them"}
+		return "", &Error{Name: name, Why: "must be a scalar value or a list of scalar values"}
 	}
 }
 
@@ -410,7 +410,7 @@ func notYAML(path string, content []byte, err error) (place string, e *Error) {
 		line++
 		text := bytes.TrimLeft(part, " \t")
 		if indent := part[:len(part)-len(text)]; bytes.IndexByte(indent, '\t') >= 0 && len(bytes.TrimSpace(text)) > 0 && text[0] != '#' {
-			return fmt.Sprintf("%s:%d", path, line), &Error{Why: "begins with a tab: YAML takes only spaces there"}
+			return fmt.Sprintf("%s:%d", path, line), &Error{Why: "is indented with a tab, but YAML requires spaces"}
 		}
 	}
 	why := strings.TrimPrefix(err.Error(), "yaml: ")
@@ -421,11 +421,11 @@ func notYAML(path string, content []byte, err error) (place string, e *Error) {
 		if before, _, found := bytes.Cut(content, []byte("*"+m[1])); found {
 			path = fmt.Sprintf("%s:%d", path, bytes.Count(before, []byte("\n"))+1)
 		}
-		return path, &Error{Why: "has a value that begins with *, which has a meaning of its own in YAML", Hint: "put the value in single quotes"}
+		return path, &Error{Why: "has a value that starts with *, which is a special character in YAML", Hint: "put the value in single quotes"}
 	}
 	hint := fromProperties(content)
 	if hint == "" && strings.Contains(why, "cannot start any token") {
-		hint = "put a value that begins with such a character in single quotes"
+		hint = "put a value that starts with a special character in single quotes"
 	}
 	return path, &Error{Why: "is not valid YAML: " + why, Hint: hint}
 }
@@ -439,12 +439,12 @@ func fromProperties(content []byte) string {
 	if !propertyLine.Match(content) {
 		return ""
 	}
-	return "sed 's/=/: /' rewrites a server.properties"
+	return "sed 's/=/: /' converts a server.properties file"
 }
 
 // isEmpty refuses a value that is missing.
 func isEmpty(name string) *Error {
-	return &Error{Name: name, Why: "is empty", Hint: "give it a value, or leave it out for the default"}
+	return &Error{Name: name, Why: "is empty", Hint: "set a value, or remove it to use the default"}
 }
 
 // emptyMisleads reports whether an empty value is probably a mistake, because it would stand for a default: that of data.dir would be
@@ -487,13 +487,13 @@ func unknownBroker(name string) *Error {
 		hint = p.Instead
 	}
 	if strings.HasPrefix(name, providerPrefix) {
-		hint = "leave it out: values can refer to ${file:path:key}, ${directory:path:file} and ${env:name}, and no class is loaded"
+		hint = "remove it: the providers ${file:path:key}, ${directory:path:file} and ${env:name} are built in, and others are not supported"
 	}
 	if hint == "" && TopicProperty(name) != nil {
 		if s := TopicProperty(name).Synonyms; len(s) > 0 {
-			hint = "it belongs to a topic; the broker's default for it is " + s[0]
+			hint = "it is a topic config; the broker-level default is " + s[0]
 		} else {
-			hint = "it belongs to a topic and has no default on the broker"
+			hint = "it is a topic config without a broker-level default"
 		}
 	}
 	return unknown("property", name, names(table().broker), hint)
@@ -502,8 +502,8 @@ func unknownBroker(name string) *Error {
 // removedBrokerConfigs has hints for properties that Kafka no longer has.
 var removedBrokerConfigs = map[string]string{
 	"port":                                    "use kafka.port",
-	"zookeeper.connect":                       "leave it out: the metadata is kept by Raft inside the nodes",
-	"log.message.format.version":              "Kafka removed it in 4.0: every batch has format 2; leave it out",
-	"log.message.downconversion.enable":       "Kafka removed it in 4.0: batches are never converted; leave it out",
-	"log.message.timestamp.difference.max.ms": "Kafka removed it in 4.0: use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
+	"zookeeper.connect":                       "remove it: the nodes store the metadata themselves, using Raft",
+	"log.message.format.version":              "Kafka dropped it in 4.0, and every batch uses format 2; remove it",
+	"log.message.downconversion.enable":       "Kafka dropped it in 4.0, and batches are never converted; remove it",
+	"log.message.timestamp.difference.max.ms": "Kafka dropped it in 4.0; use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
 }

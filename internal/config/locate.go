@@ -70,7 +70,7 @@ func ClientAddr(src Sources, near bool) (string, error) {
 	at := c.listeners[max(0, slices.IndexFunc(c.listeners, func(l Listener) bool { return l.Protocol == Plaintext && !l.private }))]
 	port := cmp.Or(at.told.Port, at.Port)
 	if port == 0 {
-		return "", &Error{Name: "kafka.port", Why: "0 is a free port, which the node's log names", Hint: "give that one"}
+		return "", &Error{Name: "kafka.port", Why: "with 0 the node picks a free port at startup", Hint: "use the port from the node's log"}
 	}
 	host := at.told.Host
 	if host == "" && !isWildcard(at.Host) {

@@ -48,19 +48,19 @@ func (c *Config) checkOwnPorts() *Error {
 	for _, name := range ownPorts {
 		for _, item := range c.ListenerList {
 			if a, _ := parseListener(item); a.name == name {
-				return &Error{Name: "listeners", Value: item, Why: name + " is the name of a port that is not for clients", Hint: "give the listener another name"}
+				return &Error{Name: "listeners", Value: item, Why: name + " is reserved for a port that does not serve Kafka clients", Hint: "rename the listener"}
 			}
 		}
 		if p := c.PortProtocol(name); p.SASL() {
 			return &Error{
-				Name: "listener.security.protocol.map", Value: name + ":" + p.String(), Why: "nobody logs in at that port by SASL",
-				Hint: "take " + name + ":SSL, or PLAINTEXT",
+				Name: "listener.security.protocol.map", Value: name + ":" + p.String(), Why: "that port does not support SASL",
+				Hint: "use " + name + ":SSL or " + name + ":PLAINTEXT",
 			}
 		}
 	}
 	property := listenerPrefix + strings.ToLower(RaftListener) + ".ssl.client.auth"
 	if v, ok := c.Lookup(property); ok && !strings.EqualFold(v.Text, "required") {
-		return &Error{Name: property, Value: v.Text, Why: "nodes always show each other their certificates", Hint: "leave it out"}
+		return &Error{Name: property, Value: v.Text, Why: "the Raft port always requires client certificates", Hint: "remove it"}
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func parseNewNode(item string) (id int32, host string, err error) {
 	}
 	p, err := parsePeer(item + ":1")
 	if err != nil {
-		return 0, "", fmt.Errorf("%q is not a node: write id@host, as in 4@broker-4", item)
+		return 0, "", fmt.Errorf("invalid node %q; use id@host, as in 4@broker-4", item)
 	}
 	return p.ID, p.Host, nil
 }

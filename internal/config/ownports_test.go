@@ -30,10 +30,10 @@ func TestRaftPort(t *testing.T) {
 		t.Errorf("without effect on a plaintext port: %v", list)
 	}
 	for flag, want := range map[string]string{
-		"listeners=RAFT://:1":                          "-o listeners=RAFT://:1: RAFT is the name of a port that is not for clients; give the listener another name",
-		"listener.security.protocol.map=RAFT:SASL_SSL": "-o listener.security.protocol.map=RAFT:SASL_SSL: nobody logs in at that port by SASL; take RAFT:SSL, or PLAINTEXT",
-		"listener.name.raft.ssl.client.auth=none":      "-o listener.name.raft.ssl.client.auth=none: nodes always show each other their certificates; leave it out",
-		"raft.new.nodes=broker-4":                      `-o raft.new.nodes=broker-4: "broker-4" is not a node: write id@host, as in 4@broker-4`,
+		"listeners=RAFT://:1":                          "-o listeners=RAFT://:1: RAFT is reserved for a port that does not serve Kafka clients; rename the listener",
+		"listener.security.protocol.map=RAFT:SASL_SSL": "-o listener.security.protocol.map=RAFT:SASL_SSL: that port does not support SASL; use RAFT:SSL or RAFT:PLAINTEXT",
+		"listener.name.raft.ssl.client.auth=none":      "-o listener.name.raft.ssl.client.auth=none: the Raft port always requires client certificates; remove it",
+		"raft.new.nodes=broker-4":                      `-o raft.new.nodes=broker-4: invalid node "broker-4"; use id@host, as in 4@broker-4`,
 	} {
 		if _, err := Load(Sources{Flags: set(flag)}); err == nil || err.Error() != want {
 			t.Errorf("%s\ngot  %v\nwant %s", flag, err, want)

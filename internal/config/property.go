@@ -130,7 +130,7 @@ func atLeast(low int64) Limit {
 func between(low, high int64) Limit {
 	return Limit{Text: fmt.Sprintf("[%d,...,%d]", low, high), check: func(v any) error {
 		if n, ok := number(v); ok && (n < float64(low) || n > float64(high)) {
-			return fmt.Errorf("must lie between %d and %d", low, high)
+			return fmt.Errorf("must be between %d and %d", low, high)
 		}
 		return nil
 	}}
@@ -139,7 +139,7 @@ func between(low, high int64) Limit {
 func fraction() Limit {
 	return Limit{Text: "[0,...,1]", check: func(v any) error {
 		if n, ok := number(v); ok && (math.IsNaN(n) || n < 0 || n > 1) {
-			return fmt.Errorf("must lie between 0 and 1")
+			return fmt.Errorf("must be between 0 and 1")
 		}
 		return nil
 	}}
@@ -212,16 +212,16 @@ var elsewhere = regexp.MustCompile(`^\$\{(\w+):[^}]+\}$`)
 // that there is not: without it every login would fail.
 func (p *Property) unexpanded(text string) error {
 	if m := elsewhere.FindStringSubmatch(text); m != nil && p.Type == Password {
-		return fmt.Errorf("there is no provider %s; values can refer to ${file:path:key}, ${directory:path:file} and ${env:name}", m[1])
+		return fmt.Errorf("unknown config provider %s; use ${file:path:key}, ${directory:path:file} or ${env:name}", m[1])
 	}
 	if p.Type != String && p.Type != List || p.field == nil {
 		return nil
 	}
 	if v := variable.FindString(text); v != "" {
-		return fmt.Errorf("nobody has put the value of %s in its place: only a shell does; write the value", v)
+		return fmt.Errorf("%s is not expanded; use the value itself or ${env:NAME}", v)
 	}
 	if strings.HasSuffix(p.Name, ".dir") && (text == "~" || strings.HasPrefix(text, "~/")) {
-		return fmt.Errorf("nobody has put the home directory in the place of ~: only a shell does; write the whole path")
+		return fmt.Errorf("~ is not expanded; use an absolute path")
 	}
 	return nil
 }
@@ -269,7 +269,7 @@ func (t Type) parse(text string) (any, error) {
 		case "false":
 			return false, nil
 		}
-		return nil, fmt.Errorf("is not a boolean: give true or false")
+		return nil, fmt.Errorf("is not a boolean; use true or false")
 	case Short:
 		return parseInt(text, 16)
 	case Int:
@@ -295,9 +295,9 @@ func parseInt(text string, bits int) (any, error) {
 	case err == nil:
 		return n, nil
 	case strings.Contains(err.Error(), "out of range"):
-		return nil, fmt.Errorf("is out of range: the largest is %d", int64(1)<<(bits-1)-1)
+		return nil, fmt.Errorf("is out of range: the maximum is %d", int64(1)<<(bits-1)-1)
 	default:
-		return nil, fmt.Errorf("is not a whole number")
+		return nil, fmt.Errorf("is not an integer")
 	}
 }
 
@@ -358,7 +358,7 @@ func (p *Property) store(target, v any) error {
 		}
 		*to = peers
 	default:
-		return fmt.Errorf("config: %s is kept in a %T, which has no conversion", p.Name, target)
+		return fmt.Errorf("config: %s is stored in a %T, which has no conversion", p.Name, target)
 	}
 	return nil
 }

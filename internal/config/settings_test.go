@@ -41,7 +41,7 @@ func TestThrottledReplicas(t *testing.T) {
 	if none.LeaderThrottled(0, 1) || new(Topic).FollowerThrottled(0, 1) {
 		t.Error("a replica is throttled without a list")
 	}
-	for text, want := range map[string]string{"*": "<nil>", "0:1,1:2": "<nil>", "0:1,*": "which stands for all", "*,0:1": "which stands for all"} {
+	for text, want := range map[string]string{"*": "<nil>", "0:1,1:2": "<nil>", "0:1,*": "combines * with", "*,0:1": "combines * with"} {
 		for _, name := range []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"} {
 			if err := CheckTopicConfig(name, text); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s=%s: %v, want %s", name, text, err, want)

@@ -31,23 +31,33 @@ var sections = []struct {
 	title string
 	rows  func() []Property
 }{
-	{"The node", nodeProperties},
+	{"Node", concat(nodeProperties, membershipProperties)},
 	{"Listeners", listenerProperties},
-	{"TLS", func() []Property { return slices.Concat(tlsProperties(), nodeTLSProperties()) }},
-	{"Logins", saslProperties},
-	{"Rights", rightsProperties},
-	{"New topics", creationProperties},
+	{"TLS", concat(tlsProperties, nodeTLSProperties)},
+	{"SASL authentication", saslProperties},
+	{"Authorization", rightsProperties},
+	{"Topic creation", creationProperties},
 	{"Retention", retentionProperties},
 	{"Records", recordProperties},
-	{"Clients", clientProperties},
+	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", coordinatorProperties},
 	{"Segments and flushes", segmentProperties},
 	{"Compaction", cleanerProperties},
-	{"Replicas", func() []Property { return slices.Concat(replicaProperties(), replicationProperties()) }},
-	{"Raft and the cluster", clusterProperties},
-	{"Windows of quotas", windowProperties},
-	{"Bounds of groups' settings", groupBoundProperties},
-	{"Without effect", ignoredProperties},
+	{"Replicas", concat(replicaProperties, replicationProperties)},
+	{"Raft and cluster membership", concat(clusterProperties, sessionProperties)},
+	{"Quota windows", windowProperties},
+	{"Limits for group configurations", groupBoundProperties},
+	{"Ignored properties", ignoredProperties},
+}
+
+// concat joins the parts of a section.
+func concat(parts ...func() []Property) func() []Property {
+	return func() (rows []Property) {
+		for _, part := range parts {
+			rows = append(rows, part()...)
+		}
+		return rows
+	}
 }
 
 // table builds the table once; it never changes afterwards.

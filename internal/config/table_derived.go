@@ -13,19 +13,19 @@ func derivedProperties() []Property {
 			derived: func(c *Config) string { return c.values[c.index["node.id"]].Text },
 		},
 		{
-			Name: "process.roles", Type: List, Instead: "leave it out: every node is broker and voter", Doc: "What the node does: every one is both.",
+			Name: "process.roles", Type: List, Instead: "remove it: roles are not configured per node", Doc: "The roles of the node: always broker and controller.",
 			derived: func(*Config) string { return "broker,controller" },
 		},
 		{
-			Name: "controller.listener.names", Type: List, Instead: "use raft.addr (--raft-addr), and leave that listener out of listeners, for clients would be served there", Doc: "The name of the Raft port; it has no other.",
+			Name: "controller.listener.names", Type: List, Instead: "use raft.addr (--raft-addr), and remove that listener from listeners, where it would serve clients", Doc: "The fixed listener name of the Raft port.",
 			derived: func(*Config) string { return "RAFT" },
 		},
 		{
-			Name: "controller.quorum.voters", Type: List, Instead: "use peers (--peers)", Doc: "The other founders, as peers names them.",
+			Name: "controller.quorum.voters", Type: List, Instead: "use peers (--peers)", Doc: "The other initial voters, from peers.",
 			derived: func(c *Config) string { return c.values[c.index["peers"]].Text },
 		},
 		{
-			Name: "controller.quorum.bootstrap.servers", Type: List, Instead: "use peers (--peers)", Doc: "The Raft ports of the other founders, as peers names them.",
+			Name: "controller.quorum.bootstrap.servers", Type: List, Instead: "use peers (--peers)", Doc: "The Raft addresses of the other initial voters, from peers.",
 			derived: func(c *Config) string {
 				var list []string
 				for _, p := range c.Peers {
@@ -36,15 +36,15 @@ func derivedProperties() []Property {
 		},
 		{
 			// Kafka has it no more, but the web interfaces that ask for it take its absence for a broker of Kafka 0.10, or end.
-			Name: "inter.broker.protocol.version", Type: String, Instead: "leave it out: Kafka removed it in 4.0", Doc: "The version of Kafka whose APIs are served.",
+			Name: "inter.broker.protocol.version", Type: String, Instead: "remove it: Kafka dropped it in 4.0", Doc: "The Kafka version whose APIs are served.",
 			derived: func(*Config) string { return "4.4" },
 		},
 	}
 	for name, doc := range map[string]string{
-		"log.dir": "The same as data.dir.", "log.dirs": "The same as data.dir.", "metadata.log.dir": "The same as data.dir; the metadata log lies in it.",
+		"log.dir": "The same as data.dir.", "log.dirs": "The same as data.dir.", "metadata.log.dir": "The same as data.dir, which also holds the metadata log.",
 	} {
 		rows = append(rows, Property{
-			Name: name, Type: String, Instead: "use data.dir (--data-dir); one directory for each node", Doc: doc,
+			Name: name, Type: String, Instead: "use data.dir (--data-dir); each node has one directory", Doc: doc,
 			derived: func(c *Config) string { return c.DataDir },
 		})
 	}

@@ -7,8 +7,10 @@ func listenerProperties() []Property {
 	return []Property{
 		{
 			Name: "listeners", Type: List, Unset: true, Kafka: "PLAINTEXT://:9092", Limit: notEmpty(checked("NAME://host:port,...", checkListener)),
-			Doc: "The listeners for clients, each with a name and a port of its own: PLAINTEXT://:9092,INTERNAL://10.0.0.7:9093. Without a host a listener is bound to every address; " +
-				"port 0 takes a free one, which the log names. Without this property kafka.port, bind.addr and advertised.addr make one plaintext listener; both at once are refused.",
+			Doc: "The client listeners, each with a unique name and port, as in PLAINTEXT://:9092,INTERNAL://10.0.0.7:9093. A " +
+				"listener without a host binds to all addresses. With port 0 the node picks a free port and logs it. If " +
+				"unset, kafka.port, bind.addr and advertised.addr define one plaintext listener; they cannot be combined with " +
+				"this property.",
 			field: func(s *Settings) any { return &s.ListenerList },
 			derived: func(c *Config) string {
 				l := c.listeners[0]
@@ -17,9 +19,11 @@ func listenerProperties() []Property {
 		},
 		{
 			Name: "advertised.listeners", Type: List, Unset: true, Limit: notEmpty(checked("NAME://host:port,...", checkAdvertisedListener)),
-			Doc: "The address that the clients of each listener are told for this node: INTERNAL://10.0.0.7:9093,OUTSIDE://broker.example.com:19092. It must lead here from where they are. " +
-				"Without a host, as in PLAINTEXT://:9092, it is the machine's host name, or localhost if the listener is bound to that. " +
-				"The clients of a listener that is left out do not find this node. Without this property each listener has an address by the rule of advertised.addr.",
+			Doc: "The address that each listener advertises to its clients, as in " +
+				"INTERNAL://10.0.0.7:9093,OUTSIDE://broker.example.com:19092. The clients must be able to reach it. Without a " +
+				"host, as in PLAINTEXT://:9092, the machine's host name is used, or localhost for a listener on loopback. " +
+				"Clients of an omitted listener cannot discover this node. If unset, each listener advertises the address " +
+				"that advertised.addr would default to.",
 			field: func(s *Settings) any { return &s.AdvertisedList },
 			derived: func(c *Config) string {
 				l := c.listeners[0]
@@ -35,19 +39,21 @@ func listenerProperties() []Property {
 		},
 		{
 			Name: "listener.security.protocol.map", Type: String, Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Limit: notEmpty(checked("NAME:PROTOCOL,...", checkMappings)),
-			Doc: "The security protocol of each listener: INTERNAL:PLAINTEXT. A listener that has the name of a protocol needs no entry. " +
-				"RAFT:SSL gives TLS to the Raft port, with the properties listener.name.raft.ssl.* or ssl.*.",
+			Doc: "The security protocol of each listener, as in INTERNAL:PLAINTEXT. A listener that is named after a protocol " +
+				"needs no entry. RAFT:SSL enables TLS on the Raft port, configured by listener.name.raft.ssl.* or ssl.*.",
 			field: func(s *Settings) any { return &s.ProtocolMap },
 		},
 		{
 			Name: "inter.broker.listener.name", Type: String, Unset: true,
-			Doc: "The listener whose address other nodes use. They also take the host of the Raft port from it. Without this property it is the one that security.inter.broker.protocol names, " +
-				"else PLAINTEXT, else the first whose address is told. If that is on loopback and other nodes are not, the host is that of the first listener that is not.",
+			Doc: "The listener whose address other nodes use, also as the host of the Raft port. If unset: the listener named " +
+				"by security.inter.broker.protocol, otherwise PLAINTEXT, otherwise the first advertised listener. If that " +
+				"listener is on loopback and other nodes are not, the Raft port uses the host of the first non-loopback " +
+				"listener.",
 			field: func(s *Settings) any { return &s.InterBrokerListener },
 		},
 		{
 			Name: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT", Limit: oneOf(protocols...),
-			Doc:   "The name of the listener that other nodes use, if it is that of a protocol. inter.broker.listener.name takes its place.",
+			Doc:   "The listener that other nodes use, if it is named after a protocol. An alternative to inter.broker.listener.name.",
 			field: func(s *Settings) any { return &s.InterBrokerProtocol },
 		},
 	}

@@ -1,8 +1,8 @@
 package config
 
 const (
-	noTiering = "Tiered storage is not there yet" + shownOnly
-	noPauses  = "An unclean election is held as soon as it is allowed" + shownOnly
+	noTiering = "Tiered storage is not implemented" + shownOnly
+	noPauses  = "An unclean leader election is held as soon as it is allowed" + shownOnly
 )
 
 // recordProperties declares the properties of accepted records and batches.
@@ -10,65 +10,67 @@ func recordProperties() []Property {
 	return []Property{
 		{
 			Name: "write.caching", Type: Boolean, Default: "false", Own: true, Change: ClusterWide,
-			Doc: "The default of topics' write.caching. false: a write is acknowledged, and can be read, when it is on the disk. " +
-				"true: when it is in the system's cache; it is on the leader's disk within 256 KiB or 100 ms, on a follower's within 4 MiB or 100 ms, " +
-				"and lost if the power fails before.",
+			Doc: "The default write.caching of topics. With false, a write is acknowledged and readable once it is on disk. " +
+				"With true, that happens once it is in the page cache; it reaches the leader's disk within 256 KiB or 100 ms " +
+				"and a follower's within 4 MiB or 100 ms, and is lost if the power fails first.",
 			field: func(s *Settings) any { return &s.WriteCaching },
 		},
 		{
 			Name: "produce.validation", Type: String, Default: "header", Own: true, Limit: oneOf("header", "records"), Change: ClusterWide,
-			Doc:   "The default of topics' produce.validation: header checks the header, length and CRC of a produced batch, records every record in it too, as Kafka does.",
+			Doc: "The default produce.validation of topics. header validates the header, length and CRC of a produced batch; " +
+				"records also validates every record, as Kafka does.",
 			field: func(s *Settings) any { return &s.ProduceValidation },
 		},
 		{
 			Name: "message.max.bytes", Type: Int, Default: "1048588", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "The largest record batch in bytes, as the producer compressed it.",
+			Doc:   "The maximum size of a record batch in bytes, after compression by the producer.",
 			field: func(s *Settings) any { return &s.MessageMaxBytes },
 		},
 		{
 			Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "The most bytes the records of a batch may have when they are decompressed, where the broker does that: see produce.validation. It is 32 MiB at most.",
+			Doc: "The maximum decompressed size of a batch in bytes, for batches that the broker decompresses (see " +
+				"produce.validation). Capped at 32 MiB.",
 			field: func(s *Settings) any { return &s.MaxDecompressedBytes },
 		},
 		{
 			Name: "compression.type", Type: String, Default: "producer", Change: ClusterWide,
 			Limit: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-			Doc:   "How batches are compressed in the log; producer: as they came.",
+			Doc:   "The compression codec of batches in the log; producer keeps the producer's codec.",
 			field: func(s *Settings) any { return &s.CompressionType },
 		},
 		{
 			Name: "compression.gzip.level", Type: Int, Default: "-1", Change: ClusterWide,
-			Limit: checkedLevel(-1, 1, 9), Doc: "The level of gzip where compression.type is gzip.",
+			Limit: checkedLevel(-1, 1, 9), Doc: "The compression level if compression.type is gzip.",
 			field: func(s *Settings) any { return &s.CompressionGzipLevel },
 		},
 		{
 			Name: "compression.lz4.level", Type: Int, Default: "9", Change: ClusterWide,
-			Limit: between(1, 17), Doc: "The level of lz4 where compression.type is lz4.",
+			Limit: between(1, 17), Doc: "The compression level if compression.type is lz4.",
 			field: func(s *Settings) any { return &s.CompressionLZ4Level },
 		},
 		{
 			Name: "compression.zstd.level", Type: Int, Default: "3", Change: ClusterWide,
-			Limit: between(-131072, 22), Doc: "The level of zstd where compression.type is zstd.",
+			Limit: between(-131072, 22), Doc: "The compression level if compression.type is zstd.",
 			field: func(s *Settings) any { return &s.CompressionZstdLevel },
 		},
 		{
 			Name: "log.message.timestamp.type", Type: String, Default: "CreateTime", Limit: oneOf("CreateTime", "LogAppendTime"), Change: ClusterWide,
-			Doc:   "Whether records keep their producer's timestamp or get the time of the append.",
+			Doc:   "Whether records keep the producer's timestamp (CreateTime) or get the broker's (LogAppendTime).",
 			field: func(s *Settings) any { return &s.LogTimestampType },
 		},
 		{
 			Name: "log.message.timestamp.before.max.ms", Type: Long, Default: "9223372036854775807", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How far before the broker's clock a record's timestamp may lie with CreateTime.",
+			Doc:   "With CreateTime, how far a record's timestamp may be behind the broker's clock.",
 			field: func(s *Settings) any { return &s.LogTimestampBeforeMax },
 		},
 		{
 			Name: "log.message.timestamp.after.max.ms", Type: Long, Default: "3600000", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How far after the broker's clock a record's timestamp may lie with CreateTime.",
+			Doc:   "With CreateTime, how far a record's timestamp may be ahead of the broker's clock.",
 			field: func(s *Settings) any { return &s.LogTimestampAfterMax },
 		},
 		{
 			Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", Limit: atLeast(1), Change: ClusterWide,
-			Doc:   "How long a partition remembers an idempotent producer that has stopped writing to it.",
+			Doc:   "How long a partition retains the state of an idempotent producer that has stopped writing to it.",
 			field: func(s *Settings) any { return &s.ProducerIDExpiration },
 		},
 	}
@@ -79,52 +81,53 @@ func segmentProperties() []Property {
 	return []Property{
 		{
 			Name: "log.segment.bytes", Type: Int, Default: "1073741824", Limit: atLeast(1 << 20), Change: ClusterWide,
-			Doc:   "The size in bytes at which a log goes on in a new segment file.",
+			Doc:   "The segment size in bytes at which a log rolls a new segment.",
 			field: func(s *Settings) any { return &s.LogSegmentBytes },
 		},
 		{
 			Name: "log.roll.ms", Type: Long, Unset: true, Limit: atLeast(1), Change: ClusterWide,
-			Doc:   "The age in milliseconds at which a log goes on in a new segment file. Without it: log.roll.hours.",
+			Doc:   "The segment age in milliseconds at which a log rolls a new segment. If unset: log.roll.hours.",
 			field: func(s *Settings) any { return &s.LogRollMillis },
 		},
 		{
 			Name: "log.roll.hours", Type: Int, Default: "168", Limit: atLeast(1),
-			Doc:   "The age in hours at which a log goes on in a new segment file.",
+			Doc:   "The segment age in hours at which a log rolls a new segment.",
 			field: func(s *Settings) any { return &s.LogRollHours },
 		},
 		{
 			Name: "log.roll.jitter.ms", Type: Long, Unset: true, Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How much, drawn at random, is taken off the age at which a segment ends, so that not all end at once. Without it: log.roll.jitter.hours.",
+			Doc: "The maximum random jitter subtracted from log.roll.ms, so that segments do not all roll at the same time. If " +
+				"unset: log.roll.jitter.hours.",
 			field: func(s *Settings) any { return &s.LogRollJitterMillis },
 		},
 		{
 			Name: "log.roll.jitter.hours", Type: Int, Default: "0", Limit: atLeast(0),
-			Doc:   "log.roll.jitter.ms in hours.",
+			Doc:   "The same as log.roll.jitter.ms, in hours.",
 			field: func(s *Settings) any { return &s.LogRollJitterHours },
 		},
 		{
 			Name: "log.index.size.max.bytes", Type: Int, Default: "10485760", Limit: atLeast(4), Change: ClusterWide,
-			Doc:   "The size in bytes at which a segment's offset index is full, and the segment ends.",
+			Doc:   "The maximum size of a segment's offset index in bytes. The log rolls a new segment when the index is full.",
 			field: func(s *Settings) any { return &s.LogIndexSizeMaxBytes },
 		},
 		{
 			Name: "log.index.interval.bytes", Type: Int, Default: "4096", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "After how many bytes of records the offset index gets an entry.",
+			Doc:   "The number of bytes of records between entries of the offset index.",
 			field: func(s *Settings) any { return &s.LogIndexIntervalBytes },
 		},
 		{
 			Name: "log.preallocate", Type: Boolean, Default: "false", Change: ClusterWide,
-			Doc:   "Whether the space of a segment is reserved when it is begun.",
+			Doc:   "Whether disk space is preallocated for a new segment.",
 			field: func(s *Settings) any { return &s.LogPreallocate },
 		},
 		{
 			Name: "log.flush.interval.messages", Type: Long, Default: "9223372036854775807", Limit: atLeast(1), Change: ClusterWide,
-			Doc:   "With write.caching=true: after how many records of a partition they are flushed to the disk, if not sooner.",
+			Doc:   "With write.caching=true, the maximum number of records appended to a partition between flushes.",
 			field: func(s *Settings) any { return &s.LogFlushMessages },
 		},
 		{
 			Name: "log.flush.interval.ms", Type: Long, Unset: true, Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "With write.caching=true: after how long records are flushed to the disk, if not sooner. Without it: log.flush.scheduler.interval.ms.",
+			Doc:   "With write.caching=true, the maximum time before records are flushed to disk. If unset: log.flush.scheduler.interval.ms.",
 			field: func(s *Settings) any { return &s.LogFlushMillis },
 		},
 		{
@@ -134,7 +137,8 @@ func segmentProperties() []Property {
 		},
 		{
 			Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "8", Kafka: "2", Limit: between(1, 256), Change: ClusterWide,
-			Doc:   "How many logs are opened and recovered at once at a start. What is set at run time is kept and shown, and changes nothing: logs are recovered before a node knows what was set.",
+			Doc: "The number of logs that are opened and recovered concurrently at startup. A value set at runtime is stored " +
+				"but has no effect, because recovery runs before the node loads dynamic configuration.",
 			field: func(s *Settings) any { return &s.RecoveryThreadsPerDir },
 		},
 	}
@@ -145,37 +149,38 @@ func retentionProperties() []Property {
 	return []Property{
 		{
 			Name: "log.cleanup.policy", Type: List, Default: "delete", Limit: cleanupPolicy(), Change: ClusterWide,
-			Doc:   "What becomes of old records: delete removes segments that retention lets go, compact all records of a key but the last; compact,delete does both.",
+			Doc: "The cleanup policy for old records: delete removes segments that exceed the retention limits, compact keeps " +
+				"only the latest record of each key, and compact,delete does both.",
 			field: func(s *Settings) any { return &s.LogCleanupPolicy },
 		},
 		{
 			Name: "log.retention.ms", Type: Long, Unset: true, Limit: atLeast(-1), Change: ClusterWide,
-			Doc:   "How long records are kept, in milliseconds; -1: for ever. Without it: log.retention.minutes.",
+			Doc:   "The retention time in milliseconds; -1 means no limit. If unset: log.retention.minutes.",
 			field: func(s *Settings) any { return &s.LogRetentionMillis },
 		},
 		{
 			Name: "log.retention.minutes", Type: Int, Unset: true, Limit: atLeast(-1),
-			Doc:   "How long records are kept, in minutes. Without it: log.retention.hours.",
+			Doc:   "The retention time in minutes. If unset: log.retention.hours.",
 			field: func(s *Settings) any { return &s.LogRetentionMinutes },
 		},
 		{
 			Name: "log.retention.hours", Type: Int, Default: "168", Limit: atLeast(-1),
-			Doc:   "How long records are kept, in hours; -1: for ever.",
+			Doc:   "The retention time in hours; -1 means no limit.",
 			field: func(s *Settings) any { return &s.LogRetentionHours },
 		},
 		{
 			Name: "log.retention.bytes", Type: Long, Default: "-1", Limit: atLeast(-1), Change: ClusterWide,
-			Doc:   "How many bytes of a partition are kept; -1: no limit.",
+			Doc:   "The retention size of a partition in bytes; -1 means no limit.",
 			field: func(s *Settings) any { return &s.LogRetentionBytes },
 		},
 		{
 			Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Limit: atLeast(1),
-			Doc:   "How often it is looked for segments that retention lets go.",
+			Doc:   "The interval between retention checks.",
 			field: func(s *Settings) any { return &s.LogRetentionCheck },
 		},
 		{
 			Name: "log.segment.delete.delay.ms", Type: Long, Default: "60000", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How long the files of a deleted segment stay on the disk, for readers that are in the middle of them.",
+			Doc:   "How long the files of a deleted segment stay on disk, so that reads in progress can finish.",
 			field: func(s *Settings) any { return &s.LogSegmentDeleteDelay },
 		},
 	}
@@ -186,59 +191,60 @@ func cleanerProperties() []Property {
 	return []Property{
 		{
 			Name: "log.cleaner.delete.retention.ms", Type: Long, Default: "86400000", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How long compaction keeps the mark of a deleted key.",
+			Doc:   "How long compaction retains tombstones.",
 			field: func(s *Settings) any { return &s.CleanerDeleteRetention },
 		},
 		{
 			Name: "log.cleaner.min.compaction.lag.ms", Type: Long, Default: "0", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How long a record is safe from compaction.",
+			Doc:   "The minimum time that a record stays uncompacted.",
 			field: func(s *Settings) any { return &s.CleanerMinCompactionLag },
 		},
 		{
 			Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", Limit: atLeast(1), Change: ClusterWide,
-			Doc:   "After how long a record is compacted at the latest.",
+			Doc:   "The maximum time before a record becomes due for compaction.",
 			field: func(s *Settings) any { return &s.CleanerMaxCompactionLag },
 		},
 		{
 			Name: "log.cleaner.min.cleanable.ratio", Type: Double, Default: "0.5", Limit: fraction(), Change: ClusterWide,
-			Doc:   "How much of a log must be uncompacted before compaction takes it up.",
+			Doc:   "The minimum fraction of a log that must be uncompacted before the log is eligible for compaction.",
 			field: func(s *Settings) any { return &s.CleanerMinCleanableRatio },
 		},
 		{
 			Name: "log.cleaner.enable", Type: Boolean, Default: "true",
-			Doc:   "Whether logs are compacted. Without it those of compacted topics, __consumer_offsets too, only grow.",
+			Doc:   "Whether log compaction runs. If false, compacted topics, including __consumer_offsets, grow without limit.",
 			field: func(s *Settings) any { return &s.CleanerEnable },
 		},
 		{
 			// One is faster than a disk. A second would need another offset map, and take its core from the requests.
 			Name: "log.cleaner.threads", Type: Int, Default: "1", Limit: atLeast(0), Change: ClusterWide,
-			NoEffect: "One thread compacts, one log after the other" + shownOnly,
-			Doc:      "How many logs are compacted at once.",
+			NoEffect: "Logs are compacted one at a time" + shownOnly,
+			Doc:      "The number of logs that are compacted concurrently.",
 			field:    func(s *Settings) any { return &s.CleanerThreads },
 		},
 		{
 			Name: "log.cleaner.backoff.ms", Type: Long, Default: "15000", Limit: atLeast(0), Change: ClusterWide,
-			Doc:   "How long compaction waits when no log needs it, before it looks again.",
+			Doc:   "How long the log cleaner sleeps when no log needs compaction.",
 			field: func(s *Settings) any { return &s.CleanerBackoff },
 		},
 		{
 			Name: "log.cleaner.dedupe.buffer.size", Type: Long, Default: "134217728", Limit: atLeast(1 << 20), Change: ClusterWide,
-			Doc:   "The most memory in bytes for the keys of a log that is being compacted, 24 bytes each. It is taken as needed, and given back. A log with more keys takes several passes.",
+			Doc: "The maximum memory in bytes for the keys of the log being compacted, at 24 bytes per key. It is allocated on " +
+				"demand and released afterward. A log with more keys takes several passes.",
 			field: func(s *Settings) any { return &s.CleanerDedupeBytes },
 		},
 		{
 			Name: "log.cleaner.io.buffer.size", Type: Int, Default: "524288", Limit: atLeast(1024), Change: ClusterWide,
-			Doc:   "How many bytes compaction reads or writes at a time, both together.",
+			Doc:   "The combined size of the log cleaner's read and write buffers in bytes.",
 			field: func(s *Settings) any { return &s.CleanerBufferBytes },
 		},
 		{
 			Name: "log.cleaner.io.buffer.load.factor", Type: Double, Default: "0.9", Limit: between(0, 1), Change: ClusterWide,
-			Doc:   "How full log.cleaner.dedupe.buffer.size may get: with more, more keys a pass and slower look-ups.",
+			Doc:   "The maximum load factor of the log cleaner's deduplication buffer. A higher value fits more keys per pass and slows lookups.",
 			field: func(s *Settings) any { return &s.CleanerLoadFactor },
 		},
 		{
 			Name: "log.cleaner.io.max.bytes.per.second", Type: Double, Default: "1.7976931348623157e+308", Change: ClusterWide,
-			Doc:   "How many bytes a second compaction reads and writes at the most, both together; 0 or less: no limit.",
+			Doc:   "The maximum combined read and write rate of the log cleaner in bytes per second; 0 or less means no limit.",
 			field: func(s *Settings) any { return &s.CleanerBytesPerSecond },
 		},
 	}
@@ -249,49 +255,52 @@ func replicaProperties() []Property {
 	return []Property{
 		{
 			Name: "min.insync.replicas", Type: Int, Unset: true, Kafka: "1", Limit: atLeast(1), Change: ClusterWide,
-			Doc: "How many replicas must be in sync for a write with acks=all; all of them where there are fewer. Without it: 2 where a topic has 3 replicas or more, else 1. " +
-				"What a node is started with counts only when the cluster is founded: later 'chronik-server config set' changes it, for all brokers or for a topic.",
+			Doc: "The minimum ISR size for a write with acks=all, capped at the replication factor. If unset: 2 for topics " +
+				"with 3 or more replicas, otherwise 1. A node's startup value applies only when the cluster is bootstrapped. " +
+				"Change it afterward with 'chronik-server config set', for the cluster or for a topic.",
 			field: func(s *Settings) any { return &s.MinInsyncReplicas },
 		},
 		{
 			Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Change: ClusterWide,
-			Doc: "Whether a replica that is not in sync may become leader when no other is left, at the price of acknowledged records. " +
-				"What a node is started with counts only when the cluster is founded: later 'chronik-server config set' changes it, for all brokers or for a topic.",
+			Doc: "Whether a replica outside the ISR may become leader when no other is available, which can lose acknowledged " +
+				"records. A node's startup value applies only when the cluster is bootstrapped. Change it afterward with " +
+				"'chronik-server config set', for the cluster or for a topic.",
 			field: func(s *Settings) any { return &s.UncleanLeaderElection },
 		},
 		{
 			Name: "auto.leader.rebalance.enable", Type: Boolean, Default: "true",
-			Doc:   "Whether a preferred leader, the first replica of a partition, leads again by itself when it has been in sync for 5 s.",
+			Doc: "Whether leadership returns automatically to the preferred leader, the first replica of a partition, after it " +
+				"has been in the ISR for 5 s.",
 			field: func(s *Settings) any { return &s.AutoLeaderRebalance },
 		},
 		{
 			Name: "leader.imbalance.check.interval.seconds", Type: Long, Default: "10", Kafka: "300", Limit: atLeast(1),
-			Doc:   "How often the controller looks for partitions that another than the preferred leader leads.",
+			Doc:   "The interval at which the controller checks for partitions that are not led by their preferred leader.",
 			field: func(s *Settings) any { return &s.LeaderImbalanceCheck },
 		},
 		{
 			Name: "leader.imbalance.per.broker.percentage", Type: Int, Default: "10",
-			Doc:   "How many percent of the partitions that prefer a broker may have another leader before that is changed.",
+			Doc:   "The percentage of a broker's preferred partitions that may have another leader before leadership is rebalanced.",
 			field: func(s *Settings) any { return &s.LeaderImbalancePercentage },
 		},
 		{
 			Name: "log.local.retention.ms", Type: Long, Default: "-2", Limit: atLeast(-2), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "How long records of a tiered topic stay on the local disk; -2: as log.retention.ms.",
+			Doc:   "The local retention time of a tiered topic; -2 means log.retention.ms.",
 			field: func(s *Settings) any { return &s.LocalRetentionMillis },
 		},
 		{
 			Name: "log.local.retention.bytes", Type: Long, Default: "-2", Limit: atLeast(-2), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "How many bytes of a tiered partition stay on the local disk; -2: as log.retention.bytes.",
+			Doc:   "The local retention size of a tiered partition in bytes; -2 means log.retention.bytes.",
 			field: func(s *Settings) any { return &s.LocalRetentionBytes },
 		},
 		{
 			Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", Limit: atLeast(-1), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "How long a finished segment of a tiered topic waits before it is copied.",
+			Doc:   "The delay before a closed segment of a tiered topic is copied to remote storage.",
 			field: func(s *Settings) any { return &s.RemoteCopyLagMillis },
 		},
 		{
 			Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Limit: atLeast(-1), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "How many bytes of a tiered partition wait before they are copied.",
+			Doc:   "The number of bytes that a tiered partition accumulates before they are copied to remote storage.",
 			field: func(s *Settings) any { return &s.RemoteCopyLagBytes },
 		},
 	}

@@ -9,17 +9,17 @@ import (
 // quotaProperties declares the quotas of users and client ids, by Kafka's names.
 func quotaProperties() []Property {
 	return []Property{
-		{Name: "consumer_byte_rate", Type: Long, Limit: positive, Change: PerClient, Doc: "How many bytes a second a broker sends to the client in answers to Fetch."},
-		{Name: "controller_mutation_rate", Type: Double, Limit: positive, Change: PerClient, Doc: "How many partitions a second may be created and deleted by the client."},
-		{Name: "producer_byte_rate", Type: Long, Limit: positive, Change: PerClient, Doc: "How many bytes a second a broker takes from the client in Produce requests."},
-		{Name: "request_percentage", Type: Double, Limit: positive, Change: PerClient, Doc: "How much of the time of one processor core a broker spends on the client's requests, in percent: 200 is two cores."},
+		{Name: "consumer_byte_rate", Type: Long, Limit: positive, Change: PerClient, Doc: "The maximum bytes per second that a broker sends to the client in Fetch responses."},
+		{Name: "controller_mutation_rate", Type: Double, Limit: positive, Change: PerClient, Doc: "The maximum number of partitions per second that the client can create or delete."},
+		{Name: "producer_byte_rate", Type: Long, Limit: positive, Change: PerClient, Doc: "The maximum bytes per second that a broker accepts from the client in Produce requests."},
+		{Name: "request_percentage", Type: Double, Limit: positive, Change: PerClient, Doc: "The maximum CPU time that a broker spends on the client's requests, as a percentage of one core: 200 is two cores."},
 	}
 }
 
 // addressQuotaProperties declares the quotas of IP addresses.
 func addressQuotaProperties() []Property {
 	return []Property{
-		{Name: "connection_creation_rate", Type: Int, Limit: positive, Change: PerClient, Doc: "How many connections a second a broker accepts from the address."},
+		{Name: "connection_creation_rate", Type: Int, Limit: positive, Change: PerClient, Doc: "The maximum number of connections per second that a broker accepts from the address."},
 	}
 }
 
@@ -38,9 +38,9 @@ func CheckQuota(name string, value float64, ofAddress bool) error {
 	all := QuotaProperties(ofAddress)
 	at := slices.IndexFunc(all, func(p *Property) bool { return p.Name == name })
 	if at < 0 {
-		kind := "quota of users and client ids"
+		kind := "user or client id quota"
 		if ofAddress {
-			kind = "quota of IP addresses"
+			kind = "IP address quota"
 		}
 		return unknown(kind, name, names(all), "")
 	}
@@ -52,9 +52,9 @@ func CheckQuota(name string, value float64, ofAddress bool) error {
 	case value <= 0:
 		wrong = "must be greater than 0"
 	case most > 0 && value > float64(most):
-		wrong = fmt.Sprintf("is out of range: the largest is %d", most)
+		wrong = fmt.Sprintf("is out of range: the maximum is %d", most)
 	case most > 0 && value != math.Trunc(value):
-		wrong = "must be a whole number"
+		wrong = "must be an integer"
 	default:
 		return nil
 	}

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	noConsumer = "The consumer protocol of KIP-848 is not there yet" + shownOnly
-	noShare    = "Share groups are not there yet" + shownOnly
-	noStreams  = "Streams groups are not there yet" + shownOnly
-	noPush     = "Clients are not asked for their metrics yet" + shownOnly
+	noConsumer = "The consumer group protocol of KIP-848 is not implemented" + shownOnly
+	noShare    = "Share groups are not implemented" + shownOnly
+	noStreams  = "Streams groups are not implemented" + shownOnly
+	noPush     = "Client metrics are not collected" + shownOnly
 )
 
 // groupProperties declares the settings of a group, in name order.
@@ -23,9 +23,9 @@ func groupProperties() []Property {
 		}
 	}
 	const (
-		assignment = "How much time at least lies between two computations of the group's assignment."
-		heartbeat  = "How often a member sends a heartbeat."
-		session    = "After what silence a member is taken out of the group."
+		assignment = "The minimum interval between computations of the group's assignment."
+		heartbeat  = "The interval between a member's heartbeats."
+		session    = "How long a member may miss heartbeats before it is removed from the group."
 	)
 	return []Property{
 		of("consumer", "assignment.interval.ms", "1000", atLeast(0), noConsumer, assignment),
@@ -33,31 +33,31 @@ func groupProperties() []Property {
 		of("consumer", "session.timeout.ms", "45000", atLeast(1), noConsumer, session),
 		{
 			Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Change: PerGroup, NoEffect: noShare,
-			Doc: "Whether a record that a share group gives up is copied as a whole.",
+			Doc: "Whether a share group copies the whole record to its dead-letter queue.",
 		},
 		{
 			Name: "errors.deadletterqueue.topic.name", Type: String, Unset: true, Change: PerGroup, NoEffect: noShare,
-			Limit: checked("a topic's name, not beginning with __", checkDeadLetters),
-			Doc:   "The topic for records that a share group gives up. Empty: none.",
+			Limit: checked("a topic name that does not start with __", checkDeadLetters),
+			Doc:   "The dead-letter queue topic of a share group; empty means none.",
 		},
 		of("share", "assignment.interval.ms", "1000", atLeast(0), noShare, assignment),
 		{
 			Name: "share.auto.offset.reset", Type: String, Default: "latest", Change: PerGroup, NoEffect: noShare,
 			Limit: checked("latest, earliest or by_duration:PnDTnHnMn.nS", checkOffsetReset),
-			Doc:   "Where a share group begins in a partition that it has not read before.",
+			Doc:   "The offset at which a share group starts in a partition that it has not read before.",
 		},
-		of("share", "delivery.count.limit", "5", atLeast(2), noShare, "How often a record is delivered before it is given up."),
+		of("share", "delivery.count.limit", "5", atLeast(2), noShare, "The maximum number of delivery attempts for a record."),
 		of("share", "heartbeat.interval.ms", "5000", atLeast(1), noShare, heartbeat),
 		{
 			Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Change: PerGroup, NoEffect: noShare,
 			Limit: oneOf("read_committed", "read_uncommitted"),
-			Doc:   "Whether a share group gets records of transactions that are open or were aborted.",
+			Doc:   "Whether a share group receives records of open and aborted transactions.",
 		},
-		of("share", "partition.max.record.locks", "2000", atLeast(100), noShare, "How many records of a partition may be delivered and not yet acknowledged."),
-		of("share", "record.lock.duration.ms", "30000", atLeast(1000), noShare, "How long a delivered record is kept from the other members."),
+		of("share", "partition.max.record.locks", "2000", atLeast(100), noShare, "The maximum number of delivered but unacknowledged records per partition."),
+		of("share", "record.lock.duration.ms", "30000", atLeast(1000), noShare, "How long a delivered record stays locked to its member."),
 		{
 			Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Change: PerGroup, NoEffect: noShare,
-			Doc: "Whether a member may prolong the time that it has for a record.",
+			Doc: "Whether a member may renew its lock on a record.",
 		},
 		of("share", "session.timeout.ms", "45000", atLeast(1), noShare, session),
 		of("streams", "assignment.interval.ms", "1000", atLeast(0), noStreams, assignment),
@@ -67,10 +67,10 @@ func groupProperties() []Property {
 		},
 		of("streams", "heartbeat.interval.ms", "5000", atLeast(1), noStreams, heartbeat),
 		of("streams", "initial.rebalance.delay.ms", "3000", atLeast(0), noStreams, "How long a new group waits for more members before its first assignment."),
-		of("streams", "num.standby.replicas", "0", atLeast(0), noStreams, "How many standby copies each stateful task has."),
+		of("streams", "num.standby.replicas", "0", atLeast(0), noStreams, "The number of standby replicas of each stateful task."),
 		{
 			Name: "streams.rack.aware.assignment.tags", Type: List, Unset: true, Change: PerGroup, NoEffect: noStreams,
-			Doc: "The tags of clients by which standby copies are kept apart.", Synonyms: []string{"group.streams.rack.aware.assignment.tags"},
+			Doc: "The client tags across which standby replicas are spread.", Synonyms: []string{"group.streams.rack.aware.assignment.tags"},
 		},
 		of("streams", "session.timeout.ms", "45000", atLeast(1), noStreams, session),
 	}
@@ -79,14 +79,14 @@ func groupProperties() []Property {
 // groupBoundProperties declares the bounds for the settings of groups.
 func groupBoundProperties() []Property {
 	bound := func(of, value string, limit Limit, upper bool) Property {
-		side, word := "min", "smallest"
+		side, word := "min", "minimum"
 		if upper {
-			side, word = "max", "largest"
+			side, word = "max", "maximum"
 		}
 		kind, rest, _ := strings.Cut(of, ".")
 		return Property{
 			Name: "group." + kind + "." + side + "." + strings.TrimPrefix(rest, "num."), Type: Int, Default: value, Limit: limit, bounds: of, upper: upper,
-			Doc: "The " + word + " " + of + " that can be set for a group; group." + of + " must not lie beyond it either.",
+			Doc: "The " + word + " " + of + " that can be set for a group. It also limits group." + of + ".",
 		}
 	}
 	least := func(of, value string, limit Limit) Property { return bound(of, value, limit, false) }
@@ -112,7 +112,7 @@ var duration8601 = regexp.MustCompile(`^P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d{1,9})?
 
 func checkDeadLetters(topic string) error {
 	if strings.HasPrefix(topic, "__") {
-		return fmt.Errorf("must not begin with __: such topics are the brokers' own")
+		return fmt.Errorf("must not start with __, which is reserved for internal topics")
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func checkOffsetReset(s string) error {
 	case byDuration && duration8601.MatchString(length) && strings.ContainsAny(length, "DHMS") && !strings.HasSuffix(length, "T"):
 		return nil
 	}
-	return fmt.Errorf("must be latest, earliest or by_duration: and a length of time like PT30M")
+	return fmt.Errorf("must be latest, earliest, or by_duration: followed by a duration such as PT30M")
 }
 
 // metricsProperties declares the settings of a subscription of client metrics, in name order.
@@ -133,15 +133,15 @@ func metricsProperties() []Property {
 	return []Property{
 		{
 			Name: "interval.ms", Type: Int, Default: "300000", Limit: between(100, 3_600_000), Change: PerSubscription, NoEffect: noPush,
-			Doc: "How often clients push the metrics of the subscription.",
+			Doc: "The interval at which clients push the metrics of the subscription.",
 		},
 		{
 			Name: "match", Type: List, Unset: true, Limit: checked("name=regular expression,...", checkMatch), Change: PerSubscription, NoEffect: noPush,
-			Doc: "Which clients the subscription is for; all of the expressions must match. Empty: every client.",
+			Doc: "The clients that the subscription applies to; all expressions must match. Empty matches every client.",
 		},
 		{
 			Name: "metrics", Type: List, Unset: true, Change: PerSubscription, NoEffect: noPush,
-			Doc: "The prefixes of the names of the metrics that are asked for; * for all.",
+			Doc: "The name prefixes of the requested metrics; * means all.",
 		},
 	}
 }
@@ -152,10 +152,10 @@ var matchers = []string{"client_id", "client_instance_id", "client_software_name
 func checkMatch(s string) error {
 	name, pattern, ok := strings.Cut(s, "=")
 	if name = strings.TrimSpace(name); !ok || !slices.Contains(matchers, name) {
-		return fmt.Errorf("must be a list of name=regular expression with a name of %s, not %q", strings.Join(matchers, ", "), s)
+		return fmt.Errorf("must be a list of name=regular expression, where name is one of %s, not %q", strings.Join(matchers, ", "), s)
 	}
 	if _, err := regexp.Compile(strings.TrimSpace(pattern)); err != nil {
-		return fmt.Errorf("has no regular expression for %s: %w", name, err)
+		return fmt.Errorf("has an invalid regular expression for %s: %w", name, err)
 	}
 	return nil
 }

@@ -17,17 +17,18 @@ func rightsProperties() []Property {
 	return []Property{
 		{
 			Name: authorizerClass, Type: String, Unset: true, Empty: true, Limit: checked(StandardAuthorizer, checkAuthorizer),
-			Doc:   "The class that decides who may do what, the same on all nodes. With " + StandardAuthorizer + " the ACLs of the cluster decide; without a class, everybody may do everything.",
+			Doc:   "The authorizer, which must be the same on all nodes. " + StandardAuthorizer + " enforces the cluster's ACLs. If unset, all operations are allowed.",
 			field: func(s *Settings) any { return &s.Authorizer },
 		},
 		{
 			Name: "super.users", Type: String, Unset: true, Limit: notEmpty(Limit{}),
-			Doc:   "The users who may do everything, whatever the ACLs say: User:admin;User:CN=ops,O=Example. Clients that do not log in are User:ANONYMOUS.",
+			Doc: "The users who are allowed all operations regardless of ACLs, as in User:admin;User:CN=ops,O=Example. " +
+				"Unauthenticated clients are User:ANONYMOUS.",
 			field: func(s *Settings) any { return &s.SuperUsers },
 		},
 		{
 			Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false",
-			Doc:   "Whether everybody may do everything with a resource that no ACL names.",
+			Doc:   "Whether all operations are allowed on a resource that has no ACL.",
 			field: func(s *Settings) any { return &s.AllowIfNoACL },
 		},
 	}
@@ -35,7 +36,7 @@ func rightsProperties() []Property {
 
 func checkAuthorizer(class string) error {
 	if class != StandardAuthorizer {
-		return fmt.Errorf("classes are not loaded: take %s", StandardAuthorizer)
+		return fmt.Errorf("custom authorizers are not supported; use %s", StandardAuthorizer)
 	}
 	return nil
 }

@@ -18,34 +18,39 @@ func saslProperties() []Property {
 	return append([]Property{
 		{
 			Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", Change: PerBroker,
-			Doc: "The mechanisms with which clients may log in at listeners with SASL_PLAINTEXT or SASL_SSL: " + strings.Join(loginMechanisms, ", ") + ". Such a listener needs one; the default, Kerberos, is not among them.",
+			Doc: "The SASL mechanisms enabled on SASL_PLAINTEXT and SASL_SSL listeners: " + strings.Join(loginMechanisms, ", ") + ". Such a listener needs at least one; the default, GSSAPI (Kerberos), is not supported.",
 		},
 		{
-			Name: "sasl.jaas.config", Type: Password, Unset: true, Limit: checked("a login module of Kafka's", jaas.Check),
-			Doc: "With plain. before its name: passwords of users who can log in with PLAIN at this node, beside those that the cluster knows, as user_<name>=\"<password>\" behind " + jaas.Plain + " required, and a semicolon at the end.",
+			Name: "sasl.jaas.config", Type: Password, Unset: true, Limit: checked("a Kafka login module", jaas.Check),
+			Doc: "The JAAS configuration of the mechanism that prefixes the name. In plain.sasl.jaas.config, options " +
+				"user_<name>=\"<password>\" of " + jaas.Plain + " define users who can authenticate with PLAIN on this node, in addition to the cluster's users. In " +
+				"oauthbearer.sasl.jaas.config, the ssl.* options, such as ssl.truststore.location, configure TLS to the " +
+				"identity provider.",
 		},
 		{
-			Name: "initial.users", Type: Password, Own: true, Unset: true, Limit: notEmpty(checked("as kafka-storage --add-scram has them", checkInitialUsers)),
-			Doc: "The users that the cluster is founded with: SCRAM-SHA-256=[name=admin,password=secret], one after the other. They count at the first start of a cluster only, and every founder must name them; " +
-				"if these name different ones, those of the first that is registered.",
+			Name: "initial.users", Type: Password, Own: true, Unset: true, Limit: notEmpty(checked("the format of kafka-storage --add-scram", checkInitialUsers)),
+			Doc: "The users to create when the cluster is bootstrapped, each as SCRAM-SHA-256=[name=admin,password=secret]. It " +
+				"applies only to the first start of a cluster, and every initial voter must set it. If their lists differ, " +
+				"the list of the first node to register applies.",
 			field: func(s *Settings) any { return &s.InitialUsers },
 		},
 		{
 			Name: "initial.users.file", Type: String, Own: true, Unset: true,
-			Doc:   "The file that has them, if initial.users is not set.",
+			Doc:   "A file with the initial users, read if initial.users is unset.",
 			field: func(s *Settings) any { return &s.InitialUsersFile },
 		},
 		{
 			Name: "sasl.server.max.receive.size", Type: Int, Default: "524288", Limit: atLeast(1 << 10),
-			Doc: "The longest message of a login, in bytes.",
+			Doc: "The maximum size of a SASL authentication message in bytes.",
 		},
 		{
 			Name: reauth, Type: Long, Default: "0",
-			Doc: "After what time a client must log in again, on the same connection; 0 for never. Any other request closes the connection then.",
+			Doc: "How long a SASL session lasts before the client must reauthenticate on its connection; 0 means no limit. " +
+				"After that, any other request closes the connection.",
 		},
 		{
 			Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Limit: between(0, 20_000),
-			Doc: "How long a client waits for the answer that its login is refused.",
+			Doc: "The delay before the response to a failed authentication.",
 		},
 	}, tokenProperties()...)
 }
@@ -62,17 +67,17 @@ func (c *Config) checkLogins() *Error {
 		for _, m := range list {
 			if !slices.Contains(loginMechanisms, m) {
 				e := &Error{
-					Name: v.Property.Name, Value: m, Why: fmt.Sprintf("clients of the listener %s cannot log in with it", l.Name),
-					Hint: "take one or more of " + strings.Join(loginMechanisms, ", "),
+					Name: v.Property.Name, Value: m, Why: fmt.Sprintf("unsupported mechanism for listener %s", l.Name),
+					Hint: "use one or more of " + strings.Join(loginMechanisms, ", "),
 				}
 				if near := Nearest(m, loginMechanisms); near != "" {
-					e.Why, e.Hint = "there is no such mechanism", "did you mean "+near+"?"
+					e.Why, e.Hint = "unknown mechanism", "did you mean "+near+"?"
 				}
 				return e
 			}
 		}
 		if len(list) == 0 {
-			return &Error{Name: v.Property.Name, Why: fmt.Sprintf("the listener %s needs a mechanism", l.Name), Hint: "take one or more of " + strings.Join(loginMechanisms, ", ")}
+			return &Error{Name: v.Property.Name, Why: fmt.Sprintf("listener %s needs a mechanism", l.Name), Hint: "use one or more of " + strings.Join(loginMechanisms, ", ")}
 		}
 		if slices.Contains(list, oauthBearer) {
 			if e := c.checkTokens(&l); e != nil {

@@ -5,65 +5,70 @@ func tlsProperties() []Property {
 	return []Property{
 		{
 			Name: "ssl.keystore.location", Type: String, Unset: true, Change: PerBroker,
-			Doc: "The file with the private key of a listener and its certificates: PEM, PKCS12 or JKS, which the content tells. It is read again every 10 s; " +
-				"what cannot be used then leaves the old in force. A relative path begins in the working directory.",
+			Doc: "The key store with the private key and certificate chain of a listener: PEM, PKCS12 or JKS, detected from " +
+				"the content. It is reloaded every 10 s; if the new file is unusable, the previous key stays in use. A " +
+				"relative path is resolved against the working directory.",
 		},
 		{
 			Name: "ssl.keystore.password", Type: Password, Unset: true,
-			Doc: "The password of that file, if it is PKCS12 or JKS.",
+			Doc: "The password of a PKCS12 or JKS key store.",
 		},
 		{
 			Name: "ssl.key.password", Type: Password, Unset: true,
-			Doc: "The password of the private key in PEM or JKS. Without it: that of the file.",
+			Doc: "The password of the private key in a PEM or JKS key store. If unset: ssl.keystore.password.",
 		},
 		{
 			Name: "ssl.keystore.key", Type: Password, Unset: true,
-			Doc: "The private key itself, as PEM, in the place of a file.",
+			Doc: "The private key in PEM format, as an alternative to ssl.keystore.location.",
 		},
 		{
 			Name: "ssl.keystore.certificate.chain", Type: Password, Unset: true,
-			Doc: "The certificate for that key, with those between it and the authority, as PEM.",
+			Doc: "The certificate for ssl.keystore.key and its intermediate certificates, in PEM format.",
 		},
 		{
 			Name: "ssl.truststore.location", Type: String, Unset: true, Change: PerBroker,
-			Doc: "The file with the authorities that issue the certificates of clients and of other nodes: PEM, PKCS12 or JKS. It is read again as the other.",
+			Doc: "The trust store with the CAs that issue the certificates of clients and other nodes: PEM, PKCS12 or JKS. It " +
+				"is reloaded like the key store.",
 		},
 		{
 			Name: "ssl.truststore.password", Type: Password, Unset: true,
-			Doc: "The password of that file. JKS is read without it, too.",
+			Doc: "The password of the trust store. Optional for JKS.",
 		},
 		{
 			Name: "ssl.truststore.certificates", Type: Password, Unset: true,
-			Doc: "The authorities themselves, as PEM, in the place of a file.",
+			Doc: "The trusted CA certificates in PEM format, as an alternative to ssl.truststore.location.",
 		},
 		{
 			Name: "ssl.client.auth", Type: String, Default: "none", Limit: oneOf("required", "requested", "none"), Change: PerBroker,
-			Doc: "Whether clients must show a certificate. For a listener with SASL_SSL only the value for that listener counts.",
+			Doc: "Whether clients must present a certificate (mutual TLS). A SASL_SSL listener uses only its listener-specific value.",
 		},
 		{
 			Name: "ssl.principal.mapping.rules", Type: String, Default: "DEFAULT", Limit: notEmpty(Limit{}),
-			Doc: "How the subject of a client's certificate becomes the name of a user: RULE:pattern/replacement/, with L or U behind it for lower or upper case; the first rule that fits counts. " +
-				"DEFAULT is the whole subject, as Java writes it. Patterns that only Java can read are refused.",
+			Doc: "The rules that map the subject of a client certificate to a user name. Each is RULE:pattern/replacement/, " +
+				"optionally followed by L or U for lowercase or uppercase; the first matching rule applies. DEFAULT is the " +
+				"whole subject in Java's format. Patterns with Java-only syntax are rejected.",
 		},
 		{
 			Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Limit: notEmpty(Limit{}), Change: PerBroker,
-			Doc: "The versions of TLS that are served. There are no others.",
+			Doc: "The enabled TLS versions: TLSv1.2, TLSv1.3 or both. Older versions in the list are ignored.",
 		},
 		{
 			Name: "ssl.cipher.suites", Type: List, Unset: true, Empty: true, Limit: notEmpty(Limit{}), Change: PerBroker,
-			Doc: "The cipher suites that are allowed; without it those that Go considers safe. Those of TLS 1.3 are allowed together or not at all.",
+			Doc: "The enabled cipher suites. If unset: the suites that Go considers secure. List all TLS 1.3 suites or none.",
 		},
 		{
 			Name: "ssl.endpoint.identification.algorithm", Type: String, Unset: true, Default: "https", Change: PerBroker, emptyDisables: true,
-			Doc: "Whether this node compares the names in the certificates of other nodes with the addresses that it connects to: https, or empty for no.",
+			Doc: "Whether this node verifies the host names in the certificates of other nodes: https enables the " +
+				"verification, and an empty value disables it, also in an environment variable. Without it, any certificate " +
+				"from a trusted CA that is valid for servers and clients can act as a node on the Raft port.",
 		},
 		{
 			Name: "ssl.allow.dn.changes", Type: Boolean, Default: "false",
-			Doc: "Whether a certificate that takes the place of another one while the node runs may have another subject.",
+			Doc: "Whether a reloaded certificate may have a different subject than the one that it replaces.",
 		},
 		{
 			Name: "ssl.allow.san.changes", Type: Boolean, Default: "false",
-			Doc: "Whether such a certificate may lack alternative names that the one before had.",
+			Doc: "Whether a reloaded certificate may lack subject alternative names of the one that it replaces.",
 		},
 	}
 }
@@ -73,14 +78,15 @@ func nodeTLSProperties() []Property {
 	return []Property{
 		{
 			Name: "raft.ssl.optional", Type: Boolean, Own: true, Default: "false",
-			Doc: "Whether the Raft port, if it has TLS, still takes nodes without it, or without a certificate that proves who they are. This node then tries TLS first where it connects to others. " +
-				"For the time in which a cluster changes to TLS or back, and no longer: everybody who reaches the port is let in.",
+			Doc: "Whether a Raft port with TLS also accepts nodes without TLS or without a valid certificate. Outgoing " +
+				"connections try TLS first. Enable it only while a cluster migrates to or from TLS: anyone who can reach the " +
+				"port is accepted.",
 			field: func(s *Settings) any { return &s.RaftTLSOptional },
 		},
 		{
 			Name: "raft.new.nodes", Type: List, Own: true, Unset: true, Limit: notEmpty(checked("id@host,...", checkNewNode)), Change: ClusterWide,
-			Doc: "Nodes that may join a cluster whose Raft ports have TLS, or come back from another host: 4@broker-4. The host is the one in their certificate. " +
-				"Nodes that the cluster knows need no entry.",
+			Doc: "Nodes that may join a cluster with TLS on its Raft ports, or return from a different host, as in 4@broker-4. " +
+				"The host must match the node's certificate. Nodes that the cluster already knows need no entry.",
 			field: func(s *Settings) any { return &s.NewNodeList },
 		},
 	}

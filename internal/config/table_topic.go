@@ -16,62 +16,65 @@ func topicRecordProperties() []Property {
 	return []Property{
 		{
 			Name: "write.caching", Type: Boolean, Own: true, Synonyms: []string{"write.caching"},
-			Doc: "false: a write is acknowledged, and can be read, when it is on the disk. " +
-				"true: when it is in the system's cache; it is on the leader's disk within 256 KiB or 100 ms, on a follower's within 4 MiB or 100 ms, " +
-				"and lost if the power fails before.",
+			Doc: "With false, a write is acknowledged and readable once it is on disk. With true, that happens once it is in " +
+				"the page cache; it reaches the leader's disk within 256 KiB or 100 ms and a follower's within 4 MiB or 100 " +
+				"ms, and is lost if the power fails first.",
 			topic: func(t *Topic) any { return &t.WriteCaching }, from: func(s *Settings) any { return &s.WriteCaching },
 		},
 		{
 			Name: "produce.validation", Type: String, Own: true, Limit: oneOf("header", "records"), Synonyms: []string{"produce.validation"},
-			Doc: "What is checked of a produced batch. header: its header, length and CRC; a producer that compresses wrongly is found out by the consumers. " +
-				"records: as in Kafka every record too, for which the batch is decompressed, which costs more than all else that is done with it. " +
-				"Batches that are opened anyway (compaction, compression.type) are always checked in full.",
+			Doc: "How much of a produced batch is validated. header validates its header, length and CRC, so only consumers " +
+				"detect faulty compression. records also validates every record, as Kafka does; the decompression costs more " +
+				"than all other processing of the batch. Batches that are decompressed anyway (compaction, compression.type) " +
+				"are always validated in full.",
 			topic: func(t *Topic) any { return &t.ProduceValidation }, from: func(s *Settings) any { return &s.ProduceValidation },
 		},
 		{
 			Name: "max.message.bytes", Type: Int, Limit: atLeast(0), Synonyms: []string{"message.max.bytes"},
-			Doc:   "The largest record batch in bytes, as the producer compressed it.",
+			Doc:   "The maximum size of a record batch in bytes, after compression by the producer.",
 			topic: func(t *Topic) any { return &t.MaxMessageBytes }, from: func(s *Settings) any { return &s.MessageMaxBytes },
 		},
 		{
 			Name: "max.decompressed.message.bytes", Type: Int, Limit: atLeast(0), Synonyms: []string{"max.decompressed.message.bytes"},
-			Doc:   "The most bytes the records of a batch may have when they are decompressed, where the broker does that: see produce.validation. It is 32 MiB at most.",
+			Doc: "The maximum decompressed size of a batch in bytes, for batches that the broker decompresses (see " +
+				"produce.validation). Capped at 32 MiB.",
 			topic: func(t *Topic) any { return &t.MaxDecompressedBytes }, from: func(s *Settings) any { return &s.MaxDecompressedBytes },
 		},
 		{
 			Name: "compression.type", Type: String, Synonyms: []string{"compression.type"},
 			Limit: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-			Doc:   "How batches are compressed in the log; producer: as they came. A batch that comes otherwise is opened and compressed anew, which costs more than all else that is done with it.",
+			Doc: "The compression codec of batches in the log; producer keeps the producer's codec. A batch with another codec " +
+				"is recompressed, which costs more than all other processing of the batch.",
 			topic: func(t *Topic) any { return &t.CompressionType }, from: func(s *Settings) any { return &s.CompressionType },
 		},
 		{
 			Name: "compression.gzip.level", Type: Int, Limit: checkedLevel(-1, 1, 9), Synonyms: []string{"compression.gzip.level"},
-			Doc:   "The level of gzip where compression.type is gzip.",
+			Doc:   "The compression level if compression.type is gzip.",
 			topic: func(t *Topic) any { return &t.CompressionGzipLevel }, from: func(s *Settings) any { return &s.CompressionGzipLevel },
 		},
 		{
 			Name: "compression.lz4.level", Type: Int, Limit: between(1, 17), Synonyms: []string{"compression.lz4.level"},
-			Doc:   "The level of lz4 where compression.type is lz4.",
+			Doc:   "The compression level if compression.type is lz4.",
 			topic: func(t *Topic) any { return &t.CompressionLZ4Level }, from: func(s *Settings) any { return &s.CompressionLZ4Level },
 		},
 		{
 			Name: "compression.zstd.level", Type: Int, Limit: between(-131072, 22), Synonyms: []string{"compression.zstd.level"},
-			Doc:   "The level of zstd where compression.type is zstd.",
+			Doc:   "The compression level if compression.type is zstd.",
 			topic: func(t *Topic) any { return &t.CompressionZstdLevel }, from: func(s *Settings) any { return &s.CompressionZstdLevel },
 		},
 		{
 			Name: "message.timestamp.type", Type: String, Limit: oneOf("CreateTime", "LogAppendTime"), Synonyms: []string{"log.message.timestamp.type"},
-			Doc:   "Whether records keep their producer's timestamp or get the time of the append.",
+			Doc:   "Whether records keep the producer's timestamp (CreateTime) or get the broker's (LogAppendTime).",
 			topic: func(t *Topic) any { return &t.TimestampType }, from: func(s *Settings) any { return &s.LogTimestampType },
 		},
 		{
 			Name: "message.timestamp.before.max.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.message.timestamp.before.max.ms"},
-			Doc:   "How far before the broker's clock a record's timestamp may lie with CreateTime.",
+			Doc:   "With CreateTime, how far a record's timestamp may be behind the broker's clock.",
 			topic: func(t *Topic) any { return &t.TimestampBeforeMaxMillis }, from: func(s *Settings) any { return &s.LogTimestampBeforeMax },
 		},
 		{
 			Name: "message.timestamp.after.max.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.message.timestamp.after.max.ms"},
-			Doc:   "How far after the broker's clock a record's timestamp may lie with CreateTime.",
+			Doc:   "With CreateTime, how far a record's timestamp may be ahead of the broker's clock.",
 			topic: func(t *Topic) any { return &t.TimestampAfterMaxMillis }, from: func(s *Settings) any { return &s.LogTimestampAfterMax },
 		},
 		{
@@ -88,47 +91,48 @@ func topicSegmentProperties() []Property {
 	return []Property{
 		{
 			Name: "segment.bytes", Type: Int, Limit: atLeast(1 << 20), Synonyms: []string{"log.segment.bytes"},
-			Doc:   "The size in bytes at which a log goes on in a new segment file.",
+			Doc:   "The segment size in bytes at which a log rolls a new segment.",
 			topic: func(t *Topic) any { return &t.SegmentBytes }, from: func(s *Settings) any { return &s.LogSegmentBytes },
 		},
 		{
 			Name: "segment.ms", Type: Long, Limit: atLeast(1), Synonyms: []string{"log.roll.ms", "log.roll.hours"},
-			Doc:   "The age in milliseconds at which a log goes on in a new segment file.",
+			Doc:   "The segment age in milliseconds at which a log rolls a new segment.",
 			topic: func(t *Topic) any { return &t.SegmentMillis }, from: func(s *Settings) any { return &s.LogRollMillis },
 		},
 		{
 			Name: "segment.jitter.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.roll.jitter.ms", "log.roll.jitter.hours"},
-			Doc:   "How much, drawn at random, is taken off segment.ms, so that not all segments end at once.",
+			Doc:   "The maximum random jitter subtracted from segment.ms, so that segments do not all roll at the same time.",
 			topic: func(t *Topic) any { return &t.SegmentJitterMillis }, from: func(s *Settings) any { return &s.LogRollJitterMillis },
 		},
 		{
 			Name: "segment.index.bytes", Type: Int, Limit: atLeast(4), Synonyms: []string{"log.index.size.max.bytes"},
-			Doc:   "The size in bytes at which a segment's offset index is full, and the segment ends.",
+			Doc:   "The maximum size of a segment's offset index in bytes. The log rolls a new segment when the index is full.",
 			topic: func(t *Topic) any { return &t.SegmentIndexBytes }, from: func(s *Settings) any { return &s.LogIndexSizeMaxBytes },
 		},
 		{
 			Name: "index.interval.bytes", Type: Int, Limit: atLeast(0), Synonyms: []string{"log.index.interval.bytes"},
-			Doc:   "After how many bytes of records the offset index gets an entry.",
+			Doc:   "The number of bytes of records between entries of the offset index.",
 			topic: func(t *Topic) any { return &t.IndexIntervalBytes }, from: func(s *Settings) any { return &s.LogIndexIntervalBytes },
 		},
 		{
 			Name: "preallocate", Type: Boolean, Synonyms: []string{"log.preallocate"},
-			Doc:   "Whether the space of a segment is reserved when it is begun.",
+			Doc:   "Whether disk space is preallocated for a new segment.",
 			topic: func(t *Topic) any { return &t.Preallocate }, from: func(s *Settings) any { return &s.LogPreallocate },
 		},
 		{
 			Name: "flush.messages", Type: Long, Limit: atLeast(1), Synonyms: []string{"log.flush.interval.messages"},
-			Doc:   "With write.caching=true: after how many records of a partition they are flushed to the disk, if not sooner; 1 is the same as write.caching=false.",
+			Doc: "With write.caching=true, the maximum number of records appended to a partition between flushes. 1 is " +
+				"equivalent to write.caching=false.",
 			topic: func(t *Topic) any { return &t.FlushMessages }, from: func(s *Settings) any { return &s.LogFlushMessages },
 		},
 		{
 			Name: "flush.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"},
-			Doc:   "With write.caching=true: after how long records are flushed to the disk, if not sooner.",
+			Doc:   "With write.caching=true, the maximum time before records are flushed to disk.",
 			topic: func(t *Topic) any { return &t.FlushMillis }, from: func(s *Settings) any { return &s.LogFlushMillis },
 		},
 		{
 			Name: "file.delete.delay.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.segment.delete.delay.ms"},
-			Doc:   "How long the files of a deleted segment stay on the disk, for readers that are in the middle of them.",
+			Doc:   "How long the files of a deleted segment stay on disk, so that reads in progress can finish.",
 			topic: func(t *Topic) any { return &t.FileDeleteDelayMillis }, from: func(s *Settings) any { return &s.LogSegmentDeleteDelay },
 		},
 	}
@@ -139,37 +143,38 @@ func topicRetentionProperties() []Property {
 	return []Property{
 		{
 			Name: "cleanup.policy", Type: List, Limit: cleanupPolicy(), Synonyms: []string{"log.cleanup.policy"},
-			Doc:   "What becomes of old records: delete removes segments that retention lets go, compact all records of a key but the last; compact,delete does both.",
+			Doc: "The cleanup policy for old records: delete removes segments that exceed the retention limits, compact keeps " +
+				"only the latest record of each key, and compact,delete does both.",
 			topic: func(t *Topic) any { return &t.CleanupPolicy }, from: func(s *Settings) any { return &s.LogCleanupPolicy },
 		},
 		{
 			Name: "retention.ms", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
-			Doc:   "How long records are kept, in milliseconds; -1: for ever.",
+			Doc:   "The retention time in milliseconds; -1 means no limit.",
 			topic: func(t *Topic) any { return &t.RetentionMillis }, from: func(s *Settings) any { return &s.LogRetentionMillis },
 		},
 		{
 			Name: "retention.bytes", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.retention.bytes"},
-			Doc:   "How many bytes of a partition are kept; -1: no limit.",
+			Doc:   "The retention size of a partition in bytes; -1 means no limit.",
 			topic: func(t *Topic) any { return &t.RetentionBytes }, from: func(s *Settings) any { return &s.LogRetentionBytes },
 		},
 		{
 			Name: "delete.retention.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.cleaner.delete.retention.ms"},
-			Doc:   "How long compaction keeps the mark of a deleted key.",
+			Doc:   "How long compaction retains tombstones.",
 			topic: func(t *Topic) any { return &t.DeleteRetentionMillis }, from: func(s *Settings) any { return &s.CleanerDeleteRetention },
 		},
 		{
 			Name: "min.compaction.lag.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.cleaner.min.compaction.lag.ms"},
-			Doc:   "How long a record is safe from compaction.",
+			Doc:   "The minimum time that a record stays uncompacted.",
 			topic: func(t *Topic) any { return &t.MinCompactionLagMillis }, from: func(s *Settings) any { return &s.CleanerMinCompactionLag },
 		},
 		{
 			Name: "max.compaction.lag.ms", Type: Long, Limit: atLeast(1), Synonyms: []string{"log.cleaner.max.compaction.lag.ms"},
-			Doc:   "After how long a record is compacted at the latest.",
+			Doc:   "The maximum time before a record becomes due for compaction.",
 			topic: func(t *Topic) any { return &t.MaxCompactionLagMillis }, from: func(s *Settings) any { return &s.CleanerMaxCompactionLag },
 		},
 		{
 			Name: "min.cleanable.dirty.ratio", Type: Double, Limit: fraction(), Synonyms: []string{"log.cleaner.min.cleanable.ratio"},
-			Doc:   "How much of a log must be uncompacted before compaction takes it up.",
+			Doc:   "The minimum fraction of a log that must be uncompacted before the log is eligible for compaction.",
 			topic: func(t *Topic) any { return &t.MinCleanableDirtyRatio }, from: func(s *Settings) any { return &s.CleanerMinCleanableRatio },
 		},
 	}
@@ -180,68 +185,70 @@ func topicReplicaProperties() []Property {
 	return []Property{
 		{
 			Name: "follower.replication.throttled.replicas", Type: List, Limit: checked("* or partition:broker,...", checkThrottled),
-			Doc:   "The replicas that fetch no more than follower.replication.throttled.rate while they are not in sync, as partition:broker, or * for all.",
+			Doc:   "The followers that are throttled to follower.replication.throttled.rate while out of sync, as partition:broker, or * for all.",
 			topic: func(t *Topic) any { return &t.FollowerThrottledReplicas },
 		},
 		{
 			Name: "leader.replication.throttled.replicas", Type: List, Limit: checked("* or partition:broker,...", checkThrottled),
-			Doc:   "The leaders that send no more than leader.replication.throttled.rate to replicas that are not in sync, as partition:broker, or * for all.",
+			Doc: "The leaders that are throttled to leader.replication.throttled.rate when they send to out-of-sync replicas, " +
+				"as partition:broker, or * for all.",
 			topic: func(t *Topic) any { return &t.LeaderThrottledReplicas },
 		},
 		{
 			Name: "local.retention.bytes", Type: Long, Limit: atLeast(-2), Synonyms: []string{"log.local.retention.bytes"}, NoEffect: noTiering,
-			Doc:   "How many bytes of a tiered partition stay on the local disk; -2: as retention.bytes.",
+			Doc:   "The local retention size of a tiered partition in bytes; -2 means retention.bytes.",
 			topic: func(t *Topic) any { return &t.LocalRetentionBytes }, from: func(s *Settings) any { return &s.LocalRetentionBytes },
 		},
 		{
 			Name: "local.retention.ms", Type: Long, Limit: atLeast(-2), Synonyms: []string{"log.local.retention.ms"}, NoEffect: noTiering,
-			Doc:   "How long records of a tiered topic stay on the local disk; -2: as retention.ms.",
+			Doc:   "The local retention time of a tiered topic; -2 means retention.ms.",
 			topic: func(t *Topic) any { return &t.LocalRetentionMillis }, from: func(s *Settings) any { return &s.LocalRetentionMillis },
 		},
 		{
 			Name: "min.insync.replicas", Type: Int, Limit: atLeast(1), Synonyms: []string{"min.insync.replicas"},
-			Doc:   "How many replicas must be in sync for a write with acks=all; all of them where there are fewer. Without it: 2 where the topic has 3 replicas or more, else 1.",
+			Doc: "The minimum ISR size for a write with acks=all, capped at the replication factor. If unset: 2 if the topic " +
+				"has 3 or more replicas, otherwise 1.",
 			topic: func(t *Topic) any { return &t.MinInsyncReplicas }, from: func(s *Settings) any { return &s.MinInsyncReplicas },
 		},
 		{
 			Name: "remote.copy.lag.bytes", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.remote.copy.lag.bytes"}, NoEffect: noTiering,
-			Doc:   "How many bytes of a tiered partition wait before they are copied.",
+			Doc:   "The number of bytes that a tiered partition accumulates before they are copied to remote storage.",
 			topic: func(t *Topic) any { return &t.RemoteCopyLagBytes }, from: func(s *Settings) any { return &s.RemoteCopyLagBytes },
 		},
 		{
 			Name: "remote.copy.lag.ms", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.remote.copy.lag.ms"}, NoEffect: noTiering,
-			Doc:   "How long a finished segment of a tiered topic waits before it is copied.",
+			Doc:   "The delay before a closed segment of a tiered topic is copied to remote storage.",
 			topic: func(t *Topic) any { return &t.RemoteCopyLagMillis }, from: func(s *Settings) any { return &s.RemoteCopyLagMillis },
 		},
 		{
 			Name: "remote.log.copy.disable", Type: Boolean, Default: "false", NoEffect: noTiering,
-			Doc:   "Whether a tiered topic copies no more segments.",
+			Doc:   "Whether a tiered topic stops copying segments to remote storage.",
 			topic: func(t *Topic) any { return &t.RemoteLogCopyDisable },
 		},
 		{
 			Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", NoEffect: noTiering,
-			Doc:   "Whether the copies of a topic go when tiering is switched off for it.",
+			Doc:   "Whether a topic's remote segments are deleted when tiered storage is disabled for it.",
 			topic: func(t *Topic) any { return &t.RemoteLogDeleteDisabled },
 		},
 		{
 			Name: "remote.storage.enable", Type: Boolean, Default: "false",
-			Doc:   "Whether the topic is tiered. true is refused until tiered storage is there.",
+			Doc:   "Whether the topic uses tiered storage. true is rejected, because tiered storage is not implemented.",
 			topic: func(t *Topic) any { return &t.RemoteStorageEnable },
 		},
 		{
 			Name: "unclean.leader.election.enable", Type: Boolean, Synonyms: []string{"unclean.leader.election.enable"},
-			Doc:   "Whether a replica that is not in sync may become leader when no other is left, at the price of acknowledged records.",
+			Doc:   "Whether a replica outside the ISR may become leader when no other is available, which can lose acknowledged records.",
 			topic: func(t *Topic) any { return &t.UncleanLeaderElection }, from: func(s *Settings) any { return &s.UncleanLeaderElection },
 		},
 	}
 }
 
 func cleanupPolicy() Limit {
-	return Limit{Text: "delete, compact, both, or nothing to keep all", choices: []string{"delete", "compact"}, check: func(v any) error {
+	return Limit{Text: "delete, compact, both, or empty to keep everything", choices: []string{"delete", "compact"}, check: func(v any) error {
 		list, _ := v.([]string)
 		for _, p := range list {
 			if p != "delete" && p != "compact" {
-				return fmt.Errorf("must be delete, compact, both, or nothing to keep all, not %q", p)
+				return fmt.Errorf("must be delete, compact, both, or empty to keep everything, not %q", p)
 			}
 		}
 		return nil
@@ -252,7 +259,7 @@ func cleanupPolicy() Limit {
 func checkedLevel(special, low, high int64) Limit {
 	return Limit{Text: fmt.Sprintf("%d or [%d,...,%d]", special, low, high), check: func(v any) error {
 		if n, ok := v.(int64); ok && n != special && (n < low || n > high) {
-			return fmt.Errorf("must be %d or lie between %d and %d", special, low, high)
+			return fmt.Errorf("must be %d or between %d and %d", special, low, high)
 		}
 		return nil
 	}}

@@ -23,10 +23,10 @@ func CheckTopicConfig(name, value string) error {
 		return &Error{Name: name, Value: value, Why: err.Error()}
 	}
 	if name == "remote.storage.enable" && v.(bool) {
-		return &Error{Name: name, Value: value, Why: "tiered storage is not there yet", Hint: "leave remote.storage.enable out"}
+		return &Error{Name: name, Value: value, Why: "tiered storage is not implemented", Hint: "remove remote.storage.enable"}
 	}
 	if list, _ := v.([]string); len(list) > 1 && slices.Contains(list, "*") { // not in its Limit: a list that is stored must stay readable
-		return &Error{Name: name, Value: value, Why: "names replicas beside *, which stands for all", Hint: "give * alone, or leave it out"}
+		return &Error{Name: name, Value: value, Why: "combines * with individual replicas", Hint: "use either * or a list of replicas"}
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func checkTopicTogether(configs map[string]string) error {
 	low, haveLow := configs["min.compaction.lag.ms"]
 	high, haveHigh := configs["max.compaction.lag.ms"]
 	if haveLow && haveHigh && wholeNumber(low) > wholeNumber(high) {
-		return &Error{Name: "min.compaction.lag.ms", Value: low, Why: "exceeds max.compaction.lag.ms=" + high, Hint: "lower the one or raise the other"}
+		return &Error{Name: "min.compaction.lag.ms", Value: low, Why: "exceeds max.compaction.lag.ms=" + high, Hint: "lower the minimum or raise the maximum"}
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func copyField(to, from any) {
 
 // removedTopicConfigs has hints for properties that Kafka no longer has.
 var removedTopicConfigs = map[string]string{
-	"message.format.version":              "Kafka removed it in 4.0: every batch has format 2; leave it out",
-	"message.downconversion.enable":       "Kafka removed it in 4.0: batches are never converted; leave it out",
-	"message.timestamp.difference.max.ms": "Kafka removed it in 4.0: use message.timestamp.before.max.ms and message.timestamp.after.max.ms",
+	"message.format.version":              "Kafka dropped it in 4.0, and every batch uses format 2; remove it",
+	"message.downconversion.enable":       "Kafka dropped it in 4.0, and batches are never converted; remove it",
+	"message.timestamp.difference.max.ms": "Kafka dropped it in 4.0; use message.timestamp.before.max.ms and message.timestamp.after.max.ms",
 }

@@ -28,7 +28,7 @@ func ParseInitialUsers(text string) (users []InitialUser, err error) {
 	for text = strings.Trim(text, " \t\r\n,;"); text != ""; text = strings.Trim(text, " \t\r\n,;") {
 		mechanism, rest, ok := strings.Cut(text, "=[")
 		if !ok || !slices.Contains(scramMechanisms, mechanism) {
-			return nil, fmt.Errorf("user %d does not begin with SCRAM-SHA-256=[ or SCRAM-SHA-512=[", len(users)+1)
+			return nil, fmt.Errorf("user %d does not start with SCRAM-SHA-256=[ or SCRAM-SHA-512=[", len(users)+1)
 		}
 		fields, rest, err := userFields(rest)
 		if err == nil {
@@ -49,7 +49,7 @@ func userFields(text string) (fields map[string]string, rest string, err error) 
 	for {
 		name, after, ok := strings.Cut(text, "=")
 		if !ok || strings.ContainsAny(name, ",]") {
-			return nil, "", errors.New("it is not made of name=value, separated by commas, with a ] at the end")
+			return nil, "", errors.New("expected name=value fields, separated by commas and followed by ]")
 		}
 		value, end := "", 0
 		if strings.HasPrefix(after, `"`) && strings.Contains(after[1:], `"`) {
@@ -58,7 +58,7 @@ func userFields(text string) (fields map[string]string, rest string, err error) 
 			value, after = after[:end], after[end:]
 		}
 		if _, twice := fields[name]; twice || after == "" || after[0] != ',' && after[0] != ']' {
-			return nil, "", errors.New("a field is there twice, or the ] at the end is missing")
+			return nil, "", errors.New("a field is repeated, or the closing ] is missing")
 		}
 		fields[strings.TrimSpace(name)] = value
 		if after[0] == ']' {
@@ -81,22 +81,22 @@ func newInitialUser(mechanism string, fields map[string]string) (u InitialUser, 
 			var n int
 			n, err = strconv.Atoi(value)
 			if u.Iterations = int32(n); err == nil && (n < 4096 || n > 16384) {
-				return u, errors.New("iterations must lie between 4096 and 16384")
+				return u, errors.New("iterations must be between 4096 and 16384")
 			}
 		default:
-			return u, errors.New("there are name, password, iterations, salt and saltedpassword, and no other fields")
+			return u, errors.New("unknown field; use name, password, iterations, salt and saltedpassword")
 		}
 		if err != nil {
-			return u, fmt.Errorf("the value of %s cannot be read", name)
+			return u, fmt.Errorf("invalid value for %s", name)
 		}
 	}
 	switch {
 	case u.Name == "":
 		return u, errors.New("the name is missing")
 	case (u.Password == "") == (u.SaltedPassword == nil):
-		return u, errors.New("either password or saltedpassword is needed")
+		return u, errors.New("exactly one of password and saltedpassword is required")
 	case u.SaltedPassword != nil && len(u.Salt) == 0:
-		return u, errors.New("saltedpassword needs its salt")
+		return u, errors.New("saltedpassword requires salt")
 	}
 	return u, nil
 }

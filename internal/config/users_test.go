@@ -24,17 +24,17 @@ func TestParseInitialUsers(t *testing.T) {
 		}
 	}
 	for text, why := range map[string]string{
-		"admin:secret": "user 1 does not begin",
-		"SCRAM-SHA-256=[name=a,password=b] SCRAM-SHA-1=[name=a,password=secret]": "user 2 does not begin",
-		"SCRAM-SHA-256=[name=a,password=secret":                                  "] at the end",
-		"SCRAM-SHA-256=[name=a,secret]":                                          "made of name=value",
-		"SCRAM-SHA-256=[name=a,password=secret,password=secret]":                 "twice",
-		"SCRAM-SHA-256=[name=a]":                                                 "either password",
+		"admin:secret": "user 1 does not start",
+		"SCRAM-SHA-256=[name=a,password=b] SCRAM-SHA-1=[name=a,password=secret]": "user 2 does not start",
+		"SCRAM-SHA-256=[name=a,password=secret":                                  "closing ]",
+		"SCRAM-SHA-256=[name=a,secret]":                                          "expected name=value",
+		"SCRAM-SHA-256=[name=a,password=secret,password=secret]":                 "repeated",
+		"SCRAM-SHA-256=[name=a]":                                                 "exactly one of password",
 		"SCRAM-SHA-256=[password=secret]":                                        "name is missing",
 		"SCRAM-SHA-256=[name=a,password=secret,iterations=1]":                    "between 4096",
-		"SCRAM-SHA-256=[name=a,password=secret,iterations=secret]":               "value of iterations",
-		"SCRAM-SHA-256=[name=a,saltedpassword=AAAA]":                             "needs its salt",
-		"SCRAM-SHA-256=[name=a,password=secret,role=admin]":                      "no other fields",
+		"SCRAM-SHA-256=[name=a,password=secret,iterations=secret]":               "value for iterations",
+		"SCRAM-SHA-256=[name=a,saltedpassword=AAAA]":                             "requires salt",
+		"SCRAM-SHA-256=[name=a,password=secret,role=admin]":                      "unknown field",
 	} {
 		if _, err := ParseInitialUsers(text); err == nil || !strings.Contains(err.Error(), why) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v, want %s", text, err, why)

@@ -123,13 +123,13 @@ func TestTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		for value, want := range map[string]string{
-			large:                          "it has more than 2 MiB",
-			os.DevNull:                     "it is no file but a pipe, a socket or a device",
+			large:                          "larger than 2 MiB",
+			os.DevNull:                     "not a regular file",
 			filepath.Join(dir, "none.pem"): "the listener SSL could not go on: ssl.keystore.location: cannot be read: no such file or directory",
-			write(t, filepath.Join(dir, "other.pem"), stranger.Server("other").Key): "holds no private key",
+			write(t, filepath.Join(dir, "other.pem"), stranger.Server("other").Key): "contains no private key",
 		} {
 			err := liveConfigs{n.live, n}.CheckBroker(config.Dynamic{Broker: map[string]string{location: value}})
-			if err == nil || !strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "none of its certificates") {
+			if err == nil || !strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "no certificate matches") {
 				t.Errorf("%s: %v, want %s", value, err, want)
 			}
 		}
@@ -241,13 +241,13 @@ func TestMistakesWithCertificates(t *testing.T) {
 		pairs []string
 		want  string
 	}{
-		{nil, "ssl.keystore.location: is missing: a listener with TLS needs a key and its certificate (listener SSL); set it to a file in PEM, PKCS12 or JKS"},
-		{[]string{"ssl.keystore.location", dir + "/none"}, "-o ssl.keystore.location=" + dir + "/none: cannot be read: no such file or directory; give a file that the user of this process may read"},
+		{nil, "ssl.keystore.location: is missing: a TLS listener requires a private key and certificate (listener SSL); set it to a PEM, PKCS12 or JKS file"},
+		{[]string{"ssl.keystore.location", dir + "/none"}, "-o ssl.keystore.location=" + dir + "/none: cannot be read: no such file or directory; use a file that this process has permission to read"},
 		{
 			[]string{"ssl.keystore.location", keys, "listener.name.ssl.ssl.client.auth", "required"},
-			"ssl.truststore.location: is missing: ssl.client.auth=required needs the authority that issues the certificates of clients and nodes (listener SSL); set it to a file in PEM, PKCS12 or JKS",
+			"ssl.truststore.location: is missing: ssl.client.auth=required requires the CA that issues client and node certificates (listener SSL); set it to a PEM, PKCS12 or JKS file",
 		},
-		{[]string{"ssl.keystore.location", keys, "ssl.principal.mapping.rules", "RULE:(?!x)/y/"}, `-o ssl.principal.mapping.rules=RULE:(?!x)/y/: the pattern "(?!x)" cannot be used here: error parsing regexp: invalid or unsupported Perl syntax: ` + "`(?!`"},
+		{[]string{"ssl.keystore.location", keys, "ssl.principal.mapping.rules", "RULE:(?!x)/y/"}, `-o ssl.principal.mapping.rules=RULE:(?!x)/y/: unsupported pattern "(?!x)": error parsing regexp: invalid or unsupported Perl syntax: ` + "`(?!`"},
 	} {
 		err := Run(context.Background(), settings(t, append([]string{"kafka.port", "", "listeners", "SSL://127.0.0.1:0"}, tt.pairs...)...), Env{})
 		var mistake *config.Error

@@ -92,7 +92,7 @@ func TestHungDisk(t *testing.T) {
 				defer hang(w.n, c.ops)()
 				c.ask(t, w)
 				time.Sleep(7*time.Second - time.Since(began))
-				wantProbes(t, w.n, cluster, "[-] disk failed: the disk hangs: ")
+				wantProbes(t, w.n, cluster, "[-] disk failed: disk stalled: ")
 				select {
 				case <-w.n.Ended():
 				case <-time.After(diskStall - time.Since(began)):

@@ -70,7 +70,7 @@ User:billing   ALLOW        READ        GROUP      billing   LITERAL   *
 		{"create --allow a --group a --operation write", 2, "--operation write: nothing needs it on a group; there are read, describe, delete, describe-configs, alter-configs"},
 		{"create --allow a --topic a-* --operation read", 2, "--topic a-*: '*' stands alone, for all; give --prefix and the begin of the names without it"},
 		{"create --deny a --topic a --operation read --host localhost", 2, "--host localhost: names are not looked up, so it would match nobody"},
-		{"create --allow a --topic a --operation read --host x/99", 2, `the host "x/99" is no network: write it as 10.0.0.0/8`},
+		{"create --allow a --topic a --operation read --host x/99", 2, `host "x/99" is not a valid network; use CIDR notation, as in 10.0.0.0/8`},
 		{"create --allow a --topic a --consumer", 2, "--consumer needs --topic and --group"},
 		{"create --allow a --topic a --group b --producer", 2, "--producer and --consumer say nothing about a group"},
 		{"create --deny a --topic a --producer", 2, "leave out --deny"},

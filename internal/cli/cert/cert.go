@@ -1,5 +1,5 @@
-// Package cert has the commands that make certificates for a cluster and its users, and show what is in key and trust stores. A secured
-// cluster needs no other tool for them.
+// Package cert implements the commands that create a CA and certificates for nodes and users, and that show the
+// contents of key stores and trust stores. Securing a cluster needs no other certificate tool.
 package cert
 
 import (
@@ -42,23 +42,23 @@ type maker struct {
 func Command(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert",
-		Short: "Make and show certificates",
-		Long: "Makes an authority, and certificates that it signs for nodes and users; shows what is in a key or trust store. Nodes and Kafka's\n" +
-			"clients take the files as they are, in ssl.keystore.location and ssl.truststore.location.",
+		Short: "Create and inspect TLS certificates",
+		Long: "Creates a certificate authority (CA), issues certificates for nodes and users, and shows the contents of key stores\n" +
+			"and trust stores. Nodes and Kafka clients use the files directly as ssl.keystore.location and ssl.truststore.location.",
 	}
 	return command.WithSubcommands(cmd, ca(g), node(g), client(g), show(g))
 }
 
 func (m *maker) flags(cmd *cobra.Command, days int) {
-	command.TextVar(cmd.Flags(), &m.dir, "dir", "", "dir", "folder of the files (default: this one)")
-	cmd.Flags().IntVar(&m.days, "days", days, "how long the certificate is valid")
+	command.TextVar(cmd.Flags(), &m.dir, "dir", "", "dir", "directory for the files (default: the current directory)")
+	cmd.Flags().IntVar(&m.days, "days", days, "validity period of the certificate in days")
 }
 
 // period returns when a certificate that is made now begins and ends.
 func (m *maker) period() (from, until time.Time, err error) {
 	const most = 100 * 365
 	if m.days < 1 || m.days > most {
-		return from, until, command.Usagef("--days %d: must lie between 1 and %d", m.days, most)
+		return from, until, command.Usagef("--days %d: must be between 1 and %d", m.days, most)
 	}
 	now := time.Now().Truncate(time.Second)
 	return now.Add(-early), now.Add(time.Duration(m.days) * day), nil
@@ -70,9 +70,9 @@ func ca(g *command.Globals) *cobra.Command {
 	m := &maker{Globals: g}
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Make an authority that signs certificates",
-		Long: "Writes ca.pem, the certificate that nodes and clients trust (ssl.truststore.location), and ca.key, the key that signs others. Who has\n" +
-			"ca.key can be any node and any user: it is needed by 'cert node' and 'cert client' only, on no node.",
+		Short: "Create a certificate authority (CA)",
+		Long: "Writes ca.pem, the CA certificate that nodes and clients trust (ssl.truststore.location), and ca.key, its private key.\n" +
+			"Anyone with ca.key can impersonate any node or user. Only 'cert node' and 'cert client' need it; keep it off the nodes.",
 		Example: "  chronik-server cert ca",
 		Args:    command.NoArgs,
 	}
@@ -94,7 +94,7 @@ func ca(g *command.Globals) *cobra.Command {
 		}
 		for _, name := range []string{caFile, caKeyFile} {
 			if _, err := os.Lstat(m.path(name)); !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s is there already, and no certificate that it has signed would be valid without it; take another --dir for another authority", m.path(name))
+				return fmt.Errorf("%s already exists, and replacing it would invalidate the certificates that it has signed; use another --dir for a new CA", m.path(name))
 			}
 		}
 		if err := create(m.path(caKeyFile), key, 0o600); err != nil {
@@ -103,7 +103,7 @@ func ca(g *command.Globals) *cobra.Command {
 		if err := create(m.path(caFile), issued.CertificatePEM(), 0o644); err != nil {
 			return err
 		}
-		return m.wrote(caFile, issued.Certificate, "the certificate to trust; its key is in "+m.path(caKeyFile)+", keep it safe")
+		return m.wrote(caFile, issued.Certificate, "CA certificate; keep its private key "+m.path(caKeyFile)+" secret")
 	}
 	return cmd
 }
@@ -120,28 +120,28 @@ func node(g *command.Globals) *cobra.Command {
 	var hosts []string
 	cmd := &cobra.Command{
 		Use:   "node --id N --host HOST,...",
-		Short: "Make a node's key and certificate",
-		Long: "Writes node-N.pem, a private key with its certificate, for ssl.keystore.location of the node with that id. The hosts are the names and\n" +
-			"addresses by which clients and other nodes reach it: those in advertised.listeners and in the peers of others.\n\n" +
-			"With --replace the file is written anew, for the same hosts unless others are named. A running node takes it within ten seconds.",
+		Short: "Create a key and certificate for a node",
+		Long: "Writes node-N.pem, a private key and certificate to use as ssl.keystore.location on node N. List every host name and\n" +
+			"IP address at which clients and other nodes reach the node, as in advertised.listeners and in the peers of other nodes.\n\n" +
+			"--replace renews the file, for the same hosts unless --host is set. A running node reloads it within ten seconds.",
 		Example: "  chronik-server cert node --id 2 --host broker-2.example.org,10.0.0.2\n" +
 			"  chronik-server cert node --id 2 --replace",
 		Args: command.NoArgs,
 	}
 	m.flags(cmd, 365)
-	cmd.Flags().Int32Var(&id, "id", 0, "the node's id")
-	cmd.Flags().StringSliceVar(&hosts, "host", nil, "names and addresses of the node, separated by commas")
-	cmd.Flags().BoolVar(&m.replace, "replace", false, "write the file anew if it is there")
+	cmd.Flags().Int32Var(&id, "id", 0, "id of the node")
+	cmd.Flags().StringSliceVar(&hosts, "host", nil, "host names and IP addresses of the node, separated by commas")
+	cmd.Flags().BoolVar(&m.replace, "replace", false, "overwrite the file if it exists")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		if id < 1 {
-			return command.Usagef("cert node needs --id with the node's id, a number from 1 on")
+			return command.Usagef("cert node requires --id with the node id (1 or higher)")
 		}
 		name := fmt.Sprintf("node-%d.pem", id)
 		if len(hosts) == 0 && m.replace {
 			hosts = m.hostsIn(name)
 		}
 		if len(hosts) == 0 {
-			return command.Usagef("cert node needs --host with the names and addresses by which clients and other nodes reach the node")
+			return command.Usagef("cert node requires --host with the host names and IP addresses at which clients and other nodes reach the node")
 		}
 		from, until, err := m.period()
 		if err != nil {
@@ -151,7 +151,7 @@ func node(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return command.Usagef("--host %v", err)
 		}
-		return m.issue(name, template, fmt.Sprintf("key and certificate of node %d, reached as %s", id, strings.Join(hosts, ", ")))
+		return m.issue(name, template, fmt.Sprintf("key and certificate of node %d for %s", id, strings.Join(hosts, ", ")))
 	}
 	return cmd
 }
@@ -173,28 +173,29 @@ func client(g *command.Globals) *cobra.Command {
 	m := &maker{Globals: g}
 	cmd := &cobra.Command{
 		Use:   "client NAME",
-		Short: "Make a user's key and certificate",
-		Long: "Writes NAME.pem, a private key with its certificate. Java's clients take it as ssl.keystore.location with ssl.keystore.type=PEM,\n" +
-			"librdkafka as both ssl.certificate.location and ssl.key.location. Where ssl.client.auth asks for one, the client is the user CN=NAME.",
+		Short: "Create a key and certificate for a user",
+		Long: "Writes NAME.pem, a private key and certificate for mutual TLS. Java clients use it as ssl.keystore.location with\n" +
+			"ssl.keystore.type=PEM, and librdkafka as both ssl.certificate.location and ssl.key.location. On a listener with\n" +
+			"ssl.client.auth, the client authenticates as the user CN=NAME.",
 		Example: "  chronik-server cert client billing",
-		Args:    command.RangeArgs(1, 1, "the name of the user"),
+		Args:    command.RangeArgs(1, 1, "a user name"),
 	}
 	m.flags(cmd, 365)
-	cmd.Flags().BoolVar(&m.replace, "replace", false, "write the file anew if it is there")
+	cmd.Flags().BoolVar(&m.replace, "replace", false, "overwrite the file if it exists")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		name := strings.TrimSpace(args[0])
 		switch file := strings.ToLower(name); {
 		case name == "" || len(name) > 64 || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || strings.ContainsRune(`/\:*?"<>|`, r) }) || strings.HasPrefix(name, "."):
-			return command.Usagef(`%q cannot be the name of a user with a file: take 1 to 64 characters, none of / \ : * ? " < > |, and no dot at the beginning`, args[0])
+			return command.Usagef(`invalid user name %q: it is also the file name, so use 1 to 64 characters, none of / \ : * ? " < > |, and no leading dot`, args[0])
 		case file == "ca" || strings.HasPrefix(file, "node-"):
-			return command.Usagef("%q is the name of a file for the authority or a node; take another one for the user", args[0])
+			return command.Usagef("%q is reserved for the files of the CA and the nodes; use another user name", args[0])
 		}
 		from, until, err := m.period()
 		if err != nil {
 			return err
 		}
 		template := authority.User(name, from, until)
-		return m.issue(name+".pem", template, "key and certificate of the user CN="+name)
+		return m.issue(name+".pem", template, "key and certificate of user CN="+name)
 	}
 	return cmd
 }
@@ -232,7 +233,7 @@ func (m *maker) authority() (by authority.Issued, chain []byte, err error) {
 	for _, name := range []string{caFile, caKeyFile} {
 		content, err := os.ReadFile(m.path(name))
 		if errors.Is(err, fs.ErrNotExist) {
-			return by, nil, fmt.Errorf("%s is not there: make an authority with 'chronik-server cert ca', or name its folder with --dir", m.path(name))
+			return by, nil, fmt.Errorf("%s does not exist; create a CA with 'chronik-server cert ca', or set its directory with --dir", m.path(name))
 		}
 		if err != nil {
 			return by, nil, err
@@ -246,9 +247,9 @@ func (m *maker) authority() (by authority.Issued, chain []byte, err error) {
 	by = authority.Issued{Certificate: pair.Leaf, Key: pair.PrivateKey.(crypto.Signer)}
 	switch {
 	case !by.Certificate.IsCA:
-		return by, nil, fmt.Errorf("%s is the key of a certificate that is no authority's, so it cannot sign others", m.path(caKeyFile))
+		return by, nil, fmt.Errorf("%s does not belong to a CA certificate and cannot sign certificates", m.path(caKeyFile))
 	case time.Now().After(by.Certificate.NotAfter):
-		return by, nil, fmt.Errorf("%s has expired: make another authority, and add its certificate to every trust store before its first use", m.path(caFile))
+		return by, nil, fmt.Errorf("%s has expired; create a new CA, and add its certificate to every trust store before you use it", m.path(caFile))
 	}
 	for _, der := range pair.Certificate {
 		if c, err := x509.ParseCertificate(der); err == nil && !authority.SelfSigned(c) {

@@ -90,8 +90,8 @@ func TestShowWithAPassword(t *testing.T) {
 		}
 	}
 	for password, want := range map[string]string{
-		"":      filepath.Join(dir, "store.p12") + " has a password: give --password-file",
-		"wrong": filepath.Join(dir, "store.p12") + ": the password is missing or wrong",
+		"":      filepath.Join(dir, "store.p12") + " is password-protected; set --password-file",
+		"wrong": filepath.Join(dir, "store.p12") + ": the password is missing or incorrect",
 		"right": "",
 	} {
 		var out bytes.Buffer
@@ -121,7 +121,7 @@ func TestShowAKeyAlone(t *testing.T) {
 	cmd := Command(&command.Globals{Env: &command.Env{Out: io.Discard}})
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	cmd.SetArgs([]string{"show", path})
-	if err := cmd.Execute(); err == nil || err.Error() != path+": holds no certificate" {
+	if err := cmd.Execute(); err == nil || err.Error() != path+": contains no certificate" {
 		t.Errorf("cert show of a key: %v", err)
 	}
 }

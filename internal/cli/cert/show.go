@@ -40,15 +40,15 @@ func show(g *command.Globals) *cobra.Command {
 	var format, passwordFile string
 	cmd := &cobra.Command{
 		Use:   "show FILE...",
-		Short: "Show the certificates in key and trust stores",
-		Long: "Shows each certificate in files of PEM, PKCS12 or JKS: for whom it is, what for, and when it ends. The user is what a node makes of\n" +
-			"the subject by ssl.principal.mapping.rules, which come from --config, -o or the environment as for a node.",
+		Short: "Show the certificates in key stores and trust stores",
+		Long: "Shows the subject, hosts, usage and expiration of each certificate in PEM, PKCS12 or JKS files. The user is the result\n" +
+			"of ssl.principal.mapping.rules, which is read from --config, -o or the environment, as on a node.",
 		Example: "  chronik-server cert show node-2.pem ca.pem\n" +
 			"  chronik-server cert show keystore.p12 --password-file password.txt",
 		Args: command.RangeArgs(1, 0, "a file"),
 	}
 	command.FormatVar(cmd.Flags(), &format)
-	command.TextVar(cmd.Flags(), &passwordFile, "password-file", "", "file", "the first line of this file is the password of the stores")
+	command.TextVar(cmd.Flags(), &passwordFile, "password-file", "", "file", "file whose first line is the password of the stores")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if err := command.Filled(cmd, "password-file"); err != nil {
 			return err
@@ -70,9 +70,9 @@ func show(g *command.Globals) *cobra.Command {
 			entries, err := certs.Entries(store, password)
 			if errors.Is(err, certs.ErrPassword) && password == "" {
 				if !g.AtTerminal() {
-					return command.Usagef("%s has a password: give --password-file", file)
+					return command.Usagef("%s is password-protected; set --password-file", file)
 				}
-				if password, err = g.AskSecret(cmd.Context(), "password of "+file+": "); err != nil {
+				if password, err = g.AskSecret(cmd.Context(), "password for "+file+": "); err != nil {
 					return err
 				}
 				entries, err = certs.Entries(store, password)
@@ -81,7 +81,7 @@ func show(g *command.Globals) *cobra.Command {
 				return fmt.Errorf("%s: %w", file, err)
 			}
 			if len(entries) == 0 {
-				return fmt.Errorf("%s: holds no certificate", file)
+				return fmt.Errorf("%s: contains no certificate", file)
 			}
 			for _, e := range entries {
 				list = append(list, describe(file, e, rules))
@@ -101,7 +101,7 @@ func mappingRules(g *command.Globals, cmd *cobra.Command) (certs.Rules, error) {
 	const property = "ssl.principal.mapping.rules"
 	cfg, err := g.Load(cmd, config.ByPeers)
 	if err != nil {
-		fmt.Fprintf(g.Err, "chronik-server: users are shown without %s, for the configuration cannot be used: %s\n", property, command.OneLine(err))
+		fmt.Fprintf(g.Err, "chronik-server: ignoring %s because the configuration is invalid: %s\n", property, command.OneLine(err))
 		return certs.ParseRules("DEFAULT")
 	}
 	rules, _ := cfg.Lookup(property)
@@ -177,7 +177,7 @@ func write(t *command.Table, list []shown) {
 		if !slices.Contains(s.Uses, "authority") {
 			user := s.User
 			if user == "" {
-				user = "none: no rule of ssl.principal.mapping.rules applies"
+				user = "none: no rule in ssl.principal.mapping.rules applies"
 			}
 			t.Row("  user", user)
 			t.Row("  hosts", command.OrDash(strings.Join(s.Hosts, ", ")))
@@ -190,7 +190,7 @@ func write(t *command.Table, list []shown) {
 		t.Row("  ends", ends(s))
 		key := s.Algorithm
 		if s.PrivateKey {
-			key += ", the private key is in the file"
+			key += ", private key included"
 		}
 		t.Row("  key", key)
 	}
@@ -200,9 +200,9 @@ func ends(s shown) string {
 	text := s.Ends.Format(time.DateTime) + " UTC"
 	switch left := time.Until(s.Ends); {
 	case left < 0:
-		return text + ", it has expired"
+		return text + ", expired"
 	case time.Now().Before(s.Begins):
-		return text + ", it is valid only from " + s.Begins.Format(time.DateTime) + " UTC on"
+		return text + ", not valid before " + s.Begins.Format(time.DateTime) + " UTC"
 	default:
 		return fmt.Sprintf("%s, in %s", text, command.Plural(int(left/day), "day"))
 	}

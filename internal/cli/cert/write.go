@@ -12,7 +12,7 @@ import (
 func create(path string, content []byte, mode fs.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s is there already; with --replace it is written anew", path)
+		return fmt.Errorf("%s already exists; use --replace to overwrite it", path)
 	}
 	if err != nil {
 		return err

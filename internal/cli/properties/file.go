@@ -39,7 +39,7 @@ func (p *Properties) File(from, name string, environ []string) error {
 	p.next(strings.HasPrefix(from, "-"))
 	content, err := read(name, text.ReadProperties)
 	if err != nil {
-		return &config.Error{Name: from, Value: config.Redacted(name), Why: "cannot be read: " + reason(err), Hint: "give a file with the properties of a Kafka client"}
+		return &config.Error{Name: from, Value: config.Redacted(name), Why: "cannot be read: " + reason(err), Hint: "use a Kafka client properties file"}
 	}
 	lines, err := text.Properties(content)
 	if at := (*text.LineError)(nil); errors.As(err, &at) {
@@ -61,7 +61,7 @@ func (p *Properties) File(from, name string, environ []string) error {
 			return noRevocationLists(place, key)
 		}
 		if hint := meant(key); hint != "" && concerns(key) && !elsewhere(key) {
-			return &config.Error{Place: place, Name: key, Why: "there is no such property of a client", Hint: hint}
+			return &config.Error{Place: place, Name: key, Why: "unknown client property", Hint: hint}
 		}
 	}
 	return nil

@@ -1,10 +1,11 @@
-// Package properties reads how a Kafka client connects and logs in, and makes a TLS configuration and the means of a login of it.
+// Package properties reads the connection and authentication properties of a Kafka client, and builds the TLS
+// configuration and SASL mechanisms that they describe.
 //
-// Properties have the names that they have in Kafka's clients, in librdkafka, or in rpk. They come from a file, the environment and the
-// command line, and the later ones go before the earlier ones. A client needs few of them, so the others of a file have no effect: files are
-// shared with programs.
+// It accepts the property names of the Java client, librdkafka and rpk. Values come from files, the environment and
+// the command line; a source that is read later overrides an earlier one. Unrelated properties in a file are ignored,
+// because such files are shared with applications.
 //
-// Errors name what was given and where. They never have a secret in them.
+// Errors name the property and where it was set. They never quote a secret.
 package properties
 
 import (
@@ -88,7 +89,7 @@ var others = []string{
 const revocationList = "ssl.crl.location"
 
 func noRevocationLists(place, name string) error {
-	return &config.Error{Place: place, Name: name, Why: "lists of revoked certificates are not checked", Hint: "leave it out"}
+	return &config.Error{Place: place, Name: name, Why: "certificate revocation lists are not supported", Hint: "remove it"}
 }
 
 // concerns reports whether a name is, or was meant to be, about the security of connections.
@@ -152,7 +153,7 @@ func (p *Properties) Options(flag string, options []string) error {
 	for _, option := range options {
 		name, text, ok := strings.Cut(option, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
-			return &config.Error{Why: flag + " needs key=value", Hint: "as in " + flag + " security.protocol=SSL"}
+			return &config.Error{Why: flag + " requires key=value", Hint: "as in " + flag + " security.protocol=SSL"}
 		}
 		if name == revocationList {
 			return noRevocationLists("", flag+" "+name)
@@ -162,7 +163,7 @@ func (p *Properties) Options(flag string, options []string) error {
 			continue
 		}
 		if of == nil {
-			return &config.Error{Name: flag + " " + config.ShownName(name), Why: "does not tell how to connect or log in", Hint: cmp.Or(meant(name), "security.protocol, ssl.ca.location, sasl.username and their like do")}
+			return &config.Error{Name: flag + " " + config.ShownName(name), Why: "is not a connection or authentication property", Hint: cmp.Or(meant(name), "use properties such as security.protocol, ssl.ca.location and sasl.username")}
 		}
 		if !of.secret {
 			text = config.Unquoted(text)
@@ -213,7 +214,7 @@ func (p *Properties) Environment(environ []string) error {
 				return err
 			}
 		case !config.IsVariable(given) && !config.IsServiceLink(given): // for a Service named chronik-client
-			e := &config.Error{Name: given, Why: "there is no such property of a client"}
+			e := &config.Error{Name: given, Why: "unknown client property"}
 			if near := config.Nearest(given, slices.Sorted(maps.Keys(names))); near != "" {
 				e.Hint = "did you mean " + near + "?"
 			}

@@ -47,10 +47,10 @@ func TestFile(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"acks=all\n\nsasl.mechanis=x": ":3: sasl.mechanis: there is no such property of a client; did you mean sasl.mechanism?",
-		"ssl.ca.locaton: x":           ":1: ssl.ca.locaton: there is no such property of a client; did you mean ssl.ca.location?",
-		`sasl.password=\u12`:          `:1: a \u needs four hexadecimal digits`,
-		"a\x00b":                      "cannot be read: it is not text in UTF-8; give a file with the properties of a Kafka client",
+		"acks=all\n\nsasl.mechanis=x": ":3: sasl.mechanis: unknown client property; did you mean sasl.mechanism?",
+		"ssl.ca.locaton: x":           ":1: ssl.ca.locaton: unknown client property; did you mean ssl.ca.location?",
+		`sasl.password=\u12`:          `:1: \u must be followed by four hexadecimal digits`,
+		"a\x00b":                      "cannot be read: not UTF-8 text; use a Kafka client properties file",
 		"sasl.login.refresh.window.factor=0.8\nssl.truststore.type=JKS\nkey.serializer=x": "",
 	} {
 		name := file(t, text)
@@ -161,7 +161,7 @@ func TestRevocationListsAreRefused(t *testing.T) {
 	const line = "ssl.crl.location=revoked.pem"
 	p := &Properties{}
 	for _, err := range []error{p.File("--command-config", file(t, line), nil), p.Options("-X", []string{line})} {
-		if err == nil || !strings.Contains(err.Error(), "lists of revoked certificates are not checked") {
+		if err == nil || !strings.Contains(err.Error(), "certificate revocation lists are not supported") {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -170,15 +170,15 @@ func TestRevocationListsAreRefused(t *testing.T) {
 // Each mistake names what was given and how to mend it, and no secret.
 func TestMistakes(t *testing.T) {
 	for options, want := range map[string]string{
-		"security.protocol=TLS":                "-X security.protocol=TLS: there is no such protocol; take PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+		"security.protocol=TLS":                "-X security.protocol=TLS: unknown protocol; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 		"tls.enabled=yes":                      "-X tls.enabled=yes: must be true or false",
-		"sasl.mechanism=AWS_MSK_IAM":           "-X sasl.mechanism=AWS_MSK_IAM: is not supported; take SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER",
-		"sasl.mechanism=PLAIN":                 "sasl.username: is missing: PLAIN needs a user; set it, or username in sasl.jaas.config",
+		"sasl.mechanism=AWS_MSK_IAM":           "-X sasl.mechanism=AWS_MSK_IAM: is not supported; use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER",
+		"sasl.mechanism=PLAIN":                 "sasl.username: is missing: PLAIN requires a user name; set it, or set username in sasl.jaas.config",
 		"sasl.jaas.config=secret":              "-X sasl.jaas.config: a login module consists of a class name, a flag such as required, options, and a semicolon",
 		"tls.ca=/none/ca.pem":                  "-X tls.ca=/none/ca.pem: cannot be read: no such file or directory",
 		"tls.cert=/none/a.pem tls.key=/none/b": "-X tls.cert=/none/a.pem: cannot be read: no such file or directory",
-		"sasl.mechanism=OAUTHBEARER":           "sasl.oauthbearer.token.endpoint.url: is missing: OAUTHBEARER needs a token",
-		"sasl.oauthbearer.token.endpoint.url=https://id.example.org/token sasl.username=a": "the id or the secret of this client is missing",
+		"sasl.mechanism=OAUTHBEARER":           "sasl.oauthbearer.token.endpoint.url: is missing: OAUTHBEARER requires a token",
+		"sasl.oauthbearer.token.endpoint.url=https://id.example.org/token sasl.username=a": "the client id or client secret is missing",
 		"user=a": "nobody to ask",
 	} {
 		p := &Properties{}
@@ -191,7 +191,7 @@ func TestMistakes(t *testing.T) {
 		}
 	}
 	for variable, want := range map[string]string{
-		"CHRONIK_CLIENT_SASL_USRNAME=x":                "CHRONIK_CLIENT_SASL_USRNAME: there is no such property of a client; did you mean CHRONIK_CLIENT_SASL_USERNAME?",
+		"CHRONIK_CLIENT_SASL_USRNAME=x":                "CHRONIK_CLIENT_SASL_USRNAME: unknown client property; did you mean CHRONIK_CLIENT_SASL_USERNAME?",
 		"CHRONIK_CLIENT_SASL_PASSWORD_FILE=/none":      "CHRONIK_CLIENT_SASL_PASSWORD_FILE=/none: cannot be read: no such file or directory",
 		"CHRONIK_CLIENT_QUOTA_CALLBACK_CLASS=a.b.C":    "<nil>", // a property of nodes
 		"CHRONIK_CLIENT_TLS_INSECURE_SKIP_VERIFY=true": "<nil>",
@@ -241,7 +241,7 @@ func TestClientCredentials(t *testing.T) {
 	if got, err := message("hush"); got != "n,,\x01auth=Bearer a.b.c\x01team=a\x01\x01" || err != nil || asked != 1 {
 		t.Errorf("%q, %v, asked %d times", got, err, asked)
 	}
-	if _, err := message("loud"); err == nil || !strings.Contains(err.Error(), "issues no token for this client: wrong secret; check its id, its secret and the scope") {
+	if _, err := message("loud"); err == nil || !strings.Contains(err.Error(), "rejected the token request: wrong secret; check the client id, client secret and scope") {
 		t.Error(err)
 	}
 }

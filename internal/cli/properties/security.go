@@ -59,7 +59,7 @@ func (p *Properties) Security(ask func(user string) (string, error)) (*Security,
 		return s, err
 	}
 	if a.user == "" {
-		return nil, p.wrong("sasl.username", "is missing: "+a.mechanisms[0]+" needs a user", "set it, or username in sasl.jaas.config")
+		return nil, p.wrong("sasl.username", "is missing: "+a.mechanisms[0]+" requires a user name", "set it, or set username in sasl.jaas.config")
 	}
 	if a.password == "" {
 		if a.password, err = ask(a.user); err != nil {
@@ -117,15 +117,15 @@ func (p *Properties) account() (*credentials, error) {
 	if text := p.get("sasl.jaas.config"); text != "" {
 		modules, err := jaas.Parse(text)
 		if err == nil && len(modules) != 1 {
-			err = errors.New("it has no login module, or several")
+			err = errors.New("must contain exactly one login module")
 		}
 		if err != nil {
-			return nil, p.wrong("sasl.jaas.config", err.Error(), `write it as org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="...";`)
+			return nil, p.wrong("sasl.jaas.config", err.Error(), `use the form org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="...";`)
 		}
 		o := modules[0].Options
 		class, a.options = modules[0].Class, o
 		if strings.EqualFold(o["tokenauth"], "true") {
-			return nil, p.wrong("sasl.jaas.config", "delegation tokens are not supported", "log in with a password")
+			return nil, p.wrong("sasl.jaas.config", "delegation tokens are not supported", "authenticate with a password")
 		}
 		a.user = cmp.Or(a.user, o["username"], o["clientId"])
 		if theirs := cmp.Or(o["password"], o["clientSecret"]); a.password == "" || theirs != "" && p.values[find("sasl.password")].source <= p.values[find("sasl.jaas.config")].source {
@@ -143,7 +143,7 @@ func (p *Properties) account() (*credentials, error) {
 	case slices.Contains([]string{byPlain, byScram256, byScram512, byToken}, m):
 		a.mechanisms = []string{m}
 	case m != "":
-		return nil, p.wrong("sasl.mechanism", "is not supported", "take SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER")
+		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER")
 	case strings.HasSuffix(class, ".PlainLoginModule"):
 		a.mechanisms = []string{byPlain}
 	case strings.HasSuffix(class, ".OAuthBearerLoginModule"), p.has("sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id"):
@@ -162,7 +162,7 @@ func (p *Properties) protocol(a *credentials) (encrypted, login bool, err error)
 		return strings.HasSuffix(text, "SSL"), strings.HasPrefix(text, "SASL_"), nil
 	case "":
 	default:
-		return false, false, p.wrong("security.protocol", "there is no such protocol", "take PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+		return false, false, p.wrong("security.protocol", "unknown protocol", "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
 	}
 	login = a.user != "" || p.has("sasl.mechanism", "sasl.oauthbearer.token.endpoint.url")
 	switch text := strings.ToLower(p.get("tls.enabled")); text {
@@ -203,7 +203,7 @@ func (p *Properties) TLS() (*tls.Config, error) {
 		if name := p.get(one.property); name != "" {
 			content, err := ReadText(name)
 			if err != nil {
-				return nil, p.wrong(one.property, "cannot be read: "+reason(err), "give a file in PEM")
+				return nil, p.wrong(one.property, "cannot be read: "+reason(err), "use a PEM file")
 			}
 			*one.text = content
 		}

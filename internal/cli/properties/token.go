@@ -39,26 +39,26 @@ func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
 	at, err := url.Parse(p.get(endpoint))
 	switch {
 	case err != nil:
-		return nil, p.wrong(endpoint, "is no URL", "")
+		return nil, p.wrong(endpoint, "is not a URL", "")
 	case at.Scheme == "" && a.password != "":
 		token := strings.TrimPrefix(a.password, "token:") // which rpk wants before it
 		return login(func(context.Context) (string, error) { return token, nil }), nil
 	case at.Scheme == "":
-		return nil, p.wrong(endpoint, "is missing: OAUTHBEARER needs a token", "set it to the address of the identity provider or to file:///..., or sasl.password to a token")
+		return nil, p.wrong(endpoint, "is missing: OAUTHBEARER requires a token", "set it to the token endpoint of the identity provider or to a file:/// URL, or set sasl.password to a token")
 	case at.Scheme == "file":
 		return login(func(context.Context) (string, error) {
 			token, err := ReadText(at.Path)
 			if err != nil {
-				return "", p.wrong(endpoint, "cannot be read: "+reason(err), "give a file with a token")
+				return "", p.wrong(endpoint, "cannot be read: "+reason(err), "use a file that contains a token")
 			}
 			return strings.TrimSpace(token), nil
 		}), nil
 	case at.Scheme != "https" && at.Scheme != "http":
-		return nil, p.wrong(endpoint, "tokens come from https, http and file", "")
+		return nil, p.wrong(endpoint, "must be an https, http or file URL", "")
 	}
 	secret := cmp.Or(p.get("sasl.oauthbearer.client.credentials.client.secret"), a.password)
 	if a.user == "" || secret == "" {
-		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the id or the secret of this client is missing", "set clientId and clientSecret in sasl.jaas.config, or the properties with these names")
+		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing", "set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret")
 	}
 	c := clientcredentials.Config{ClientID: a.user, ClientSecret: secret, TokenURL: at.String(), Scopes: strings.Fields(a.scope)}
 	transport := certs.ProviderTransport{Options: a.options, ReadFile: readStore}
@@ -81,11 +81,11 @@ func (p *Properties) refused(at *url.URL, err error) error {
 	var r *oauth2.RetrieveError
 	if errors.As(err, &r) {
 		why := cmp.Or(r.ErrorDescription, r.ErrorCode, r.Response.Status)
-		return fmt.Errorf("%s issues no token for this client: %s; check its id, its secret and the scope", at.Host, why)
+		return fmt.Errorf("%s rejected the token request: %s; check the client id, client secret and scope", at.Host, why)
 	}
 	var u *url.Error
 	if errors.As(err, &u) {
 		err = u.Err
 	}
-	return fmt.Errorf("%s issues no token for this client: %w", at.Host, err)
+	return fmt.Errorf("cannot get a token from %s: %w", at.Host, err)
 }

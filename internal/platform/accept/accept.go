@@ -1,7 +1,7 @@
-// Package accept keeps a port in service when the system cannot accept a connection for a while, for lack of memory or of descriptors. The servers of
-// net/http and gRPC take most of these errors for the end of the port, and return.
+// Package accept keeps a port in service when accepting connections fails temporarily, for lack of memory or file
+// descriptors. The servers of net/http and gRPC treat most of these errors as fatal.
 //
-// A listener of Retry has no goroutine and no state but whether it is closed.
+// A listener returned by Retry has no goroutine, and its only state is whether it is closed.
 package accept
 
 import (
@@ -38,7 +38,7 @@ func (r *retrying) Accept() (net.Conn, error) {
 		if err == nil || errors.Is(err, net.ErrClosed) {
 			return c, err
 		}
-		r.log.Warn("cannot accept a connection, trying again", "address", r.Addr().String(), "error", err, "in", pause)
+		r.log.Warn("cannot accept connection; retrying", "address", r.Addr().String(), "error", err, "in", pause)
 		select {
 		case <-time.After(pause):
 		case <-r.closed:

@@ -1,7 +1,5 @@
-// Package clock is the wall clock. Durations never come from it: they are
-// measured with the monotonic clock of package time. What carries a wall-clock
-// time is a record's timestamp, retention, and the now of a metadata entry;
-// periodic work takes its phase from it.
+// Package clock provides the wall clock. It is used for record timestamps, retention, the time of a metadata entry,
+// and the phase of periodic work. Durations are never derived from it: they use the monotonic clock of package time.
 package clock
 
 import (

@@ -1,10 +1,10 @@
-// Package invariant holds assertions that cost nothing in a release build.
+// Package invariant provides assertions that cost nothing in a release build.
 //
 //   - Check is an assertion: with the build tag "invariant" (on in every test
-//     build of the Makefile) it panics, else the compiler drops it.
-//   - Sometimes counts that a situation has come up which tests have to reach.
+//     build of the Makefile) it panics on failure; otherwise it compiles to nothing.
+//   - Sometimes counts the occurrences of a situation that tests must reach.
 //
-// Guard costly arguments with Enabled:
+// Guard expensive arguments with Enabled:
 //
 //	if invariant.Enabled {
 //		invariant.Check(img.valid(), "partition-state", "leader %d not in ISR", p.Leader)

@@ -1,9 +1,9 @@
-// Package logging gives every part of a node a logger of its own whose level can be changed while it runs, as Kafka's
-// BROKER_LOGGER resources are: a named logger has the level that was set for it, else that of root. A Limiter holds back lines
-// that would otherwise fill the log.
+// Package logging gives each component of a node a named logger whose level can change at runtime, like Kafka's
+// BROKER_LOGGER resources. A logger without its own level inherits that of the root logger. A Limiter suppresses
+// repeated messages that would flood the log.
 //
-// State: Loggers has a table of names under a mutex (short sections) and a level each behind an atomic; a log line
-// reads only the level. Levels are not kept: a start begins with root's alone. The package starts no goroutine.
+// A mutex, held briefly, guards the table of loggers. Each level is atomic, so logging a message only reads the level.
+// Levels are not persisted: after a restart only the root level is set. The package starts no goroutine.
 package logging
 
 import (
@@ -23,9 +23,9 @@ const Root = "root"
 
 // What a change of a level can be refused for.
 var (
-	ErrUnknownLogger = errors.New("there is no such logger")
-	ErrUnknownLevel  = errors.New("there is no such level")
-	ErrRootLevel     = errors.New("the level of root cannot be taken away")
+	ErrUnknownLogger = errors.New("unknown logger")
+	ErrUnknownLevel  = errors.New("unknown log level")
+	ErrRootLevel     = errors.New("the level of the root logger cannot be deleted")
 )
 
 // levels are Kafka's names of levels, from the most that is logged to the least.
@@ -156,7 +156,7 @@ func (l *Loggers) find(logger, at string) (*level, slog.Level, error) {
 		}
 		known = append(known, c.name)
 	}
-	return nil, 0, fmt.Errorf("%w %q; it is one of %s", ErrUnknownLevel, at, strings.Join(known, ", "))
+	return nil, 0, fmt.Errorf("%w %q; use one of %s", ErrUnknownLevel, at, strings.Join(known, ", "))
 }
 
 func (l *Loggers) logger(name string) (*level, error) {
@@ -168,13 +168,13 @@ func (l *Loggers) logger(name string) (*level, error) {
 	if lv := l.named[name]; lv != nil {
 		return lv, nil
 	}
-	return nil, fmt.Errorf("%w %q; there are %s and %s", ErrUnknownLogger, name, Root, strings.Join(slices.Sorted(maps.Keys(l.named)), ", "))
+	return nil, fmt.Errorf("%w %q; the loggers are %s and %s", ErrUnknownLogger, name, Root, strings.Join(slices.Sorted(maps.Keys(l.named)), ", "))
 }
 
 // CheckReset tells why Reset would be refused.
 func (l *Loggers) CheckReset(logger string) error {
 	if logger == Root {
-		return fmt.Errorf("%w; set another one", ErrRootLevel)
+		return fmt.Errorf("%w; set a different level instead", ErrRootLevel)
 	}
 	_, err := l.logger(logger)
 	return err

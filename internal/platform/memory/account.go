@@ -1,10 +1,10 @@
-// Package memory counts the memory that clients can make the broker hold: read buffers, decoded requests, responses that are not
-// read, decompressed records. All of it is taken from one account, and waits if the account has none. So memory of one kind
-// cannot come on top of memory of another.
+// Package memory accounts for the memory that clients can make the broker hold: read buffers, decoded requests, unread
+// responses and decompressed records. All of it is reserved from one Account, and a reservation waits while the Account
+// is exhausted, so a single limit bounds the sum.
 //
 // # State and goroutines
 //
-// An Account is an atomic counter. Its mutex guards the queues of waiters and is held for short sections. The package starts no
+// An Account is an atomic counter. Its mutex guards the queues of waiters and is held briefly. The package starts no
 // goroutine.
 package memory
 

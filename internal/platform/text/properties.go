@@ -37,7 +37,7 @@ func ReadProperties(in io.Reader) (string, error) {
 	return string(letters), nil
 }
 
-var errNoText = errors.New("it is not text in UTF-8")
+var errNoText = errors.New("not UTF-8 text")
 
 func readSmall(in io.Reader) (string, error) {
 	content, err := io.ReadAll(io.LimitReader(NewReader(in), maxSmall+1))
@@ -45,7 +45,7 @@ func readSmall(in io.Reader) (string, error) {
 	case err != nil:
 		return "", err
 	case len(content) > maxSmall:
-		return "", errors.New("it has more than 1 MiB")
+		return "", errors.New("larger than 1 MiB")
 	case bytes.IndexByte(content, 0) >= 0:
 		return "", errNoText
 	}
@@ -149,7 +149,7 @@ func unescape(s string) (string, error) {
 		if s[i] == '\\' && i+1 < len(s) && s[i+1] == 'u' {
 			n, err := strconv.ParseUint(s[i+2:min(i+6, len(s))], 16, 16)
 			if err != nil || i+6 > len(s) {
-				return "", errors.New(`a \u needs four hexadecimal digits`)
+				return "", errors.New(`\u must be followed by four hexadecimal digits`)
 			}
 			units = append(units, uint16(n))
 			i += 5

@@ -1,7 +1,8 @@
-// Package text reads the text that people give in files and pipes, whatever system wrote it: UTF-8 with or without a
-// byte order mark, and UTF-16 with one, as Notepad, Excel and PowerShell save it.
+// Package text reads user-supplied text from files and pipes, whichever system wrote it: UTF-8 with or without a byte
+// order mark, UTF-16 with one (as Notepad, Excel and PowerShell save it), and lines that end in LF, CRLF or CR. It
+// also parses Java properties files.
 //
-// State: a reader belongs to one goroutine; the package starts none.
+// A reader is not safe for concurrent use. The package starts no goroutine.
 package text
 
 import (

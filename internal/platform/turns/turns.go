@@ -1,11 +1,13 @@
-// Package turns shares out the work that strangers can make a node do before it knows them: TLS handshakes, and the hashing of passwords.
+// Package turns schedules the CPU work that unauthenticated clients can cause, TLS handshakes and password hashing,
+// fairly across client addresses.
 //
-// So many of them are served at once. The others wait in a queue for their address, and the queues take turns: an address that asks for much waits for itself, and
-// delays others by one piece of work each time. A Limit bounds what an address has at a time.
+// A fixed number of tasks run concurrently. The rest wait in one queue per address, and the queues are served round
+// robin: a busy address mostly delays itself, and delays others by one task per round. A Limit caps what one address
+// holds at a time.
 //
 // # State and goroutines
 //
-// Turns and Limit each have a mutex that is held for short sections. The package starts no goroutine.
+// Turns and Limit each have a mutex that is held briefly. The package starts no goroutine.
 package turns
 
 import (
@@ -17,7 +19,7 @@ import (
 )
 
 // ErrCrowded: too many already wait who come from the same address.
-var ErrCrowded = errors.New("turns: too many from this address wait for a processor")
+var ErrCrowded = errors.New("turns: too many pending requests from this address")
 
 // maxWaiting bounds the queue of one address.
 const maxWaiting = 5000

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrCrashed is returned by every call on a Mem, and on its files, after Crash or Kill.
-var ErrCrashed = errors.New("vfs: the machine of this file system has crashed")
+var ErrCrashed = errors.New("vfs: simulated machine crash")
 
 // Mem is a file system in memory that can crash. It keeps the durable state apart
 // from the visible one: CrashClone returns the file system that a machine could

@@ -47,12 +47,12 @@ func programMappings() ([]addressRange, error) {
 		}
 		var m addressRange
 		if _, err := fmt.Sscanf(line, "%x-%x", &m.start, &m.end); err != nil {
-			return nil, fmt.Errorf("/proc/self/maps has the line %q: %w", line, err)
+			return nil, fmt.Errorf("unexpected line %q in /proc/self/maps: %w", line, err)
 		}
 		mappings = append(mappings, m)
 	}
 	if len(mappings) == 0 {
-		return nil, fmt.Errorf("/proc/self/maps does not name %s", program)
+		return nil, fmt.Errorf("/proc/self/maps does not list %s", program)
 	}
 	return mappings, nil
 }

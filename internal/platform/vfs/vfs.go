@@ -1,12 +1,10 @@
-// Package vfs is the way to all files: those of the operating system, a memory file
-// system that can crash, one that injects faults, and one that notices a disk that hangs.
+// Package vfs is the file system interface for all file access. Its implementations are the operating system, an
+// in-memory file system that simulates crashes, a fault injector, and a watchdog that detects disk stalls.
 //
-// A name is made durable in two steps, as POSIX demands: the file by Sync or
-// Datasync, its directory entry by SyncDir. An implementation may lose either
-// without the other at a crash, and the memory file system does.
+// As in POSIX, making a new file durable takes two steps: Sync or Datasync for its content, and SyncDir for its
+// directory entry. A crash may lose either without the other, and the in-memory file system simulates that.
 //
-// All methods are safe for concurrent use. Errors wrap fs.ErrNotExist,
-// fs.ErrExist and the like, as those of package os do.
+// All methods are safe for concurrent use. Errors wrap fs.ErrNotExist, fs.ErrExist and so on, as in package os.
 package vfs
 
 import (
@@ -132,9 +130,9 @@ func ReadNamed(f FS, name string, most int64) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case info.IsDir:
-		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("it is a directory")}
+		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is a directory")}
 	case info.Special:
-		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("it is no file but a pipe, a socket or a device")}
+		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("not a regular file")}
 	}
 	file, err := f.Open(name)
 	if err != nil {
@@ -143,7 +141,7 @@ func ReadNamed(f FS, name string, most int64) ([]byte, error) {
 	defer file.Close()
 	p, err := io.ReadAll(io.NewSectionReader(file, 0, most+1))
 	if err == nil && int64(len(p)) > most {
-		return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("it has more than %d MiB", most>>20)}
+		return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("larger than %d MiB", most>>20)}
 	}
 	return p, err
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrHung says that the disk does not answer.
-var ErrHung = errors.New("the disk hangs")
+var ErrHung = errors.New("disk stalled")
 
 // Watch wraps a file system and notices when its disk hangs. A system call that hangs cannot be ended, and neither can the
 // process while it lasts. But the node can report it, and give up the work that others wait for.
@@ -101,9 +101,9 @@ const (
 )
 
 var callNames = [...]string{
-	callWrite: "a write to", callTruncate: "a change of the length of", callOpen: "the opening of", callCreate: "the creation of",
-	callRename: "the renaming of", callRead: "a look into", callFlush: "a flush of", callFlushDir: "a flush of the directory",
-	callRemove: "the removal of", callFlushVolume: "a flush of the file system of",
+	callWrite: "write to", callTruncate: "truncation of", callOpen: "open of", callCreate: "creation of",
+	callRename: "rename of", callRead: "lookup of", callFlush: "flush of", callFlushDir: "flush of directory",
+	callRemove: "removal of", callFlushVolume: "flush of the file system of",
 }
 
 // NewWatch watches fs. timeout is the time that the disk has to answer, and dir a directory where Watch may write.
@@ -191,7 +191,7 @@ func (w *Watch) look() (silent int64, hung bool) {
 		w.err.Store(nil)
 		return silent, false
 	}
-	err := fmt.Errorf("%w: %s %s has not returned for %v", ErrHung, callNames[oldest.kind], oldest.name, time.Duration(now-oldest.began)*w.tick)
+	err := fmt.Errorf("%w: %s %s has not completed after %v", ErrHung, callNames[oldest.kind], oldest.name, time.Duration(now-oldest.began)*w.tick)
 	w.err.Store(&err)
 	return silent, hung
 }

@@ -58,18 +58,18 @@ func TestWatchTellsOfAnyCall(t *testing.T) {
 		op   vfs.Op
 		call func(w *watched)
 	}{
-		"a write to":                {vfs.OpWrite, func(w *watched) { w.file.WriteAt([]byte("x"), 0) }},
-		"a write to ":               {vfs.OpWrite, func(w *watched) { w.file.WritevAt([][]byte{[]byte("x")}, 0) }},
-		"a flush of":                {vfs.OpSync, func(w *watched) { w.file.Datasync() }},
-		"a flush of ":               {vfs.OpSync, func(w *watched) { w.file.Sync() }},
-		"a flush of  ":              {vfs.OpAny, func(w *watched) { vfs.Flushing(w, "data/log", w.file.Sync) }},
-		"a change of the length of": {vfs.OpTruncate, func(w *watched) { w.file.Truncate(0) }},
-		"the creation of":           {vfs.OpCreate, func(w *watched) { w.Create("data/new") }},
-		"the removal of":            {vfs.OpRemove, func(w *watched) { w.Remove("data/log") }},
-		"the renaming of":           {vfs.OpRename, func(w *watched) { w.Rename("data/log", "data/old") }},
-		"a flush of the directory":  {vfs.OpSyncDir, func(w *watched) { w.SyncDir("data") }},
-		"the opening of":            {vfs.OpOpen, func(w *watched) { w.Open("data/log") }},
-		"a look into":               {vfs.OpReadDir, func(w *watched) { w.ReadDir("data") }},
+		"write to":           {vfs.OpWrite, func(w *watched) { w.file.WriteAt([]byte("x"), 0) }},
+		"write to ":          {vfs.OpWrite, func(w *watched) { w.file.WritevAt([][]byte{[]byte("x")}, 0) }},
+		"flush of":           {vfs.OpSync, func(w *watched) { w.file.Datasync() }},
+		"flush of ":          {vfs.OpSync, func(w *watched) { w.file.Sync() }},
+		"flush of  ":         {vfs.OpAny, func(w *watched) { vfs.Flushing(w, "data/log", w.file.Sync) }},
+		"truncation of":      {vfs.OpTruncate, func(w *watched) { w.file.Truncate(0) }},
+		"creation of":        {vfs.OpCreate, func(w *watched) { w.Create("data/new") }},
+		"removal of":         {vfs.OpRemove, func(w *watched) { w.Remove("data/log") }},
+		"rename of":          {vfs.OpRename, func(w *watched) { w.Rename("data/log", "data/old") }},
+		"flush of directory": {vfs.OpSyncDir, func(w *watched) { w.SyncDir("data") }},
+		"open of":            {vfs.OpOpen, func(w *watched) { w.Open("data/log") }},
+		"lookup of":          {vfs.OpReadDir, func(w *watched) { w.ReadDir("data") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			watch(t, func(t *testing.T, w *watched) {
@@ -80,7 +80,7 @@ func TestWatchTellsOfAnyCall(t *testing.T) {
 				w.wantWell(t, patience/4)
 				ok(t, w.Err())
 				w.wantWell(t, patience/2)
-				for _, want := range []string{strings.TrimSpace(name) + " data", "has not returned for"} {
+				for _, want := range []string{strings.TrimSpace(name) + " data", "has not completed after"} {
 					if err := w.Err(); !errors.Is(err, vfs.ErrHung) || !strings.Contains(err.Error(), want) {
 						t.Errorf("%v, want %q", err, want)
 					}
@@ -140,7 +140,7 @@ func TestOneFileHangs(t *testing.T) {
 		w.wantWell(t, 10*patience)
 		select {
 		case err := <-w.ran:
-			if !errors.Is(err, vfs.ErrHung) || !strings.Contains(err.Error(), "a flush of data/log has not returned") {
+			if !errors.Is(err, vfs.ErrHung) || !strings.Contains(err.Error(), "flush of data/log has not completed") {
 				t.Error(err)
 			}
 		case <-time.After(time.Hour):

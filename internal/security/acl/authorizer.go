@@ -42,7 +42,7 @@ func (a *Authorizer) Explain(who Subject, op Operation, on ResourceType, name st
 	case d.rule != nil:
 		return d.allowed, d.rule.binding(on, d.pattern, d.resource.name).String()
 	case d.allowed:
-		return true, "allow.everyone.if.no.acl.found: no ACL names the resource"
+		return true, "allow.everyone.if.no.acl.found: the resource has no ACL"
 	}
 	return false, "no ACL allows it"
 }

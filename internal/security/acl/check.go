@@ -13,24 +13,24 @@ const maxText = 4 << 10
 func (b Binding) Check() error {
 	switch {
 	case b.Resource <= AnyResource || b.Resource > User:
-		return fmt.Errorf("no ACL can be for resources of the type %s", b.Resource)
+		return fmt.Errorf("invalid resource type %s for an ACL", b.Resource)
 	case b.Pattern != Literal && b.Pattern != Prefixed:
-		return fmt.Errorf("the pattern of an ACL is LITERAL or PREFIXED, not %s", b.Pattern)
+		return fmt.Errorf("the pattern type of an ACL must be LITERAL or PREFIXED, not %s", b.Pattern)
 	case b.Operation <= AnyOperation || b.Operation > TwoPhaseCommit:
-		return fmt.Errorf("no ACL can be for the operation %s", b.Operation)
+		return fmt.Errorf("invalid operation %s for an ACL", b.Operation)
 	case b.Permission != Allow && b.Permission != Deny:
-		return fmt.Errorf("an ACL has the permission ALLOW or DENY, not %s", b.Permission)
+		return fmt.Errorf("the permission type of an ACL must be ALLOW or DENY, not %s", b.Permission)
 	case b.Name == "":
-		return fmt.Errorf("the name of the resource is empty: write %s for all", Wildcard)
+		return fmt.Errorf("the resource name is empty; use %s for all resources", Wildcard)
 	case b.Resource == Cluster && b.Name != ClusterName:
-		return fmt.Errorf("the only resource of the type CLUSTER is %s, not %q", ClusterName, clip(b.Name))
+		return fmt.Errorf("the name of a CLUSTER resource must be %s, not %q", ClusterName, clip(b.Name))
 	case !strings.Contains(b.Principal, ":"):
-		return fmt.Errorf("the principal %q has no type: write User:%s", clip(b.Principal), clip(b.Principal))
+		return fmt.Errorf("principal %q has no type; use User:%s", clip(b.Principal), clip(b.Principal))
 	case max(len(b.Name), len(b.Principal), len(b.Host)) > maxText:
-		return fmt.Errorf("a name, principal or host of an ACL has more than %d bytes", maxText)
+		return fmt.Errorf("the resource name, principal or host of an ACL exceeds %d bytes", maxText)
 	}
 	if strings.Contains(b.Host, "/") && !isNetwork(b.Host) {
-		return fmt.Errorf("the host %q is no network: write it as 10.0.0.0/8", clip(b.Host))
+		return fmt.Errorf("host %q is not a valid network; use CIDR notation, as in 10.0.0.0/8", clip(b.Host))
 	}
 	return nil
 }

@@ -1,12 +1,12 @@
-// Package acl says who may do what: the access control lists of the cluster as values, and the decisions that follow from them, as Kafka's
-// StandardAuthorizer makes them.
+// Package acl represents the cluster's access control lists as values, and makes the same authorization decisions as
+// Kafka's StandardAuthorizer.
 //
-//   - A Binding is one ACL: a principal from a host is allowed or denied an operation on the resources that a pattern names.
-//   - A Set is an index over all bindings. Package metadata has one in each image.
-//   - An Authorizer decides by a Set and by the settings of this node. A nil Authorizer allows everything.
+//   - A Binding is one ACL: it allows or denies a principal, from a host, an operation on a resource pattern.
+//   - A Set indexes all bindings. Each metadata image has one.
+//   - An Authorizer decides from a Set and the node's settings. A nil Authorizer allows everything.
 //
-// An Authorizer is immutable, and another one takes its place whenever a binding has changed. So who keeps a decision keeps the Edition with it, and
-// asks again when that is another one.
+// An Authorizer is immutable and is replaced whenever a binding changes. A caller that caches a decision stores the
+// Edition with it, and discards the decision when the Edition differs.
 //
 // The package starts no goroutine and does no I/O.
 package acl

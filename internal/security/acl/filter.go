@@ -22,7 +22,7 @@ func (f Filter) Check() error {
 		f.Operation >= AnyOperation && f.Operation <= TwoPhaseCommit && f.Permission >= AnyPermission && f.Permission <= Allow {
 		return nil
 	}
-	return fmt.Errorf("a filter for ACLs cannot be for %s %s on %s %s: use ANY for what does not matter", f.Permission, f.Operation, f.Pattern, f.Resource)
+	return fmt.Errorf("invalid ACL filter %s %s on %s %s; use ANY to match any value", f.Permission, f.Operation, f.Pattern, f.Resource)
 }
 
 // OfOnePattern reports whether the filter can choose bindings of one pattern alone, as when single ACLs are deleted. Matching looks at all bindings for others.

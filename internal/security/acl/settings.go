@@ -47,13 +47,13 @@ func SuperUsers(list string) (principals []string, err error) {
 		kind, name, typed := strings.Cut(p, ":")
 		switch {
 		case !typed || name == "":
-			return nil, fmt.Errorf("%q is no principal: write User:%s", p, strings.TrimSuffix(p, ":"))
+			return nil, fmt.Errorf("invalid principal %q; use User:%s", p, strings.TrimSuffix(p, ":"))
 		case kind != "User":
-			return nil, fmt.Errorf("no client is %q: write User:%s", p, name)
+			return nil, fmt.Errorf("unsupported principal type in %q; use User:%s", p, name)
 		case p == Everyone:
-			return nil, fmt.Errorf("%q is nobody: name the users", p)
+			return nil, fmt.Errorf("%q is not a wildcard here; list the users by name", p)
 		case strings.Contains(p, ",User:"):
-			return nil, fmt.Errorf("there are semicolons between super users, because names contain commas: write %s", strings.ReplaceAll(p, ",User:", ";User:"))
+			return nil, fmt.Errorf("separate super users with semicolons, because names can contain commas: %s", strings.ReplaceAll(p, ",User:", ";User:"))
 		}
 		principals = append(principals, p)
 	}

@@ -1,9 +1,10 @@
-// Package audit writes who has changed what, and who was refused, for those who must be able to tell later.
+// Package audit writes the audit log: who changed what, and who was denied.
 //
-// Every accepted change is a line. A refusal is one too, but the same again is only counted, and the count is written once a minute, for strangers can cause refusals as
-// often as they like. Changes that programs repeat are counted in the same way. What comes from clients is shortened, and has no character that a terminal or a reader of lines could take for more than text.
+// Each accepted change is one line. A denial is logged once; repeats are counted and summarized once a minute, because
+// unauthenticated clients can cause any number of them. Changes that programs repeat are summarized in the same way.
+// Text from clients is truncated, and its line breaks and control characters are escaped.
 //
-// A Log has the refusals of the last minute under a mutex, which is held for short sections. It has one goroutine, that of Run.
+// A mutex, held briefly, guards the counts of the current minute. A Log has one goroutine, Run.
 package audit
 
 import (

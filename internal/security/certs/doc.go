@@ -1,11 +1,13 @@
-// Package certs makes TLS configurations of Kafka's properties ssl.*, and keeps them up to date while files change.
+// Package certs builds TLS configurations from Kafka's ssl.* properties, and reloads them when their files change.
 //
-// Key stores and trust stores are PEM, PKCS12 or JKS, as openssl and keytool write them. The format is recognized by the content, whatever
-// ssl.keystore.type says: Java reads PKCS12 under the name JKS too.
+// Key stores and trust stores are PEM, PKCS12 or JKS, as openssl and keytool write them. The format is detected from
+// the content and ssl.keystore.type is ignored, because Java also reads PKCS12 files that are declared as JKS.
 //
-// A Keeper has the configuration of one listener. It reads the files again every ten seconds and compares the content, because Kubernetes
-// swaps a link without notice. What does not fit leaves the configuration before in force. New connections get the new one; the sessions of
-// the one before cannot be resumed, so a certificate authority that was removed lets nobody in.
+// A Keeper holds the configuration of one listener. It rereads the files every ten seconds and compares their content,
+// because Kubernetes swaps symbolic links without notice. If the new files are unusable, the previous configuration
+// stays in effect. A reload applies to new connections. Earlier sessions cannot be resumed, so removing a CA from the
+// trust store takes effect for every new connection.
 //
-// Subject and Rules make the name of a user of a client's certificate, as Java and Kafka do.
+// Client and ForHost configure outgoing connections, which verify host names as Java does. Subject and Rules map a
+// client certificate to a user name, as Kafka does.
 package certs

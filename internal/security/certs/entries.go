@@ -22,7 +22,7 @@ type Entry struct {
 // Entries lists the certificates of a key store or trust store. Private keys are not opened, so their passwords are not needed.
 func Entries(store []byte, password string) ([]Entry, error) {
 	if len(store) > MaxStore {
-		return nil, fmt.Errorf("it has more than %d MiB, which is too much for a key store", MaxStore>>20)
+		return nil, fmt.Errorf("larger than %d MiB, the limit for key stores", MaxStore>>20)
 	}
 	var list []Entry
 	var err error
@@ -130,7 +130,7 @@ func jksEntries(store []byte, password string) ([]Entry, error) {
 func ReadPEM(text []byte, place string) (tls.Certificate, error) {
 	pairs, err := readPEMKeys(text, place, "")
 	if e := (*Error)(nil); errors.As(err, &e) && e.Property == "ssl.key.password" {
-		err = &Error{place, "the private key is encrypted, and cannot be used so", "decrypt it for as long as it is needed, with openssl pkey"}
+		err = &Error{place, "encrypted private keys are not supported here", "decrypt it temporarily with openssl pkey"}
 	}
 	if err != nil {
 		return tls.Certificate{}, err

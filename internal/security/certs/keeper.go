@@ -133,12 +133,12 @@ func (k *Keeper) Check() {
 			k.trust(&s, from)
 			if k.early != from.digest {
 				k.early = from.digest
-				k.o.Logger.Info("a new certificate is not valid yet; the listener goes on with the old one until it is", "listener", k.o.Listener, "begins", next.begins().UTC().Format(time.DateTime))
+				k.o.Logger.Info("new certificate is not valid yet; keeping the current one", "listener", k.o.Listener, "begins", next.begins().UTC().Format(time.DateTime))
 			}
 		} else if err == nil {
 			k.now.Store(next)
 			k.warned = time.Time{}
-			k.o.Logger.Info("new connections get other keys or certificates", "listener", k.o.Listener, "expires", k.Expires().UTC().Format(time.DateTime))
+			k.o.Logger.Info("reloaded TLS configuration", "listener", k.o.Listener, "expires", k.Expires().UTC().Format(time.DateTime))
 		}
 	}
 	k.unfit = [sha256.Size]byte{}
@@ -148,7 +148,7 @@ func (k *Keeper) Check() {
 		k.broken.Store(true)
 		if err.Error() != k.wrong {
 			k.wrong = err.Error()
-			k.o.Logger.Error("new keys or certificates cannot be used; the listener goes on with those that it has", "listener", k.o.Listener, "error", err)
+			k.o.Logger.Error("cannot reload TLS configuration; keeping the current keys", "listener", k.o.Listener, "error", err)
 		}
 		return
 	}
@@ -173,7 +173,7 @@ func (k *Keeper) trust(s *Settings, from stores) {
 	}
 	k.now.Store(next)
 	k.warned = time.Time{}
-	k.o.Logger.Info("new connections get another trust store, and the keys before", "listener", k.o.Listener)
+	k.o.Logger.Info("reloaded trust store; keeping the current keys", "listener", k.o.Listener)
 }
 
 // tooEarly reports whether clients would refuse a certificate of next, and take those in force.
@@ -199,13 +199,13 @@ func (k *Keeper) warn() {
 		}
 		k.o.Logger.Warn(what, append([]any{"listener", k.o.Listener, "expires", ends.UTC().Format(time.DateTime)}, about...)...)
 	}
-	log(k.Expires(), "the certificate of a listener expires soon, and clients will refuse it then", "the certificate of a listener has expired, and clients refuse it",
-		"do", "replace the file: the node notices by itself")
+	log(k.Expires(), "listener certificate expires soon", "listener certificate has expired",
+		"do", "replace the key store file; the node reloads it automatically")
 	for _, c := range k.now.Load().admitting() {
 		subject, _ := Subject(c)
-		log(c.NotAfter, "a trusted certificate expires soon, and clients whose certificates come from it will be refused then",
-			"a trusted certificate has expired, and clients whose certificates come from it are refused",
-			"subject", subject, "do", "add its successor to the trust store, and take it out when no client needs it")
+		log(c.NotAfter, "trusted CA certificate expires soon",
+			"trusted CA certificate has expired",
+			"subject", subject, "do", "add the new CA certificate to the trust store, and remove this one when no client depends on it")
 	}
 }
 
@@ -236,22 +236,22 @@ func (s *Settings) continues(before, after *state, at time.Time) error {
 	}
 	property := s.keyProperty()
 	if len(before.pairs) != len(after.pairs) {
-		return &Error{property, fmt.Sprintf("%d keys cannot take the place of %d", len(after.pairs), len(before.pairs)), "start the node again"}
+		return &Error{property, fmt.Sprintf("the new key store has %d keys instead of %d", len(after.pairs), len(before.pairs)), "restart the node"}
 	}
 	for i := range after.pairs {
 		old, next := before.pairs[i].Leaf, after.pairs[i].Leaf
 		was, _ := Subject(old)
 		is, _ := Subject(next)
 		if !s.NewNames && !bytes.Equal(old.RawSubject, next.RawSubject) && !strings.EqualFold(was, is) {
-			return &Error{property, fmt.Sprintf("the new certificate is for %s and not for %s", is, was), "take the right file, or set ssl.allow.dn.changes=true"}
+			return &Error{property, fmt.Sprintf("the new certificate has the subject %s instead of %s", is, was), "use the correct file, or set ssl.allow.dn.changes=true"}
 		}
 		if next.NotAfter.Before(at) && old.NotAfter.After(at) {
-			return &Error{property, "the new certificate has ended on " + next.NotAfter.UTC().Format(time.DateTime), "take the newest one"}
+			return &Error{property, "the new certificate expired on " + next.NotAfter.UTC().Format(time.DateTime), "use a current certificate"}
 		}
 		names := alternatives(next)
 		for _, name := range alternatives(old) {
 			if !s.NewAlternatives && !slices.Contains(names, name) {
-				return &Error{property, "the new certificate lacks the alternative name " + name, "have one issued with it, or set ssl.allow.san.changes=true"}
+				return &Error{property, "the new certificate lacks the subject alternative name " + name, "reissue it with that name, or set ssl.allow.san.changes=true"}
 			}
 		}
 	}

@@ -132,12 +132,12 @@ func TestRenewal(t *testing.T) {
 			content []byte
 			log     string
 		}{
-			{both(second)[:len(both(second))-30], "is not whole"},
-			{both(ca.Server("other")), "the new certificate is for CN=other and not for CN=node"},
-			{both(ca.Issue(&x509.Certificate{Subject: pkix.Name{CommonName: "node"}, DNSNames: []string{"node"}})), "lacks the alternative name localhost"},
+			{both(second)[:len(both(second))-30], "is truncated"},
+			{both(ca.Server("other")), "the new certificate has the subject CN=other instead of CN=node"},
+			{both(ca.Issue(&x509.Certificate{Subject: pkix.Name{CommonName: "node"}, DNSNames: []string{"node"}})), "lacks the subject alternative name localhost"},
 			{both(ca.Issue(&x509.Certificate{
 				Subject: pkix.Name{CommonName: "node"}, DNSNames: []string{"localhost", "node"}, NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: time.Now().Add(-24 * time.Hour),
-			})), "the new certificate has ended on"},
+			})), "the new certificate expired on"},
 		} {
 			log.Reset()
 			f.put("keys", wrong.content)
@@ -370,7 +370,7 @@ func TestExpiringAuthority(t *testing.T) {
 		}
 		k.Check()
 		k.Check()
-		if n := strings.Count(log.String(), "a trusted certificate expires soon"); n > 1 || (n == 1) != warns || strings.Contains(log.String(), "CN=old") != warns || k.TrustExpires().IsZero() == warns {
+		if n := strings.Count(log.String(), "trusted CA certificate expires soon"); n > 1 || (n == 1) != warns || strings.Contains(log.String(), "CN=old") != warns || k.TrustExpires().IsZero() == warns {
 			t.Errorf("ssl.client.auth=%s: the trust ends %v, and the log has %s", auth, k.TrustExpires(), log.String())
 		}
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrPassword says that a password is missing, or is not that of the file.
-var ErrPassword = errors.New("the password is missing or wrong")
+var ErrPassword = errors.New("the password is missing or incorrect")
 
 // maxRounds bounds the work that a file can ask for: openssl takes 2,048 rounds, and Java 10,000.
 const maxRounds = 10_000_000
@@ -76,7 +76,7 @@ var olderCiphers = map[string]blockCipher{
 func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 	var k encryptedKey
 	if rest, err := asn1.Unmarshal(der, &k); err != nil || len(rest) > 0 {
-		return nil, errors.New("it is not in PKCS8")
+		return nil, errors.New("not in PKCS8 format")
 	}
 	plain, err := decrypt(k.Algorithm, k.Data, password)
 	if err != nil {
@@ -95,14 +95,14 @@ func decrypt(a pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, 
 	if c, older := olderCiphers[a.Algorithm.String()]; older {
 		open = c.openWithSHA1
 	} else if !a.Algorithm.Equal(oidPBES2) {
-		return nil, fmt.Errorf("it is encrypted with %v, which is not supported: use PBES2 with AES", a.Algorithm)
+		return nil, fmt.Errorf("unsupported encryption algorithm %v; use PBES2 with AES", a.Algorithm)
 	}
 	block, iv, err := open(a.Parameters.FullBytes, password)
 	if err != nil {
 		return nil, err
 	}
 	if len(data) == 0 || len(data)%block.BlockSize() != 0 {
-		return nil, errors.New("it is not whole")
+		return nil, errors.New("the encrypted data is truncated")
 	}
 	plain := make([]byte, len(data))
 	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
@@ -116,7 +116,7 @@ func openPBES2(params []byte, password string) (block cipher.Block, iv []byte, e
 		return nil, nil, err
 	}
 	if !p.KeyDerivation.Algorithm.Equal(oidPBKDF2) {
-		return nil, nil, fmt.Errorf("its key is derived with %v, which is not supported: use PBKDF2", p.KeyDerivation.Algorithm)
+		return nil, nil, fmt.Errorf("unsupported key derivation function %v; use PBKDF2", p.KeyDerivation.Algorithm)
 	}
 	if _, err := asn1.Unmarshal(p.KeyDerivation.Parameters.FullBytes, &d); err != nil {
 		return nil, nil, err
@@ -127,7 +127,7 @@ func openPBES2(params []byte, password string) (block cipher.Block, iv []byte, e
 	}
 	newHash, c := hashes[prf], ciphers[p.Encryption.Algorithm.String()]
 	if newHash == nil || c.make == nil {
-		return nil, nil, fmt.Errorf("it is encrypted with %v and %v, which is not supported: use AES and SHA-256", p.Encryption.Algorithm, d.PRF.Algorithm)
+		return nil, nil, fmt.Errorf("unsupported encryption algorithm %v with hash %v; use AES and SHA-256", p.Encryption.Algorithm, d.PRF.Algorithm)
 	}
 	if err := checkRounds(d.Rounds); err != nil {
 		return nil, nil, err
@@ -140,14 +140,14 @@ func openPBES2(params []byte, password string) (block cipher.Block, iv []byte, e
 		return nil, nil, err
 	}
 	if _, err := asn1.Unmarshal(p.Encryption.Parameters.FullBytes, &iv); err != nil || len(iv) != block.BlockSize() {
-		return nil, nil, errors.New("its initialization vector is not valid")
+		return nil, nil, errors.New("invalid initialization vector")
 	}
 	return block, iv, nil
 }
 
 func checkRounds(n int) error {
 	if n < 1 || n > maxRounds {
-		return fmt.Errorf("it asks for %d rounds of hashing, and %d are the most", n, maxRounds)
+		return fmt.Errorf("invalid iteration count %d; the maximum is %d", n, maxRounds)
 	}
 	return nil
 }

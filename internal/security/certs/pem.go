@@ -41,12 +41,12 @@ func pemCertificates(text []byte, property string) ([]*x509.Certificate, error) 
 		}
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
-			return nil, &Error{property, "holds a certificate that cannot be read: " + err.Error(), ""}
+			return nil, &Error{property, "contains an invalid certificate: " + err.Error(), ""}
 		}
 		list = append(list, c)
 	}
 	if bytes.Contains(text, []byte("-----BEGIN ")) {
-		return nil, &Error{property, "is not whole: its last block has no end", "write the file again"}
+		return nil, &Error{property, "is truncated: the last PEM block has no END line", "copy or generate the file again"}
 	}
 	return list, nil
 }
@@ -72,7 +72,7 @@ func readPEMKeys(text []byte, property, password string) ([]tls.Certificate, err
 			continue
 		}
 		if key != nil {
-			return nil, &Error{property, "holds two private keys", "leave one"}
+			return nil, &Error{property, "contains more than one private key", "keep only one"}
 		}
 		read = block.Bytes
 		if key, err = pemKey(block, password); err != nil {
@@ -80,22 +80,22 @@ func readPEMKeys(text []byte, property, password string) ([]tls.Certificate, err
 		}
 	}
 	if key == nil {
-		return nil, &Error{property, "holds no private key", "add it in PEM, as PRIVATE KEY or ENCRYPTED PRIVATE KEY"}
+		return nil, &Error{property, "contains no private key", "add a PEM block of type PRIVATE KEY or ENCRYPTED PRIVATE KEY"}
 	}
 	return pairOf(key, certificates, property)
 }
 
-var errOldEncryption = errors.New("the private key is encrypted in the old way of openssl")
+var errOldEncryption = errors.New("the private key uses legacy OpenSSL PEM encryption")
 
 // keyError names the property to mend for an error of pemKey.
 func keyError(property string, err error) error {
 	switch {
 	case errors.Is(err, ErrPassword):
-		return &Error{"ssl.key.password", "does not open the private key", "give the password that the key was encrypted with"}
+		return &Error{"ssl.key.password", "cannot decrypt the private key", "use the password that the key was encrypted with"}
 	case errors.Is(err, errOldEncryption):
 		return &Error{property, err.Error(), "convert it with openssl pkcs8 -topk8"}
 	}
-	return &Error{property, "the private key cannot be read: " + err.Error(), ""}
+	return &Error{property, "cannot parse the private key: " + err.Error(), ""}
 }
 
 func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
@@ -117,7 +117,7 @@ func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 // pairOf finds the certificate of a key, and orders the others as a chain behind it.
 func pairOf(key crypto.PrivateKey, certificates []*x509.Certificate, property string) ([]tls.Certificate, error) {
 	if _, ok := key.(crypto.Signer); !ok {
-		return nil, &Error{property, "the private key cannot sign, so it is of no use for TLS", "use one of RSA, ECDSA or Ed25519"}
+		return nil, &Error{property, "the private key cannot create signatures, which TLS requires", "use an RSA, ECDSA or Ed25519 key"}
 	}
 	var leaf *x509.Certificate
 	for _, c := range certificates {
@@ -126,7 +126,7 @@ func pairOf(key crypto.PrivateKey, certificates []*x509.Certificate, property st
 		}
 	}
 	if leaf == nil {
-		return nil, &Error{property, "none of its certificates belongs to the private key", "put the key and the certificate that was issued for it together"}
+		return nil, &Error{property, "no certificate matches the private key", "add the certificate that was issued for the key"}
 	}
 	pair := tls.Certificate{PrivateKey: key, Leaf: leaf}
 	for c := leaf; c != nil; c = issuerOf(c, certificates) {

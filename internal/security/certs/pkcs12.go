@@ -149,7 +149,7 @@ func marksTrust(a bagAttribute) bool {
 func unmarshal(der []byte, to any) error {
 	rest, err := asn1.Unmarshal(der, to)
 	if err == nil && len(rest) > 0 {
-		err = errors.New("there is more behind its end")
+		err = errors.New("unexpected trailing data")
 	}
 	return err
 }

@@ -34,7 +34,7 @@ type piece struct {
 }
 
 // ErrNoRule says that no rule applies, so that the client has no name and is not let in.
-var ErrNoRule = errors.New("no rule of ssl.principal.mapping.rules applies")
+var ErrNoRule = errors.New("no rule in ssl.principal.mapping.rules applies")
 
 // Rules take up to a kilobyte of memory for each unit of their size, in which x{1000} counts as what it stands for.
 const (
@@ -42,7 +42,7 @@ const (
 	maxRulesSize = 50_000
 )
 
-var errRulesTooLarge = fmt.Errorf("the rules are too large, more than %d characters with their repetitions written out: write fewer, or + in place of counts", maxRulesSize)
+var errRulesTooLarge = fmt.Errorf("the rules exceed %d characters with repetitions expanded; use fewer rules, or + instead of repetition counts", maxRulesSize)
 
 // ParseRules reads a list of rules, separated by commas. Patterns are expressions of Java. An error says which of them Go cannot take.
 func ParseRules(text string) (Rules, error) {
@@ -65,7 +65,7 @@ func ParseRules(text string) (Rules, error) {
 		rest = strings.TrimSpace(rest)
 		after, ok := strings.CutPrefix(rest, ",")
 		if !ok && rest != "" {
-			return nil, fmt.Errorf("%q is not a rule: write DEFAULT or RULE:pattern/replacement/, with L or U behind it", rest)
+			return nil, fmt.Errorf("invalid rule %q; use DEFAULT or RULE:pattern/replacement/, optionally followed by L or U", rest)
 		}
 		rest = strings.TrimSpace(after)
 	}
@@ -77,10 +77,10 @@ func parseRule(text string, room int) (r rule, rest string, err error) {
 	pattern, rest, ok := upToSlash(text)
 	replacement, rest, ok2 := upToSlash(rest)
 	if !ok || !ok2 {
-		return r, "", fmt.Errorf("the rule %q has no end: write RULE:pattern/replacement/", text)
+		return r, "", fmt.Errorf("rule %q is incomplete; use RULE:pattern/replacement/", text)
 	}
 	if len(pattern) > maxPattern {
-		return r, "", fmt.Errorf("the pattern %.40q... has more than %d KiB: make several rules of it", pattern, maxPattern>>10)
+		return r, "", fmt.Errorf("pattern %.40q... exceeds %d KiB; split it into several rules", pattern, maxPattern>>10)
 	}
 	if r.source, err = fromJava(pattern); err != nil {
 		return r, "", err
@@ -96,7 +96,7 @@ func parseRule(text string, room int) (r rule, rest string, err error) {
 		r.whole, err = regexp.Compile(`\A(?:` + r.source + `)\z`)
 	}
 	if err != nil {
-		return r, "", fmt.Errorf("the pattern %q cannot be used here: %w", pattern, err)
+		return r, "", fmt.Errorf("unsupported pattern %q: %w", pattern, err)
 	}
 	if r.replacement, err = parseReplacement(replacement, r.pattern.NumSubexp()); err != nil {
 		return r, "", err
@@ -144,7 +144,7 @@ func fromJava(pattern string) (string, error) {
 			i++
 			c = pattern[i]
 		case inside && (c == '[' || strings.HasPrefix(pattern[i:], "&&")):
-			return "", fmt.Errorf("the pattern %q cannot be used here: it has a character class within another", pattern)
+			return "", fmt.Errorf("unsupported pattern %q: nested character class", pattern)
 		case c == '.' && !inside && !strings.Contains(pattern, "(?s"):
 			b.WriteString(anyInJava)
 			continue
@@ -211,7 +211,7 @@ func parseReplacement(text string, groups int) ([]piece, error) {
 			group := int(text[i+1] - '0')
 			if group > groups {
 				if groups == 0 {
-					return nil, fmt.Errorf("the replacement %q names a group, and the pattern has none", text)
+					return nil, fmt.Errorf("replacement %q refers to a group, but the pattern has none", text)
 				}
 				literal("$")
 				continue
@@ -221,7 +221,7 @@ func parseReplacement(text string, groups int) ([]piece, error) {
 			}
 			pieces = append(pieces, piece{group: group})
 		case c == '$' || c == '\\':
-			return nil, fmt.Errorf("the replacement %q has a %c without a meaning: put a backslash before it", text, c)
+			return nil, fmt.Errorf("replacement %q has a stray %c; escape it with a backslash", text, c)
 		default:
 			literal(text[i : i+1])
 		}

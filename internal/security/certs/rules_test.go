@@ -10,14 +10,14 @@ import (
 
 func TestMistakesInRules(t *testing.T) {
 	for text, want := range map[string]string{
-		"RULE:^CN=(.*)$/$1":       `the rule "^CN=(.*)$/$1" has no end: write RULE:pattern/replacement/`,
-		"DEFAULTS":                `"S" is not a rule: write DEFAULT or RULE:pattern/replacement/, with L or U behind it`,
-		"RULE:^CN=(.*)$/$1/X":     `"X" is not a rule`,
-		"RULE:(?=CN).*/x/":        "cannot be used here: error parsing regexp: invalid or unsupported Perl syntax",
-		"RULE:[a-z&&[^b]]*/x/":    "it has a character class within another",
-		"RULE:CN=.*/$1/":          `the replacement "$1" names a group, and the pattern has none`,
-		"RULE:CN=(.*)/$x/":        "has a $ without a meaning",
-		"RULE:CN=(.*)/$1/L,Other": `"Other" is not a rule`,
+		"RULE:^CN=(.*)$/$1":       `rule "^CN=(.*)$/$1" is incomplete; use RULE:pattern/replacement/`,
+		"DEFAULTS":                `"S"; use DEFAULT or RULE:pattern/replacement/, optionally followed by L or U`,
+		"RULE:^CN=(.*)$/$1/X":     `invalid rule "X"`,
+		"RULE:(?=CN).*/x/":        "error parsing regexp: invalid or unsupported Perl syntax",
+		"RULE:[a-z&&[^b]]*/x/":    "nested character class",
+		"RULE:CN=.*/$1/":          `replacement "$1" refers to a group, but the pattern has none`,
+		"RULE:CN=(.*)/$x/":        "has a stray $",
+		"RULE:CN=(.*)/$1/L,Other": `invalid rule "Other"`,
 	} {
 		if _, err := ParseRules(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)

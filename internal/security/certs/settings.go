@@ -139,7 +139,7 @@ func content(property, name string, file func(string) ([]byte, error)) ([]byte, 
 		err = p.Err
 	}
 	if err != nil {
-		return nil, &Error{property, "cannot be read: " + err.Error(), "give a file that the user of this process may read"}
+		return nil, &Error{property, "cannot be read: " + err.Error(), "use a file that this process has permission to read"}
 	}
 	return asWritten(data), nil
 }
@@ -148,15 +148,15 @@ func content(property, name string, file func(string) ([]byte, error)) ([]byte, 
 func (s *Settings) read(store []byte) ([]tls.Certificate, error) {
 	switch {
 	case s.KeyStore != "" && (s.Key != "" || s.Chain != ""):
-		return nil, &Error{"ssl.keystore.key", "ssl.keystore.location is set too", "leave one of them out"}
+		return nil, &Error{"ssl.keystore.key", "ssl.keystore.location is also set", "remove one of them"}
 	case s.KeyStore != "":
 		return readKeys(store, s)
 	case s.Key != "" && s.Chain != "":
 		return readPEMKeys(inLines(s.Chain+"\n"+s.Key), "ssl.keystore.key", s.KeyPassword)
 	case s.Key != "":
-		return nil, &Error{"ssl.keystore.certificate.chain", "is missing beside ssl.keystore.key", "set it to the certificate and those between it and the authority, as PEM"}
+		return nil, &Error{"ssl.keystore.certificate.chain", "is required with ssl.keystore.key", "set it to the certificate and its intermediate certificates in PEM format"}
 	default:
-		return nil, &Error{"ssl.keystore.location", "is missing: a listener with TLS needs a key and its certificate", "set it to a file in PEM, PKCS12 or JKS"}
+		return nil, &Error{"ssl.keystore.location", "is missing: a TLS listener requires a private key and certificate", "set it to a PEM, PKCS12 or JKS file"}
 	}
 }
 
@@ -171,12 +171,12 @@ func (s *Settings) pairs(store []byte) ([]tls.Certificate, error) {
 		switch u := pair.Leaf.ExtKeyUsage; {
 		case len(u) == 0 || slices.Contains(u, x509.ExtKeyUsageAny):
 		case !slices.Contains(u, x509.ExtKeyUsageServerAuth):
-			lacks = "serverAuth, so clients refuse it"
+			lacks = "serverAuth, so clients reject it"
 		case s.Nodes && s.ClientAuth == "required" && !slices.Contains(u, x509.ExtKeyUsageClientAuth):
-			lacks = "clientAuth, so other nodes refuse it when this one connects to them"
+			lacks = "clientAuth, so other nodes reject connections from this node"
 		}
 		if lacks != "" {
-			return nil, &Error{s.keyProperty(), "the extended key usage of the certificate lacks " + lacks, "have one issued with serverAuth and clientAuth"}
+			return nil, &Error{s.keyProperty(), "the extended key usage of the certificate lacks " + lacks, "reissue it with serverAuth and clientAuth"}
 		}
 	}
 	return pairs, nil
@@ -196,19 +196,19 @@ func (s *Settings) anchors(store []byte) ([]*x509.Certificate, error) {
 	var err error
 	switch {
 	case s.TrustStore != "" && s.Trusted != "":
-		return nil, &Error{"ssl.truststore.certificates", "ssl.truststore.location is set too", "leave one of them out"}
+		return nil, &Error{"ssl.truststore.certificates", "ssl.truststore.location is also set", "remove one of them"}
 	case s.TrustStore != "":
 		certificates, err = readTrusted(store, s)
 	case s.Trusted != "":
 		property = "ssl.truststore.certificates"
 		certificates, err = pemCertificates(inLines(s.Trusted), property)
 	case s.ClientAuth == "required" || s.ClientAuth == "requested":
-		return nil, &Error{property, "is missing: ssl.client.auth=" + s.ClientAuth + " needs the authority that issues the certificates of clients and nodes", "set it to a file in PEM, PKCS12 or JKS"}
+		return nil, &Error{property, "is missing: ssl.client.auth=" + s.ClientAuth + " requires the CA that issues client and node certificates", "set it to a PEM, PKCS12 or JKS file"}
 	default:
 		return nil, nil
 	}
 	if err == nil && len(certificates) == 0 {
-		err = &Error{property, "holds no trusted certificate", "add the authority's with keytool -importcert, or give a file in PEM"}
+		err = &Error{property, "contains no trusted certificate", "import the CA certificate with keytool -importcert, or use a PEM file"}
 	}
 	return certificates, err
 }
@@ -274,16 +274,16 @@ func (s *Settings) suites(low, high *uint16) ([]uint16, error) {
 	}
 	switch {
 	case len(ids)+latest != len(s.CipherSuites):
-		return nil, &Error{"ssl.cipher.suites", "names a suite that is unknown or unsafe", "take some of " + suiteNames()}
+		return nil, &Error{"ssl.cipher.suites", "lists an unknown or insecure cipher suite", "choose from " + suiteNames()}
 	case latest > 0 && latest < all && *high == tls.VersionTLS13:
-		return nil, &Error{"ssl.cipher.suites", "names some suites of TLS 1.3, which can only be had together", "name all of them or none"}
+		return nil, &Error{"ssl.cipher.suites", "lists only some of the TLS 1.3 cipher suites, which cannot be enabled individually", "list all of them or none"}
 	case latest == 0:
 		*high = tls.VersionTLS12
 	case len(ids) == 0:
 		*low = tls.VersionTLS13
 	}
 	if *low > *high {
-		return nil, &Error{"ssl.cipher.suites", "has none for the versions in ssl.enabled.protocols", "take some of " + suiteNames()}
+		return nil, &Error{"ssl.cipher.suites", "lists no cipher suite for the versions in ssl.enabled.protocols", "choose from " + suiteNames()}
 	}
 	return ids, nil
 }

@@ -62,11 +62,11 @@ func asWritten(store []byte) []byte {
 func unreadable(f format, property string, store []byte) error {
 	switch {
 	case len(store) == 0:
-		return &Error{property, "the file is empty", "write it again"}
+		return &Error{property, "the file is empty", "copy or generate it again"}
 	case f == formatJCEKS:
 		return &Error{property, "the file is a JCEKS key store, which is not supported", "convert it with keytool -importkeystore -deststoretype PKCS12"}
 	}
-	return &Error{property, "the file is neither PEM nor PKCS12 nor JKS", "make one with openssl or keytool"}
+	return &Error{property, "the file is not in PEM, PKCS12 or JKS format", "create one with openssl or keytool"}
 }
 
 // readKeys reads the private keys of a key store with their certificates.
@@ -97,11 +97,11 @@ func readKeys(store []byte, s *Settings) ([]tls.Certificate, error) {
 func pkcs12Error(err error, property, ofPassword, password string) error {
 	switch {
 	case errors.Is(err, pkcs12.ErrIncorrectPassword) && password == "":
-		return &Error{ofPassword, "is missing: " + property + " names a file with a password", "set it"}
+		return &Error{ofPassword, "is missing: the file in " + property + " is password-protected", "set the password"}
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return &Error{ofPassword, "does not open the file that " + property + " names", "give the password that the file was written with"}
+		return &Error{ofPassword, "is incorrect for the file in " + property, "use the password that the store was created with"}
 	}
-	return &Error{property, "the file cannot be read as PKCS12: " + err.Error(), "write it again; it must hold a private key"}
+	return &Error{property, "cannot parse the file as PKCS12: " + err.Error(), "generate it again, including a private key"}
 }
 
 // openJKS reads a JKS store. As in Java, no password is needed to read certificates, and then nothing shows whether the file was changed.
@@ -112,9 +112,9 @@ func openJKS(store []byte, property, ofPassword, password string) (keystore.KeyS
 	case err == nil, password == "" && err.Error() == "got invalid digest":
 		return ks, nil
 	case err.Error() == "got invalid digest":
-		return ks, &Error{ofPassword, "does not open the file that " + property + " names", "give the password that the file was written with"}
+		return ks, &Error{ofPassword, "is incorrect for the file in " + property, "use the password that the store was created with"}
 	}
-	return ks, &Error{property, "the file cannot be read as JKS: " + err.Error(), "write it again"}
+	return ks, &Error{property, "cannot parse the file as JKS: " + err.Error(), "copy or generate it again"}
 }
 
 // passwordOfJKS returns a password as package keystore needs it: JKS has two bytes for each character, of which the package sets the first to 0. So others than
@@ -140,14 +140,14 @@ func readJKSKeys(store []byte, s *Settings) ([]tls.Certificate, error) {
 		}
 		entry, err := ks.GetPrivateKeyEntry(alias, passwordOfJKS(cmp.Or(s.KeyPassword, s.KeyStorePassword)))
 		if err != nil && s.KeyPassword == "" && s.KeyStorePassword == "" {
-			return nil, &Error{"ssl.keystore.password", "is missing: " + property + " names a file with a password", "set it"}
+			return nil, &Error{"ssl.keystore.password", "is missing: the file in " + property + " is password-protected", "set the password"}
 		}
 		if err != nil {
-			return nil, &Error{"ssl.key.password", "does not open the private key " + alias, "give the password of the key; without this property it is that of the key store"}
+			return nil, &Error{"ssl.key.password", "cannot decrypt the private key " + alias, "set the password of the key; the default is the key store password"}
 		}
 		key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 		if err != nil {
-			return nil, &Error{property, "the private key " + alias + " cannot be read: " + err.Error(), ""}
+			return nil, &Error{property, "cannot parse the private key " + alias + ": " + err.Error(), ""}
 		}
 		chain, err := jksCertificates(entry.CertificateChain, property)
 		if err != nil {
@@ -160,7 +160,7 @@ func readJKSKeys(store []byte, s *Settings) ([]tls.Certificate, error) {
 		pairs = append(pairs, pair...)
 	}
 	if len(pairs) == 0 {
-		return nil, &Error{property, "the file holds no private key", "add one with keytool -genkeypair or -importkeystore"}
+		return nil, &Error{property, "the file contains no private key", "add one with keytool -genkeypair or -importkeystore"}
 	}
 	return pairs, nil
 }
@@ -170,7 +170,7 @@ func jksCertificates(entries []keystore.Certificate, property string) ([]*x509.C
 	for _, e := range entries {
 		c, err := x509.ParseCertificate(e.Content)
 		if err != nil {
-			return nil, &Error{property, "the file holds a certificate that cannot be read: " + err.Error(), ""}
+			return nil, &Error{property, "the file contains an invalid certificate: " + err.Error(), ""}
 		}
 		list = append(list, c)
 	}
@@ -193,7 +193,7 @@ func readTrusted(store []byte, s *Settings) ([]*x509.Certificate, error) {
 		}
 		// It also holds keys or certificates that are not trusted. The password is the right one, or that was another error.
 		if list, err = trustedOfPKCS12(store, s.TrustStorePassword); err != nil {
-			return nil, &Error{property, "the file cannot be read as PKCS12: " + err.Error(), "write the trusted certificates to a file of their own, with keytool -importcert or as PEM"}
+			return nil, &Error{property, "cannot parse the file as PKCS12: " + err.Error(), "export the trusted certificates to a separate file, with keytool -importcert or as PEM"}
 		}
 		return list, nil
 	case formatJKS:

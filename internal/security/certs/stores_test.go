@@ -133,8 +133,8 @@ func TestStoresOfKeytool(t *testing.T) {
 			t.Errorf("%s for both: %s, want %s, and node", kind, got, want)
 		}
 		for password, want := range map[string]string{
-			"wrong": "ssl.keystore.password: does not open the file that ssl.keystore.location names; give the password that the file was written with",
-			"":      "ssl.keystore.password: is missing: ssl.keystore.location names a file with a password; set it",
+			"wrong": "ssl.keystore.password: is incorrect for the file in ssl.keystore.location; use the password that the store was created with",
+			"":      "ssl.keystore.password: is missing: the file in ssl.keystore.location is password-protected; set the password",
 		} {
 			s.KeyStorePassword = password
 			if got := names(t, s); got != want {
@@ -165,7 +165,7 @@ func TestTwoKeysInOnePKCS12(t *testing.T) {
 		t.Errorf("listed as %s", got)
 	}
 	s.KeyStorePassword = "wrong"
-	if got := names(t, s); !strings.HasPrefix(got, "ssl.keystore.password: does not open the file") {
+	if got := names(t, s); !strings.HasPrefix(got, "ssl.keystore.password: is incorrect for the file") {
 		t.Error(got)
 	}
 }
@@ -196,7 +196,7 @@ func TestJKSWithAPasswordForItsKey(t *testing.T) {
 	}
 	w := newWorkshop(t, "keytool")
 	w.run("keytool -genkeypair -alias node -dname CN=node -keystore keys -storepass changeit -keypass another -storetype JKS -keyalg EC -groupname secp256r1")
-	const refused = "ssl.key.password: does not open the private key node; give the password of the key; without this property it is that of the key store"
+	const refused = "ssl.key.password: cannot decrypt the private key node; set the password of the key; the default is the key store password"
 	for password, want := range map[string]string{"another": "node ECDSA +", "changeit": refused, "": refused} {
 		if got := names(t, Settings{KeyStore: w.path("keys"), KeyStorePassword: "changeit", KeyPassword: password}); got != want {
 			t.Errorf("with %q: %s, want %s", password, got, want)
@@ -287,7 +287,7 @@ func storesOfOpenssl(t *testing.T, kind, algorithm string) {
 			t.Errorf("%s in a property: %s, want %s", name, got, node)
 		}
 		s.KeyPassword = "wrong"
-		if got, want := names(t, s), "ssl.key.password: does not open the private key; give the password that the key was encrypted with"; got != want {
+		if got, want := names(t, s), "ssl.key.password: cannot decrypt the private key; use the password that the key was encrypted with"; got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}
@@ -325,25 +325,25 @@ func TestMistakesWithStores(t *testing.T) {
 		s    Settings
 		want string
 	}{
-		{Settings{}, "ssl.keystore.location: is missing: a listener with TLS needs a key and its certificate; set it to a file in PEM, PKCS12 or JKS"},
-		{Settings{KeyStore: w.path("none")}, "ssl.keystore.location: cannot be read: no such file or directory; give a file that the user of this process may read"},
-		{Settings{KeyStore: w.write("empty", nil)}, "ssl.keystore.location: the file is empty; write it again"},
-		{Settings{KeyStore: w.write("text", []byte("hello"))}, "ssl.keystore.location: the file is neither PEM nor PKCS12 nor JKS; make one with openssl or keytool"},
-		{Settings{KeyStore: w.write("mixed.pem", append(other.Key, node.Cert...))}, "ssl.keystore.location: none of its certificates belongs to the private key; put the key and the certificate that was issued for it together"},
-		{Settings{KeyStore: w.write("cert.pem", node.Cert)}, "ssl.keystore.location: holds no private key; add it in PEM, as PRIVATE KEY or ENCRYPTED PRIVATE KEY"},
-		{Settings{KeyStore: w.write("half.pem", append(node.Key, node.Cert[:len(node.Cert)/2]...))}, "ssl.keystore.location: is not whole: its last block has no end; write the file again"},
-		{Settings{Key: string(node.Key)}, "ssl.keystore.certificate.chain: is missing beside ssl.keystore.key; set it to the certificate and those between it and the authority, as PEM"},
-		{Settings{KeyStore: both, Key: "x"}, "ssl.keystore.key: ssl.keystore.location is set too; leave one of them out"},
-		{Settings{KeyStore: w.write("client.pem", append(forClients.Key, forClients.Cert...))}, "ssl.keystore.location: the extended key usage of the certificate lacks serverAuth, so clients refuse it; have one issued with serverAuth and clientAuth"},
+		{Settings{}, "ssl.keystore.location: is missing: a TLS listener requires a private key and certificate; set it to a PEM, PKCS12 or JKS file"},
+		{Settings{KeyStore: w.path("none")}, "ssl.keystore.location: cannot be read: no such file or directory; use a file that this process has permission to read"},
+		{Settings{KeyStore: w.write("empty", nil)}, "ssl.keystore.location: the file is empty; copy or generate it again"},
+		{Settings{KeyStore: w.write("text", []byte("hello"))}, "ssl.keystore.location: the file is not in PEM, PKCS12 or JKS format; create one with openssl or keytool"},
+		{Settings{KeyStore: w.write("mixed.pem", append(other.Key, node.Cert...))}, "ssl.keystore.location: no certificate matches the private key; add the certificate that was issued for the key"},
+		{Settings{KeyStore: w.write("cert.pem", node.Cert)}, "ssl.keystore.location: contains no private key; add a PEM block of type PRIVATE KEY or ENCRYPTED PRIVATE KEY"},
+		{Settings{KeyStore: w.write("half.pem", append(node.Key, node.Cert[:len(node.Cert)/2]...))}, "ssl.keystore.location: is truncated: the last PEM block has no END line; copy or generate the file again"},
+		{Settings{Key: string(node.Key)}, "ssl.keystore.certificate.chain: is required with ssl.keystore.key; set it to the certificate and its intermediate certificates in PEM format"},
+		{Settings{KeyStore: both, Key: "x"}, "ssl.keystore.key: ssl.keystore.location is also set; remove one of them"},
+		{Settings{KeyStore: w.write("client.pem", append(forClients.Key, forClients.Cert...))}, "ssl.keystore.location: the extended key usage of the certificate lacks serverAuth, so clients reject it; reissue it with serverAuth and clientAuth"},
 		{
 			Settings{KeyStore: w.write("server.pem", append(forServers.Key, forServers.Cert...)), TrustStore: w.write("ca.pem", ca.PEM), ClientAuth: "required", Nodes: true},
-			"ssl.keystore.location: the extended key usage of the certificate lacks clientAuth, so other nodes refuse it when this one connects to them; have one issued with serverAuth and clientAuth",
+			"ssl.keystore.location: the extended key usage of the certificate lacks clientAuth, so other nodes reject connections from this node; reissue it with serverAuth and clientAuth",
 		},
-		{Settings{KeyStore: both, ClientAuth: "required"}, "ssl.truststore.location: is missing: ssl.client.auth=required needs the authority that issues the certificates of clients and nodes; set it to a file in PEM, PKCS12 or JKS"},
-		{Settings{KeyStore: both, TrustStore: w.write("key.pem", node.Key)}, "ssl.truststore.location: holds no trusted certificate; add the authority's with keytool -importcert, or give a file in PEM"},
+		{Settings{KeyStore: both, ClientAuth: "required"}, "ssl.truststore.location: is missing: ssl.client.auth=required requires the CA that issues client and node certificates; set it to a PEM, PKCS12 or JKS file"},
+		{Settings{KeyStore: both, TrustStore: w.write("key.pem", node.Key)}, "ssl.truststore.location: contains no trusted certificate; import the CA certificate with keytool -importcert, or use a PEM file"},
 		{Settings{KeyStore: both, Protocols: []string{"TLSv1.1", "TLSv1"}}, "ssl.enabled.protocols: lists no supported protocol; use TLSv1.2, TLSv1.3 or both"},
-		{Settings{KeyStore: both, CipherSuites: []string{"TLS_AES_128_GCM_SHA256"}}, "ssl.cipher.suites: names some suites of TLS 1.3, which can only be had together; name all of them or none"},
-		{Settings{KeyStore: both, CipherSuites: []string{"TLS_RSA_WITH_RC4_128_SHA"}}, "ssl.cipher.suites: names a suite that is unknown or unsafe; take some of " + suiteNames()},
+		{Settings{KeyStore: both, CipherSuites: []string{"TLS_AES_128_GCM_SHA256"}}, "ssl.cipher.suites: lists only some of the TLS 1.3 cipher suites, which cannot be enabled individually; list all of them or none"},
+		{Settings{KeyStore: both, CipherSuites: []string{"TLS_RSA_WITH_RC4_128_SHA"}}, "ssl.cipher.suites: lists an unknown or insecure cipher suite; choose from " + suiteNames()},
 		{Settings{KeyStore: both, CipherSuites: []string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"}}, "node ECDSA +"},
 	} {
 		if got := names(t, tt.s); got != tt.want {

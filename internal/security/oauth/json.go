@@ -18,7 +18,7 @@ const (
 // unmarshal is json.Unmarshal for a part of a token, with memory that is a small multiple of its size.
 func unmarshal(text []byte, v any) error {
 	if !utf8.Valid(text) {
-		return errors.New("it is not UTF-8")
+		return errors.New("invalid UTF-8")
 	}
 	members, depth, quoted := 1, 0, false
 	for i := 0; i < len(text); i++ {
@@ -36,7 +36,7 @@ func unmarshal(text []byte, v any) error {
 			members++
 		}
 		if members > maxMembers || depth > maxDepth {
-			return fmt.Errorf("it has more than %d members or %d levels", maxMembers, maxDepth)
+			return fmt.Errorf("more than %d members or %d levels of nesting", maxMembers, maxDepth)
 		}
 	}
 	return json.Unmarshal(text, v)

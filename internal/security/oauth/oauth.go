@@ -1,10 +1,11 @@
-// Package oauth checks the signed tokens of an identity provider (RFC 7519), with the keys that it publishes (RFC 7517).
+// Package oauth validates the signed tokens of an identity provider (JWT, RFC 7519) against its published keys (JWKS,
+// RFC 7517).
 //
-// The keys are fetched when the Checker runs, again after a time, and when a token is signed with one that is not known, but not more often than every ten
-// seconds for that reason. While they cannot be fetched, the last ones serve. Only signatures of key pairs count: a token without one, or one that is signed
-// with a shared secret, is refused.
+// A Checker fetches the keys when it starts, periodically, and at most every ten seconds when a token has an unknown
+// key. If a fetch fails, the previous keys stay in use. Only public-key signatures are accepted: unsigned tokens and
+// tokens signed with a shared secret are rejected.
 //
-// A Checker has one goroutine, that of Run. Its keys are under a mutex, which is not held during a fetch.
+// A Checker has one goroutine, Run. A mutex guards its keys and is not held during a fetch.
 package oauth
 
 import (
@@ -71,7 +72,7 @@ func New(o Options) *Checker {
 	c := &Checker{o: o, wake: make(chan struct{}, 1), next: make(chan struct{})}
 	c.client = http.Client{Transport: o.Transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > 3 {
-			return errors.New("too many redirections")
+			return errors.New("too many redirects")
 		}
 		return o.Allowed(r.URL.String())
 	}}
@@ -79,7 +80,7 @@ func New(o Options) *Checker {
 }
 
 // ErrUndecided: a token could not be checked, because this node has no keys yet, or no time. It may be good.
-var ErrUndecided = errors.New("oauth: a token cannot be checked now")
+var ErrUndecided = errors.New("oauth: cannot validate the token now")
 
 // Check returns what a token says, or why it is refused. It may wait for keys. inTurn, if not nil, calls a function that occupies a processor.
 func (c *Checker) Check(ctx context.Context, token string, inTurn func(func()) error) (Token, error) {
@@ -120,7 +121,7 @@ func (c *Checker) unknownKey(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.failed || len(c.keys.usable) == 0 {
-		return fmt.Errorf("%w: the identity provider's keys have not come yet", ErrUndecided)
+		return fmt.Errorf("%w: the JWKS has not been fetched", ErrUndecided)
 	}
 	return err
 }
@@ -159,7 +160,7 @@ func (c *Checker) Run(ctx context.Context) error {
 		if err := c.fetch(ctx); err != nil && ctx.Err() == nil {
 			if pause == 0 {
 				from, _ := url.Parse(c.o.URL)
-				c.o.Logger.Warn("the keys of the identity provider cannot be fetched; the last ones serve", "url", from.Redacted(), "error", err)
+				c.o.Logger.Warn("cannot fetch JWKS; keeping the current keys", "url", from.Redacted(), "error", err)
 			}
 			pause = min(max(2*pause, c.o.Retry, time.Millisecond), max(c.o.LongestWait, time.Millisecond))
 			wait = pause
@@ -220,7 +221,7 @@ func (c *Checker) report(skipped []skippedKey) {
 func (c *Checker) content(ctx context.Context) ([]byte, error) {
 	u, err := url.Parse(c.o.URL)
 	if err != nil {
-		return nil, errors.New("the URL cannot be read") // err has its text, and so perhaps a password
+		return nil, errors.New("invalid JWKS URL") // err has its text, and so perhaps a password
 	}
 	if u.Scheme == "file" {
 		return vfs.ReadNamed(c.o.FS, u.Path, maxKeys)
@@ -235,11 +236,11 @@ func (c *Checker) content(ctx context.Context) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer is %s", resp.Status)
+		return nil, fmt.Errorf("unexpected HTTP status %s", resp.Status)
 	}
 	content, err := io.ReadAll(io.LimitReader(resp.Body, maxKeys+1))
 	if err == nil && len(content) > maxKeys {
-		err = errors.New("the answer is too long")
+		err = errors.New("the response exceeds 1 MiB")
 	}
 	return content, err
 }

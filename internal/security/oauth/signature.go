@@ -35,7 +35,7 @@ type signed struct {
 func parseSigned(token string) (*signed, error) {
 	parts := strings.SplitN(token, ".", 4)
 	if len(parts) != 3 {
-		return nil, errors.New("it does not have three parts")
+		return nil, errors.New("expected three dot-separated parts")
 	}
 	var decoded [3][]byte
 	for i, part := range parts {
@@ -50,14 +50,14 @@ func parseSigned(token string) (*signed, error) {
 		Critical  json.RawMessage `json:"crit"`
 	}
 	if err := unmarshal(decoded[0], &header); err != nil {
-		return nil, fmt.Errorf("its header cannot be read: %.200s", err)
+		return nil, fmt.Errorf("invalid header: %.200s", err)
 	}
 	i := slices.IndexFunc(algorithms, func(a jwt.SigningMethod) bool { return a.Alg() == header.Algorithm })
 	switch {
 	case i < 0:
-		return nil, fmt.Errorf("its algorithm %.20q is none with a public key", header.Algorithm)
+		return nil, fmt.Errorf("unsupported algorithm %.20q: only public-key signatures are accepted", header.Algorithm)
 	case header.Critical != nil:
-		return nil, errors.New("its header asks for extensions (crit)")
+		return nil, errors.New("the header requires unsupported extensions (crit)")
 	}
 	return &signed{algorithm: algorithms[i], keyID: header.KeyID, covered: token[:strings.LastIndexByte(token, '.')], claims: decoded[1], signature: decoded[2]}, nil
 }

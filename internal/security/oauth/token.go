@@ -40,7 +40,7 @@ func (o *Options) check(claims []byte, now int64) (Token, error) {
 	var named map[string]json.RawMessage
 	for _, into := range []any{&c, &named} {
 		if err := unmarshal(claims, into); err != nil {
-			return Token{}, fmt.Errorf("its claims cannot be read: %.200s", err)
+			return Token{}, fmt.Errorf("invalid claims: %.200s", err)
 		}
 	}
 	t := Token{}
@@ -48,18 +48,18 @@ func (o *Options) check(claims []byte, now int64) (Token, error) {
 	expected := func(aud string) bool { return slices.Contains(o.Audience, aud) }
 	switch err := json.Unmarshal(named[o.SubjectClaim], &t.User); {
 	case err != nil || t.User == "":
-		return Token{}, fmt.Errorf("its claim %s names no user", o.SubjectClaim)
+		return Token{}, fmt.Errorf("claim %s is missing or empty", o.SubjectClaim)
 	case c.Expires == nil || c.Issued == nil:
-		return Token{}, errors.New("it does not say when it was issued and when it ends")
+		return Token{}, errors.New("claim iat or exp is missing")
 	case o.Issuer != "" && c.Issuer != o.Issuer:
-		return Token{}, fmt.Errorf("it is from %.200q, which is not the expected issuer", c.Issuer)
+		return Token{}, fmt.Errorf("unexpected issuer %.200q", c.Issuer)
 	case len(o.Audience) > 0 && !slices.ContainsFunc(c.Audience, expected):
-		return Token{}, fmt.Errorf("it is for %.200q, which is not an expected audience", c.Audience)
+		return Token{}, fmt.Errorf("unexpected audience %.200q", c.Audience)
 	}
 	t.Ends = millis(*c.Expires)
 	switch {
 	case t.Ends <= now-skew:
-		return Token{}, errors.New("it has ended")
+		return Token{}, errors.New("it has expired")
 	case millis(c.Begins) > now+skew:
 		return Token{}, errors.New("it is not valid yet")
 	}

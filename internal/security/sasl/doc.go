@@ -1,20 +1,23 @@
-// Package sasl is the server's side of logins, as a state machine without I/O: the tokens of a client go in, those of the server and the user's name come
-// out. Package broker has the requests that carry them, their order on a connection, and the clock.
+// Package sasl is the server side of SASL authentication, as a state machine without I/O: it consumes the client's
+// messages and returns the server's messages and the user name. Package broker handles the requests that carry them,
+// their order on a connection, and timing.
 //
 // # Mechanisms
 //
-//   - SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), with the credentials in the metadata.
-//   - PLAIN (RFC 4616), with the same credentials, and with the passwords that a node's own settings name.
-//   - OAUTHBEARER (RFC 7628), with tokens that the caller checks.
+//   - SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), with the credentials in the cluster metadata.
+//   - PLAIN (RFC 4616), with the same credentials and with the passwords in the node's configuration.
+//   - OAUTHBEARER (RFC 7628), with tokens that the caller validates.
 //
-// # What a stranger learns
+// # User enumeration
 //
-// A user that does not exist cannot be told from one whose password is wrong: the answers are the same, and so is the work. SCRAM shows salt and iterations
-// before the proof, so an unknown user has some too. They look like those of most users, and are the same each time and on every node, because they follow
-// from the name and a secret that the nodes share. PLAIN hashes a wrong password with as many rounds for every user, those with fewer iterations and unknown ones
-// too. That takes milliseconds: callers bound how many do it at once (Login.Hashes). A right password is remembered, and not hashed again while the user has it.
+// An unauthenticated client cannot distinguish an unknown user from a wrong password: both get the same responses and
+// cost the same work. SCRAM reveals the salt and iteration count before the proof, so an unknown user gets plausible
+// ones. They are derived from the name and a secret that the nodes share, so they are stable across attempts and
+// nodes. PLAIN hashes a wrong password with the same number of iterations for every user, known or not. That takes
+// milliseconds, so callers limit its concurrency (Login.Hashes). A correct password is cached until it changes.
 //
-// Errors say why, for the log; a client is told only that it was refused.
+// Errors state the reason for the log. The client learns only that authentication failed.
 //
-// A Login belongs to one goroutine at a time. Users are immutable, but for the passwords that were right, which are under a mutex. The package starts no goroutine.
+// A Login is used by one goroutine at a time. Users is immutable except for the password cache, which a mutex guards.
+// The package starts no goroutine.
 package sasl

@@ -54,7 +54,7 @@ func Salted(m metadata.ScramMechanism, password string, salt []byte, iterations 
 // NewCredential makes a credential of a password. Without a salt it draws one.
 func NewCredential(user string, m metadata.ScramMechanism, password string, salt []byte, iterations int32) (*metadata.ScramCredential, error) {
 	if m.KeySize() == 0 || user == "" || password == "" || iterations <= 0 {
-		return nil, fmt.Errorf("sasl: no credential can be made of user %q, %v and %d iterations", user, m, iterations)
+		return nil, fmt.Errorf("sasl: cannot create a credential for user %q with %v and %d iterations", user, m, iterations)
 	}
 	if len(salt) == 0 {
 		salt = NewSalt()

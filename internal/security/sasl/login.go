@@ -29,9 +29,9 @@ type Server struct {
 // Errors of the order in which a client does things.
 var (
 	// ErrMechanism: the listener does not offer the mechanism.
-	ErrMechanism = errors.New("the listener does not offer this SASL mechanism")
+	ErrMechanism = errors.New("the SASL mechanism is not enabled on this listener")
 	// ErrState: there was no handshake before, or the login is not over.
-	ErrState = errors.New("this SASL message is out of order")
+	ErrState = errors.New("unexpected SASL message in this state")
 )
 
 // Refused is the error of a login that has failed. Its text is for the log: it may say more than a client may know.
@@ -94,7 +94,7 @@ func (l *Login) Handshake(mechanism string) error {
 	case !slices.Contains(l.s.Mechanisms(), mechanism):
 		return fmt.Errorf("%w: %.100q", ErrMechanism, mechanism)
 	case l.user != "" && mechanism != l.mechanism:
-		l.exchange = refusal(fmt.Sprintf("a login with %s cannot be renewed with %s", l.mechanism, mechanism))
+		l.exchange = refusal(fmt.Sprintf("a session authenticated with %s cannot reauthenticate with %s", l.mechanism, mechanism))
 		return nil
 	}
 	l.mechanism = mechanism
@@ -129,10 +129,10 @@ func (l *Login) Next(token []byte) (reply []byte, done bool, err error) {
 	}
 	reply, user, err := l.exchange.next(token)
 	if err == nil && user != "" && l.user != "" && user != l.user {
-		err = &Refused{User: user, Why: fmt.Sprintf("the login of %q cannot be renewed as %q", l.user, user)}
+		err = &Refused{User: user, Why: fmt.Sprintf("a session of %q cannot reauthenticate as %q", l.user, user)}
 	}
 	if err != nil {
-		l.exchange = refusal("a login has failed on this connection")
+		l.exchange = refusal("authentication has already failed on this connection")
 		return nil, false, err
 	}
 	if user == "" {

@@ -21,7 +21,7 @@ func (o *oauthBearer) next(token []byte) ([]byte, string, error) {
 	if o.failed != nil {
 		return nil, "", o.failed
 	}
-	malformed := &Refused{Why: "the message of OAUTHBEARER is malformed"}
+	malformed := &Refused{Why: "malformed OAUTHBEARER message"}
 	header, rest, _ := strings.Cut(string(token), "\x01")
 	as, hasUser := strings.CutPrefix(header, "n,a=")
 	as, ended := strings.CutSuffix(as, ",")
@@ -43,10 +43,10 @@ func (o *oauthBearer) next(token []byte) ([]byte, string, error) {
 	}
 	user, ends, err := o.s.Tokens(bearer)
 	if err == nil && hasUser && as != user {
-		return nil, "", &Refused{User: user, Why: "the client asks to act as another user"}
+		return nil, "", &Refused{User: user, Why: "the authorization id differs from the authenticated user"}
 	}
 	if err != nil {
-		o.failed = &Refused{Why: "the token is refused: " + err.Error(), Tell: invalidToken}
+		o.failed = &Refused{Why: "token rejected: " + err.Error(), Tell: invalidToken}
 		return []byte(invalidToken), "", nil
 	}
 	o.l.ends = ends

@@ -37,14 +37,14 @@ func (p *plain) hashes(token []byte) bool {
 func readPlain(token []byte) (user string, password []byte, err error) {
 	parts := bytes.SplitN(token, []byte{0}, 4)
 	if len(parts) != 3 || !utf8.Valid(token) {
-		return "", nil, &Refused{Why: "the token of PLAIN is not made of an authorization id, a user and a password in UTF-8"}
+		return "", nil, &Refused{Why: "malformed PLAIN message: expected an authorization id, a user name and a password in UTF-8"}
 	}
 	as, user, password := string(parts[0]), string(parts[1]), parts[2]
 	switch {
 	case user == "" || len(password) == 0:
-		return "", nil, &Refused{User: user, Why: "the user or the password is empty"}
+		return "", nil, &Refused{User: user, Why: "the user name or password is empty"}
 	case as != "" && as != user:
-		return "", nil, &Refused{User: user, Why: "the client asks to act as another user"}
+		return "", nil, &Refused{User: user, Why: "the authorization id differs from the authenticated user"}
 	}
 	return user, password, nil
 }

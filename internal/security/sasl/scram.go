@@ -28,7 +28,7 @@ type scram struct {
 
 func (s *scram) next(token []byte) ([]byte, string, error) {
 	if !utf8.Valid(token) {
-		return nil, "", &Refused{User: s.user, Why: "a message of SCRAM is not UTF-8"}
+		return nil, "", &Refused{User: s.user, Why: "the SCRAM message is not valid UTF-8"}
 	}
 	if s.credential == nil {
 		reply, err := s.first(string(token))
@@ -40,7 +40,7 @@ func (s *scram) next(token []byte) ([]byte, string, error) {
 
 // first reads "n,,n=user,r=nonce". Extensions may follow, and count as part of the message alone.
 func (s *scram) first(message string) ([]byte, error) {
-	malformed := &Refused{Why: "the first message of SCRAM is malformed"}
+	malformed := &Refused{Why: "malformed SCRAM client-first message"}
 	binding, rest, _ := strings.Cut(message, ",")
 	as, bare, ok := strings.Cut(rest, ",")
 	if !ok || binding != "n" && binding != "y" {
@@ -62,7 +62,7 @@ func (s *scram) first(message string) ([]byte, error) {
 			return nil, malformed
 		}
 		if as, valid = saslName(as); !valid || as != "" && as != user {
-			return nil, &Refused{User: user, Why: "the client asks to act as another user"}
+			return nil, &Refused{User: user, Why: "the authorization id differs from the authenticated user"}
 		}
 	}
 	s.user = user
@@ -78,25 +78,25 @@ func (s *scram) final(message string) ([]byte, error) {
 	refuse := func(why string) ([]byte, error) { return nil, &Refused{User: s.user, Why: why} }
 	at := strings.LastIndex(message, ",p=")
 	if at < 0 {
-		return refuse("the last message of SCRAM has no proof")
+		return refuse("the SCRAM client-final message has no proof")
 	}
 	fields := strings.SplitN(message[:at], ",", 3)
 	proof, err := base64.StdEncoding.DecodeString(message[at+len(",p="):])
 	if err != nil || len(fields) < 2 {
-		return refuse("the last message of SCRAM is malformed")
+		return refuse("malformed SCRAM client-final message")
 	}
 	if fields[0] != "c="+base64.StdEncoding.EncodeToString([]byte(s.header)) {
-		return refuse("the last message of SCRAM has another header than the first one")
+		return refuse("the SCRAM client-final message does not repeat the GS2 header of the first message")
 	}
 	// librdkafka before 2.6.1 puts its own nonce in front once more.
 	if nonce, ok := strings.CutPrefix(fields[1], "r="); !ok || !strings.HasSuffix(nonce, s.nonce) {
-		return refuse("the nonce is not the one of this login")
+		return refuse("the SCRAM nonce does not match")
 	}
 	exchanged := []byte(s.exchanged + "," + message[:at])
 	// The proof is the client's key, covered by a signature that only who knows the stored key can make.
 	signature := sign(s.mechanism, s.credential.StoredKey, exchanged)
 	if len(proof) != len(signature) {
-		return refuse("the proof has the wrong size")
+		return refuse("the SCRAM proof has the wrong size")
 	}
 	subtle.XORBytes(proof, proof, signature)
 	right := hmac.Equal(digest(s.mechanism, proof), s.credential.StoredKey)

@@ -1,6 +1,7 @@
-// Package authority issues certificates for nodes and users, and makes the authority that signs them.
+// Package authority creates a certificate authority (CA), issues certificates for nodes and users, and reads the node
+// id and the host name that a certificate stands for.
 //
-// State: values only. The package reads no file and starts no goroutine.
+// The package has no state, reads no file and starts no goroutine.
 package authority
 
 import (
@@ -102,16 +103,16 @@ func parseHost(text string) (net.IP, string, error) {
 	text = strings.TrimSpace(text)
 	if ip := net.ParseIP(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")); ip != nil {
 		if ip.IsUnspecified() {
-			return nil, "", errors.New("stands for all addresses of a machine; name those that clients connect to")
+			return nil, "", errors.New("is a wildcard address; list the addresses that clients connect to")
 		}
 		return ip, "", nil
 	}
 	if _, port, err := net.SplitHostPort(text); err == nil && port != "" {
-		return nil, "", errors.New("has a port; leave it out, for a certificate is for a host")
+		return nil, "", errors.New("includes a port; certificates are issued for hosts, so remove the port")
 	}
 	name := strings.ToLower(strings.TrimSuffix(text, "."))
 	if !hostName.MatchString(name) || len(name) > 253 {
-		return nil, "", errors.New("is neither a host name nor an address")
+		return nil, "", errors.New("is not a host name or IP address")
 	}
 	return nil, name, nil
 }
