@@ -34,6 +34,7 @@ var all = slices.Concat(
 	raftMutants,
 	replicaMutants,
 	rpcMutants,
+	securityMutants,
 	storageMutants,
 )
 

@@ -1,0 +1,34 @@
+package mutants
+
+var securityMutants = []mutant{
+	{
+		Name:  "oauth-ignores-key-ops",
+		Bug:   "a key that is published for encryption verifies tokens",
+		Tests: tests{"internal/security/oauth": "TestKeysThatDoNotVerify"},
+		Edits: []edit{{
+			File: "internal/security/oauth/keys.go",
+			Old:  `k.Operations == nil ||`,
+			New:  `k.Operations == nil || MUTATED ||`,
+		}},
+	},
+	{
+		Name:  "certs-common-name-beside-san",
+		Bug:   "the common name counts as a host although the certificate has DNS names",
+		Tests: tests{"internal/security/certs/authority": "TestWithCommonName", "internal/rpc": "TestHostNameVerification"},
+		Edits: []edit{{
+			File: "internal/security/certs/authority/commonname.go",
+			Old:  `len(c.DNSNames) > 0 ||`,
+			New:  `len(c.DNSNames) > 0 && !MUTATED ||`,
+		}},
+	},
+	{
+		Name:  "certs-any-host",
+		Bug:   "a client accepts a certificate for any host",
+		Tests: tests{"internal/security/certs": "TestClientOfOtherNodes"},
+		Edits: []edit{{
+			File: "internal/security/certs/client.go",
+			Old:  `err != nil || len(hosts) == 0 {`,
+			New:  `err != nil || len(hosts) == 0 || MUTATED {`,
+		}},
+	},
+}
