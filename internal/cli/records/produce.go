@@ -50,7 +50,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 			"It ends when the cluster has acknowledged all of them, and says where they are.\n\n" +
 			"Lines are text, whatever system saved it: a byte order mark and the carriage returns of Windows are no part of a record, and\n" +
 			"UTF-16 with such a mark becomes UTF-8. -D '\\n' keeps carriage returns. What must pass byte for byte goes through --whole, a layout\n" +
-			"with lengths (%V), or --encoding.\n\n" +
+			"with lengths (%V), or --encoding. In an input without line feeds, a carriage return ends a line.\n\n" +
 			"A layout (-f) reads other forms than lines: %k key, %s value, %p partition (unless -p is given), %T timestamp, %H number of headers,\n" +
 			"which stands before %h{%k=%v } headers, %K and %V the lengths of key and value, %t a topic, which is passed over, \\n \\t \\xNN characters.",
 		Example: "  chronik-server produce orders hello world\n" +
