@@ -217,6 +217,10 @@ func (s *shard[M]) load(ctx context.Context) error {
 		}
 		s.commitTail()
 	default:
+		if !s.log.Commits() {
+			s.logger.Warn("coordinator loaded uncommitted records below the min ISR; reads that depend on them fail " +
+				"until a replica returns or min.insync.replicas is lowered")
+		}
 	}
 	took := time.Since(began)
 	s.r.metrics.loadSeconds.Observe(took.Seconds())

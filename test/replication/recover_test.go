@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -36,12 +37,12 @@ func (s *shop) readFrom(n *testcluster.Node) {
 	}
 }
 
-// needInSync lets one replica in sync be enough for the topic, or as many as usual again.
+// needInSync lets one replica in sync be enough for the topic and for committed offsets, or as many as usual again.
 func (s *shop) needInSync(op kadm.IncrementalOp) {
 	s.t.Helper()
 	one := "1"
-	answers, err := kadm.NewClient(s.k).AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Op: op, Name: "min.insync.replicas", Value: &one}}, orders)
-	if err != nil || answers[0].Err != nil {
+	answers, err := kadm.NewClient(s.k).AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Op: op, Name: "min.insync.replicas", Value: &one}}, orders, metadata.OffsetsTopic)
+	if err != nil || answers[0].Err != nil || answers[1].Err != nil {
 		s.t.Fatal(err, answers)
 	}
 }
