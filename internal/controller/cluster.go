@@ -31,7 +31,7 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
 		ClusterId: c.GetClusterId(), Founders: founders, Generation: c.GetGeneration(),
 	}}})
-	for _, f := range metadata.SupportedFeatures() { // a founder of an older version cannot read these records, and stops
+	for _, f := range d.supportedFeatures() { // an initial voter of an older release cannot register, and exits
 		d.setLevel(f.Name, f.Max)
 	}
 	return d.ok(), nil

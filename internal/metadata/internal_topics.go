@@ -50,9 +50,3 @@ func (i *Image) IsInternalTopic(name string) bool {
 	t, ok := ReservedBy(name)
 	return ok && name == t.Name && (t.Enabled(i) || i.TopicByName(name) == nil)
 }
-
-// IsInternalTopic reports whether a name is reserved for an internal topic.
-func IsInternalTopic(name string) bool {
-	_, reserved := ReservedBy(name)
-	return reserved
-}

@@ -169,7 +169,8 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	if err == nil {
 		log, err = p.partition.Fetched(&f, n)
 		// A coordinator that takes over below the min ISR serves only what is below its high watermark.
-		watched = watched || metadata.IsInternalTopic(p.partition.Topic)
+		_, internal := metadata.ReservedBy(p.partition.Topic)
+		watched = watched || internal
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -79,4 +79,24 @@ var controllerMutants = []mutant{
 			New:  `if e.logEnds == nil || len(there)+down == 1 || MUTATED {`,
 		}},
 	},
+	{
+		Name:  "feature-raised-past-an-old-node",
+		Bug:   "a feature level is raised although a registered node does not support it",
+		Tests: tests{"internal/controller": "TestFeaturesInARollingUpgrade"},
+		Edits: []edit{{
+			File: "internal/controller/features.go",
+			Old:  `if !b.Supports(name, level) {`,
+			New:  `if !b.Supports(name, level) && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "feature-takes-over-a-users-topic",
+		Bug:   "a feature is enabled while a user's topic has the name of its internal topic",
+		Tests: tests{"internal/controller": "TestAUsersTopicWithAReservedNameBlocksItsFeature"},
+		Edits: []edit{{
+			File: "internal/controller/features.go",
+			Old:  `if inTheWay != "" {`,
+			New:  `if inTheWay != "" && !MUTATED {`,
+		}},
+	},
 }
