@@ -200,6 +200,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if err := c.checkMark(); err != nil {
 		return errors.Join(err, c.Close())
 	}
+	c.loadNamedNodes()
 	// The port must outlive everything that answers on it, and the publisher everything
 	// that publishes, so both have a context of their own and end last.
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))

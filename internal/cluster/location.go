@@ -2,13 +2,9 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"path/filepath"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
@@ -134,36 +130,5 @@ func (c *Cluster) noteMemberAt(e rpc.Endpoint) {
 		c.log.Info("peer is at its stored address; using stored addresses again", "node", c.o.NodeID, "peer", e.Node)
 		c.book.SetExcluded(nil)
 		signal(c.relocated)
-	}
-}
-
-// keepNotes writes the small files beside the metadata log when their content changes, until ctx ends.
-func (c *Cluster) keepNotes(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-c.relocated:
-			c.saveNote(locationName, c.location.Load())
-		}
-	}
-}
-
-// loadNote reads a JSON file beside the metadata log.
-func (c *Cluster) loadNote(name string, v any) error {
-	text, err := vfs.ReadFile(c.o.FS, filepath.Join(c.o.Path, name))
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, v)
-}
-
-// saveNote writes a JSON file beside the metadata log. A failure is only logged: a node with a full disk has to
-// start, so that topics can be deleted.
-func (c *Cluster) saveNote(name string, v any) {
-	path := filepath.Join(c.o.Path, name)
-	text, err := json.Marshal(v)
-	if err = errors.Join(err, vfs.ReplaceFileDurable(c.o.FS, path, append(text, '\n'))); err != nil {
-		c.log.Warn("cannot write file", "path", path, "error", err)
 	}
 }

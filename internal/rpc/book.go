@@ -49,6 +49,8 @@ type Book struct {
 	newcomers    map[int32][]string // hosts of nodes that may join or move, by the configuration
 	vouched      map[int32][]string // hosts by which other members know nodes
 	left         map[int32]string   // hosts of nodes that were registered, or had another data directory there
+	named        []int32            // nodes whose certificates must have their URI, sorted
+	namedChanged chan struct{}      // one token: named has grown
 	hostsVersion atomic.Uint64      // rises with each change of the hosts by which nodes are known
 }
 
@@ -62,6 +64,8 @@ func NewBook(self Identity) *Book {
 		members:    map[int32][16]byte{},
 		vouched:    map[int32][]string{},
 		left:       map[int32]string{},
+
+		namedChanged: make(chan struct{}, 1),
 	}
 	b.hostsVersion.Store(1)
 	return b

@@ -40,6 +40,9 @@ func (p *Peers) Meet(ctx context.Context, address string, hello *clusterv1.Hello
 		if id, ok := authority.NodeID(c); ok && id != h.GetNodeId() && !p.o.Security.Optional {
 			return nil, p.o.Book.notProven(h.GetNodeId(), names(c))
 		}
+		if refused := p.o.Book.checkURI(c, h.GetNodeId()); refused != nil {
+			return nil, refused
+		}
 	}
 	return h, err
 }

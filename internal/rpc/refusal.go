@@ -54,6 +54,9 @@ func (e *RefusedError) text() string {
 		return fmt.Sprintf("the certificate of %s is for %s; have one issued for the host by which the others know that node, or name its host in raft.new.nodes", e.Want, e.Got)
 	case raftv1.Refusal_REASON_UNKNOWN_NODE:
 		return fmt.Sprintf("the cluster does not know %s; if that node is to join, say so first: chronik-server config set raft.new.nodes=%[1]s", e.Got)
+	case raftv1.Refusal_REASON_URI_MISSING:
+		return fmt.Sprintf("the certificate for %s lacks the URI %s, which that node has presented before; issue one with that URI, "+
+			"or run all nodes with raft.ssl.optional=true while you replace the certificates", e.Got, e.Want)
 	case raftv1.Refusal_REASON_DUPLICATE_PROCESS:
 		return fmt.Sprintf("the caller runs on a copy of the data directory of a node that is alive at %s; stop the copy", e.Want)
 	default:

@@ -25,7 +25,8 @@ import (
 // authority may issue, open nothing. And it must be valid for a host by which the cluster knows the node that the other end claims to be: one in a
 // registration, in --peers, or in raft.new.nodes. What a node says of its own address proves nothing.
 //
-// Nodes that share a host, or a wildcard, can be told apart if their certificates name them (authority.Node).
+// Nodes that share a host, or a wildcard, can be told apart if their certificates name them (authority.Node). Once a node has
+// called with such a certificate, no other kind is accepted for it (uri.go).
 
 // tlsHandshake begins each connection with TLS: the type of its first record.
 const tlsHandshake = 22
@@ -124,6 +125,9 @@ func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *Re
 	if len(hosts) == 0 {
 		return &RefusedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_UNKNOWN_NODE, Got: strconv.Itoa(int(id)) + "@" + firstName(c)}
 	}
+	if refused := b.checkURI(c, id); refused != nil {
+		return refused
+	}
 	for _, host := range hosts {
 		if s.verifyHost(c, host) == nil {
 			return nil
@@ -180,6 +184,9 @@ func (p *proof) check(id int32, method string) error {
 	switch {
 	case refused == nil:
 		p.server.noteShared(p.certificate, id)
+		if _, named := authority.NodeID(p.certificate); named && !p.server.o.Security.Optional {
+			book.RequireURI(id)
+		}
 	case p.server.o.Security.Optional:
 		p.server.tolerate(p, refused)
 	default:

@@ -54,6 +54,8 @@ const (
 	// Another process with the caller's node id and directory id is alive. want is its address, got the broker epoch
 	// of its registration, or 0 if the refusing node knows of none.
 	Refusal_REASON_DUPLICATE_PROCESS Refusal_Reason = 10
+	// The certificate of the other end lacks the URI that names its node, which that node has presented before.
+	Refusal_REASON_URI_MISSING Refusal_Reason = 11
 )
 
 // Enum value maps for Refusal_Reason.
@@ -70,6 +72,7 @@ var (
 		8:  "REASON_NOT_PROVEN",
 		9:  "REASON_UNKNOWN_NODE",
 		10: "REASON_DUPLICATE_PROCESS",
+		11: "REASON_URI_MISSING",
 	}
 	Refusal_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":       0,
@@ -83,6 +86,7 @@ var (
 		"REASON_NOT_PROVEN":        8,
 		"REASON_UNKNOWN_NODE":      9,
 		"REASON_DUPLICATE_PROCESS": 10,
+		"REASON_URI_MISSING":       11,
 	}
 )
 
@@ -1687,12 +1691,12 @@ const file_raft_v1_raft_proto_rawDesc = "" +
 	"installing\x18\x04 \x01(\bH\x00R\n" +
 	"installing\x12F\n" +
 	"\bresponse\x18\x05 \x01(\v2(.chronik.raft.v1.InstallSnapshotResponseH\x00R\bresponseB\x06\n" +
-	"\x04part\"\xa1\x03\n" +
+	"\x04part\"\xb9\x03\n" +
 	"\aRefusal\x127\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1f.chronik.raft.v1.Refusal.ReasonR\x06reason\x12\x12\n" +
 	"\x04want\x18\x02 \x01(\tR\x04want\x12\x10\n" +
 	"\x03got\x18\x03 \x01(\tR\x03got\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\x05R\x06nodeId\"\x9d\x02\n" +
+	"\anode_id\x18\x04 \x01(\x05R\x06nodeId\"\xb5\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12REASON_NO_IDENTITY\x10\x01\x12\x13\n" +
@@ -1705,7 +1709,8 @@ const file_raft_v1_raft_proto_rawDesc = "" +
 	"\x11REASON_NOT_PROVEN\x10\b\x12\x17\n" +
 	"\x13REASON_UNKNOWN_NODE\x10\t\x12\x1c\n" +
 	"\x18REASON_DUPLICATE_PROCESS\x10\n" +
-	"2\xb0\x04\n" +
+	"\x12\x16\n" +
+	"\x12REASON_URI_MISSING\x10\v2\xb0\x04\n" +
 	"\x04Raft\x12^\n" +
 	"\rAppendEntries\x12%.chronik.raft.v1.AppendEntriesRequest\x1a&.chronik.raft.v1.AppendEntriesResponse\x12]\n" +
 	"\bPipeline\x12%.chronik.raft.v1.AppendEntriesRequest\x1a&.chronik.raft.v1.AppendEntriesResponse(\x010\x01\x12X\n" +

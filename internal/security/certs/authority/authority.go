@@ -74,11 +74,16 @@ func issue(template *x509.Certificate, by *Issued) (Issued, error) {
 // nodeName begins the alternative name that tells which node a certificate is for.
 const nodeName = "chronik:node:"
 
+// NodeURI returns the alternative name of a node's certificate.
+func NodeURI(id int32) *url.URL {
+	return &url.URL{Scheme: "urn", Opaque: nodeName + strconv.Itoa(int(id))}
+}
+
 // Node is the template of a node's certificate. Clients connect to the node by one of the hosts, and it connects to other nodes.
 func Node(id int32, hosts []string, from, until time.Time) (*x509.Certificate, error) {
 	t := &x509.Certificate{
 		Subject: pkix.Name{CommonName: fmt.Sprintf("node-%d", id)}, NotBefore: from, NotAfter: until,
-		URIs:     []*url.URL{{Scheme: "urn", Opaque: nodeName + strconv.Itoa(int(id))}},
+		URIs:     []*url.URL{NodeURI(id)},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, host := range hosts {

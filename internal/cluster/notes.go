@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// namedNodesName is the file that lists the nodes whose certificates must name them, beside the metadata log.
+const namedNodesName = "named-nodes"
+
+// loadNamedNodes restores which nodes have presented certificates with their URIs. A start without mandatory TLS
+// forgets that: it is how a cluster changes to certificates that have no URIs.
+func (c *Cluster) loadNamedNodes() {
+	var nodes []int32
+	switch err := c.loadNote(namedNodesName, &nodes); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		c.log.Warn("cannot read which nodes have presented their URIs; learning it again", "file", namedNodesName, "error", err)
+	case c.o.Security != nil && !c.o.Security.Optional:
+		for _, id := range nodes {
+			c.book.RequireURI(id)
+		}
+	case len(nodes) > 0:
+		c.saveNote(namedNodesName, []int32{})
+	}
+}
+
+// keepNotes writes the small files beside the metadata log when their content changes, until ctx ends.
+func (c *Cluster) keepNotes(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.relocated:
+			c.saveNote(locationName, c.location.Load())
+		case <-c.book.NamedChanged():
+			c.saveNote(namedNodesName, c.book.Named())
+		}
+	}
+}
+
+// loadNote reads a JSON file beside the metadata log.
+func (c *Cluster) loadNote(name string, v any) error {
+	text, err := vfs.ReadFile(c.o.FS, filepath.Join(c.o.Path, name))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}
+
+// saveNote writes a JSON file beside the metadata log. A failure is only logged: a node with a full disk has to
+// start, so that topics can be deleted.
+func (c *Cluster) saveNote(name string, v any) {
+	path := filepath.Join(c.o.Path, name)
+	text, err := json.Marshal(v)
+	if err = errors.Join(err, vfs.ReplaceFileDurable(c.o.FS, path, append(text, '\n'))); err != nil {
+		c.log.Warn("cannot write file", "path", path, "error", err)
+	}
+}
