@@ -57,6 +57,9 @@ func (b *Broker) describeCluster(c *call, req *kmsg.DescribeClusterRequest) kmsg
 		if tag == wire.TagBrokenLinks {
 			resp.UnknownTags.Set(tag, wire.AppendNodeIDs(nil, b.o.Replicas.BrokenLinks()))
 		}
+		if tag == wire.TagSharedAddresses {
+			resp.UnknownTags.Set(tag, []byte(strings.Join(img.SharedAddresses(), "\n")))
+		}
 		if tag == wire.TagDisks {
 			resp.UnknownTags.Set(tag, []byte(strings.Join(img.DiskProblems(), "\n")))
 		}

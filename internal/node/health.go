@@ -95,6 +95,7 @@ func (n *Node) clusterHealth() []admin.Check {
 		admin.Check{Name: "records", Run: func(context.Context) error { return unreadableRecords(n.replicas) }},
 		n.imageCheck("disks", poorDisks),
 		n.imageCheck("brokers", fencedBrokers),
+		n.imageCheck("addresses", sharedAddresses),
 		n.imageCheck("partitions", offlinePartitions),
 		n.imageCheck("in-sync-replicas", underReplicated))
 }

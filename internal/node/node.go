@@ -227,6 +227,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.fetchers)
 	n.cluster.Subscribe(n.groups)
 	n.cluster.Subscribe(n.unclean)
+	n.cluster.Subscribe(&addressWatch{log: n.log})
 	return nil
 }
 

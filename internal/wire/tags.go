@@ -18,6 +18,10 @@ const TagDisks = 10_002
 // responding node has lost contact. The response holds their ids, as AppendNodeIDs writes them.
 const TagBrokenLinks = 10_010
 
+// TagSharedAddresses is a tagged field of DescribeCluster. A request with it asks for the addresses that two brokers
+// advertise. The response describes each in a line of text.
+const TagSharedAddresses = 10_011
+
 // AppendNodeIDs appends each id as a big-endian int32.
 func AppendNodeIDs(dst []byte, ids []int32) []byte {
 	for _, id := range ids {

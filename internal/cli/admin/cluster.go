@@ -58,6 +58,7 @@ type clusterState struct {
 	led     map[int32][]kmsg.ListOffsetsRequestTopic // the partitions that each node leads
 	lagging []lagging
 	disks   []string // that are slow or nearly full
+	shared  []string // addresses that two nodes advertise
 	waiting []leaderless
 }
 
@@ -154,6 +155,7 @@ func (s *clusterState) brokers(ctx context.Context, b *kgo.Broker) error {
 	req.IncludeFencedBrokers = true
 	req.UnknownTags.Set(wire.TagUncleanElections, []byte{})
 	req.UnknownTags.Set(wire.TagDisks, []byte{})
+	req.UnknownTags.Set(wire.TagSharedAddresses, []byte{})
 	resp, err := b.RetriableRequest(ctx, req)
 	if err != nil {
 		return err
@@ -165,6 +167,9 @@ func (s *clusterState) brokers(ctx context.Context, b *kgo.Broker) error {
 	described.UnknownTags.Each(func(tag uint32, lines []byte) {
 		if tag == wire.TagUncleanElections && len(lines) > 0 {
 			s.Unclean = strings.Split(string(lines), "\n")
+		}
+		if tag == wire.TagSharedAddresses && len(lines) > 0 {
+			s.shared = strings.Split(string(lines), "\n")
 		}
 		if tag == wire.TagDisks && len(lines) > 0 {
 			s.disks = strings.Split(string(lines), "\n")
@@ -377,7 +382,7 @@ func (s *clusterState) judge() {
 	if s.Leader < 0 && len(s.Problems) == 0 {
 		s.Problems = append(s.Problems, "the metadata quorum has no leader: a majority of the voters must be running")
 	}
-	s.Problems = append(s.Problems, s.disks...)
+	s.Problems = slices.Concat(s.Problems, s.shared, s.disks)
 	for _, link := range s.BrokenLinks {
 		s.Problems = append(s.Problems, linkProblem(link))
 	}
