@@ -111,7 +111,7 @@ func (p *Program) root() *cobra.Command {
 	}
 	for _, cmd := range []*cobra.Command{
 		g.config(), cert.Command(shared), g.health(),
-		offline.DumpLogCommand(shared), offline.RepairLogCommand(shared), offline.RecoverClusterCommand(shared), g.version(),
+		offline.DumpLogCommand(shared), offline.RepairLogCommand(shared), offline.RecoverClusterCommand(shared), offline.ForkClusterCommand(shared), g.version(),
 	} {
 		cmd.GroupID = "look"
 		root.AddCommand(cmd)

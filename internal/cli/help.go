@@ -21,7 +21,7 @@ func hideNodeFlags(cmd *cobra.Command) {
 	for top.HasParent() && top.Parent().HasParent() {
 		top = top.Parent()
 	}
-	without := []string{"version", "cert", "dump-log", "repair-log", "recover-cluster", "demo"} // they take none, and talk to no cluster either
+	without := []string{"version", "cert", "dump-log", "repair-log", "recover-cluster", "fork-cluster", "demo"} // they take none, and talk to no cluster either
 	if top.GroupID != "use" && cmd.Flag("bootstrap-server") == nil && !slices.Contains(without, top.Name()) {
 		return
 	}

@@ -39,7 +39,7 @@ func runUntil(ctx context.Context, args ...string) (code int, stdout, stderr str
 	env := &command.Env{In: strings.NewReader(""), Out: &out, Err: &log}
 	g := &command.Globals{Env: env}
 	root := &cobra.Command{Use: "chronik-server"}
-	root.AddCommand(DumpLogCommand(g), RepairLogCommand(g), RecoverClusterCommand(g))
+	root.AddCommand(DumpLogCommand(g), RepairLogCommand(g), RecoverClusterCommand(g), ForkClusterCommand(g))
 	_, code = env.Execute(ctx, root, args)
 	return code, out.String(), log.String()
 }
