@@ -98,4 +98,34 @@ var clusterMutants = []mutant{
 			New:  `if !MUTATED && c.images.awaitIndex(ctx, index) != nil {`,
 		}},
 	},
+	{
+		Name:  "cluster-copy-calls-original",
+		Bug:   "a copy of a cluster dials the stored addresses of its original",
+		Tests: tests{"internal/cluster": "TestACopyOfTheClusterLeavesTheOriginalAlone"},
+		Edits: []edit{{
+			File: "internal/cluster/location.go",
+			Old:  `c.book.SetExcluded(now.Excluded)`,
+			New:  `if !MUTATED { c.book.SetExcluded(now.Excluded) }`,
+		}},
+	},
+	{
+		Name:  "cluster-duplicate-starts-again",
+		Bug:   "a duplicate that has exited takes the place of its original while that restarts",
+		Tests: tests{"internal/cluster": "TestACloneDoesNotDisplaceItsOriginal"},
+		Edits: []edit{{
+			File: "internal/cluster/duplicate.go",
+			Old:  `case errors.Is(err, fs.ErrNotExist):`,
+			New:  `case errors.Is(err, fs.ErrNotExist) || MUTATED:`,
+		}},
+	},
+	{
+		Name:  "cluster-removed-node-registers",
+		Bug:   "a node that was removed registers again",
+		Tests: tests{"internal/cluster": "TestARemovedNodeStaysOut"},
+		Edits: []edit{{
+			File: "internal/cluster/batch.go",
+			Old:  `node != 0 && serverOf(b.members, node) == nil {`,
+			New:  `node != 0 && serverOf(b.members, node) == nil && !MUTATED {`,
+		}},
+	},
 }

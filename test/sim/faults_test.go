@@ -34,7 +34,8 @@ type plan struct {
 	stop    func(*testcluster.Node) // in order
 	weights []int                   // of kinds
 	total   int
-	older   *olderDisk                      // nil: no disk is replaced by an older copy of itself
+	older   *olderDisk // nil: no disk is replaced by an older copy of itself
+	clones  clones
 	damaged map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
 }
 
@@ -67,6 +68,7 @@ var kinds = []struct {
 	{3, false, (*plan).goBack},
 	{3, false, (*plan).loseLog},
 	{3, false, (*plan).loseDisk},
+	{3, false, (*plan).clone},
 	{3, true, (*plan).awayPastRetention},
 }
 

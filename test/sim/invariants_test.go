@@ -69,6 +69,7 @@ func (v *invariants) check(t *testing.T) {
 			t.Errorf("%s: its image went back from index %d to %d", n.Name, v.index[process], img.Index())
 		}
 		v.index[process] = img.Index()
+		unchangedByClones(t, n, img)
 		if id, term := img.Controller(); term > 0 {
 			if other, ok := v.leaders[term]; ok && other != id {
 				t.Errorf("%s: node %d was the controller of term %d, and node %d too", n.Name, id, term, other)

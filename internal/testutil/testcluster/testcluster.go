@@ -16,6 +16,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -68,12 +69,13 @@ type Options struct {
 
 // Cluster is a set of nodes in one bubble.
 type Cluster struct {
-	t     testing.TB
-	o     Options
-	Net   *vnet.Network
-	Nodes []*Node
-	trips *trips
-	logs  *ring
+	t      testing.TB
+	o      Options
+	Net    *vnet.Network
+	Nodes  []*Node
+	clones []*Node
+	trips  *trips
+	logs   *ring
 }
 
 // Node is one node, running or not. Its methods are called by the test's goroutine.
@@ -84,7 +86,8 @@ type Node struct {
 	Standalone bool
 
 	c     *Cluster
-	first string // the host that the nodes' peers name
+	first string  // the host that the nodes' peers name
+	peers []*Node // of a clone of the whole cluster; nil: the cluster's Nodes
 	disk  *vfs.Mem
 	boots int // of the machine
 	raft  *raftstore.Memory
@@ -127,7 +130,8 @@ func New(t testing.TB, o Options) *Cluster {
 // Close kills what runs and waits for its end. A failed test gets the last log lines.
 func (c *Cluster) Close() {
 	c.Kill()
-	for _, n := range c.Nodes {
+	for _, n := range slices.Concat(c.Nodes, c.clones) {
+		n.Kill()
 		n.bound.Wait()
 	}
 	c.Net.Close()
@@ -378,12 +382,15 @@ func (n *Node) sources() config.Sources {
 			set["replace.disk"] = "true"
 		}
 		founders := n.c.Nodes
+		if n.peers != nil {
+			founders = n.peers
+		}
 		if n.c.o.Founders > 0 {
 			founders = founders[:n.c.o.Founders]
 		}
 		var peers []string
 		for _, p := range founders {
-			if p != n {
+			if p.ID != n.ID {
 				peers = append(peers, fmt.Sprintf("%d@%s:%d", p.ID, p.first, raftPort))
 			}
 		}
