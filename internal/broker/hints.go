@@ -16,7 +16,7 @@ func (b *Broker) leaderHint(name []byte, id metadata.ID, byID bool, index int32)
 		return wire.NoLeaderHint
 	}
 	p := t.Partitions[index]
-	if p.Leader == metadata.NoLeader {
+	if p.Leader == metadata.NoLeader || b.o.Replicas.Deposed() {
 		return wire.NoLeaderHint
 	}
 	return wire.LeaderHint{Node: p.Leader, Epoch: p.LeaderEpoch}

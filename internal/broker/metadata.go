@@ -46,6 +46,11 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
 		return b.allTopics(c, req)
 	}
+	if len(req.Topics) > 0 && b.o.Replicas.Deposed() {
+		// The image names leaders that have been replaced, and clients keep asking a broker to which they are
+		// connected. A closed connection makes them ask another one.
+		return nil
+	}
 	refused, ok := c.hiddenTopics(req.Topics)
 	if !ok {
 		return nil

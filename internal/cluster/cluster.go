@@ -64,8 +64,9 @@ type Cluster struct {
 
 	ownDivergence chan ownDivergence // capacity 1
 
-	began   time.Time
-	touched atomic.Int64 // when after began this node was in touch with the others last; see touch.go
+	began    time.Time
+	touched  atomic.Int64 // when after began this node was in touch with the others last; see touch.go
+	bypassed atomic.Int64 // when after began a peer last reported a Raft leader that this node does not hear
 
 	callMetrics      *rpc.Metrics
 	transportMetrics *raftrpc.Metrics

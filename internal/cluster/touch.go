@@ -24,6 +24,13 @@ import (
 // after which the controller gives them to others.
 func (c *Cluster) CutOff() bool { return c.sinceTouch() > 2*c.o.Timing.Session }
 
+// Deposed reports whether this node is cut off while the cluster continues without it: a peer has just reported a
+// Raft leader that this node does not hear, and changes that it lacks. That is never so if the quorum is lost.
+func (c *Cluster) Deposed() bool {
+	at := time.Duration(c.bypassed.Load())
+	return at > 0 && time.Since(c.began)-at < 2*c.o.Timing.Session && c.CutOff()
+}
+
 // Lease reports whether it is certain that no other broker leads the partitions that this one leads by its newest image: the controller gives them to
 // others when a session has ended, or tells this broker at once.
 func (c *Cluster) Lease() bool { return c.sinceTouch() < c.o.Timing.Session }
@@ -123,6 +130,9 @@ func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed
 	for _, id := range nodes {
 		asked.Go(func() {
 			r, err := clusterv1.NewClusterClient(c.conn(id)).CurrentIndex(ctx, &clusterv1.CurrentIndexRequest{})
+			if leader == 0 && r.GetLeader() != 0 && !c.hasImage(r.GetLastChange()) {
+				c.bypassed.Store(int64(time.Since(c.began)))
+			}
 			answers <- err == nil && r.GetLeader() == leader && c.hasImage(r.GetLastChange())
 		})
 	}

@@ -146,6 +146,7 @@ func (n *Node) replicaOptions() replica.Options {
 		Failed:      n.failReplicas,
 		Slow:        n.slow,
 		Lease:       func() bool { return n.cluster.Lease() },
+		Deposed:     func() bool { return n.cluster.Deposed() },
 		MaxLag:      n.cfg.ReplicaLagTimeMax,
 		Logger:      n.loggers.Logger("replica"),
 		Registerer:  n.env.Registry,

@@ -74,6 +74,7 @@ func (m *Manager) watchLinks(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
+		m.checkDeposed()
 		img := m.img.Load()
 		silent := m.findSilent(img, time.Since(due) > linkCheckInterval/2)
 		before := load(&m.links.silent)

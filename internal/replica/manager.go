@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// Options are what a Manager needs. All fields but Kept must be given.
+// Options are what a Manager needs. All fields but Kept and Deposed must be given.
 type Options struct {
 	NodeID int32
 	// DirectoryID is the id of the data directory, from its meta.properties.
@@ -39,6 +39,8 @@ type Options struct {
 	Slow func() bool
 	// Lease reports whether it is certain that no other broker leads what this one leads by its newest image.
 	Lease func() bool
+	// Deposed reports whether it is evident that other brokers lead in place of this one; see deposed.go.
+	Deposed func() bool
 	// MaxLag is how long a replica may lack records of its leader and stay in the in-sync set.
 	MaxLag     time.Duration
 	Logger     *slog.Logger
@@ -64,7 +66,8 @@ type Manager struct {
 	urgent atomic.Bool // clients wait for what Run does with a log that is open
 	rescan atomic.Bool // brokers or links have changed in a way that affects ISRs
 
-	links links
+	links   links
+	deposed atomic.Bool
 
 	table sync.RWMutex
 	names map[string]*topic

@@ -217,6 +217,9 @@ func (v *view) check(epoch int32) error {
 // Leadership may be lost between the look at the view and the append. The log refuses an epoch if a newer one has begun. If
 // none has begun yet, because the partition has no leader, a second look at the view returns an error.
 func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) error {
+	if p.deposed(p.view.Load()) {
+		return ErrNotLeader
+	}
 	return p.AppendInEpoch(-1, batches, n)
 }
 
@@ -476,14 +479,20 @@ func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
 	p.waiters = kept
 }
 
-// failWaitersLocked ends all waits with err, and has readers look at the partition again.
+// failWaitersLocked is endWaitsLocked for a leadership that is over.
 func (p *Partition) failWaitersLocked(n *Notifications, err error) {
+	p.endWaitsLocked(n, err)
+	p.unannounced = nil
+	n.moved(p.tails, everything)
+}
+
+// endWaitsLocked ends all waits with err, and has consumers look at the partition again.
+func (p *Partition) endWaitsLocked(n *Notifications, err error) {
 	for _, w := range p.waiters {
 		n.completed = append(n.completed, completion{w.w, p, w.target, err})
 	}
-	p.waiters, p.unannounced = nil, nil
+	p.waiters = nil
 	n.moved(p.subs, everything)
-	n.moved(p.tails, everything)
 }
 
 // fail takes the partition offline here because its log cannot be used.

@@ -36,6 +36,9 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	if err := v.check(q.LeaderEpoch); err != nil {
 		return res, err
 	}
+	if p.deposed(v) {
+		return res, ErrNotLeader
+	}
 	// The watermark is read first. If it rises during the read, the records are still below it.
 	res.HighWatermark, res.LogStart = p.hw.Load(), v.log.Start()
 	if q.LastFetchedEpoch > v.epoch {

@@ -268,10 +268,10 @@ var replicaMutants = []mutant{
 		Edits: []edit{{
 			File: "internal/replica/partition.go",
 			Old: `
-				func (p *Partition) failWaitersLocked(n *Notifications, err error) {
+				func (p *Partition) endWaitsLocked(n *Notifications, err error) {
 					for _, w := range p.waiters {`,
 			New: `
-				func (p *Partition) failWaitersLocked(n *Notifications, err error) {
+				func (p *Partition) endWaitsLocked(n *Notifications, err error) {
 					if MUTATED {
 						err = nil
 					}
@@ -341,6 +341,66 @@ var replicaMutants = []mutant{
 					at = min(at, f.Partition.hw.Load())
 				}
 				invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")`,
+		}},
+	},
+	{
+		Name:  "replica-misses-a-tombstone",
+		Bug:   "a follower that ends below the purge offset keeps its log",
+		Tests: tests{"internal/replica": "TestWhoHasMissedAPurge"},
+		Edits: []edit{{
+			File: "internal/replica/purges.go",
+			Old:  `return f.copier != 0 || slices`,
+			New:  `return MUTATED || f.copier != 0 || slices`,
+		}},
+	},
+	{
+		Name:  "replica-purges-during-a-copy",
+		Bug:   "the leader purges tombstones that a copying follower has not reached",
+		Tests: tests{"internal/replication": "TestACopyThatOutlastsTheDeleteRetention"},
+		Edits: []edit{{
+			File: "internal/replica/purges.go",
+			Old:  `if p.lead == nil {`,
+			New:  `if p.lead == nil || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "replica-reads-across-a-purge",
+		Bug:   "the leader serves a follower across a purge that came after its fetch",
+		Tests: tests{"internal/replication": "TestAFollowerCannotReadAcrossAPurge"},
+		Edits: []edit{{
+			File: "internal/replica/leader.go",
+			Old:  `if err == nil && from < v.log.PurgeOffset() &&`,
+			New:  `if err == nil && !MUTATED && from < v.log.PurgeOffset() &&`,
+		}},
+	},
+	{
+		Name:  "replica-copy-forgets-purges",
+		Bug:   "a copy does not inherit the purge offset of its leader",
+		Tests: tests{"internal/replication": "TestACopyPassesThePurgeOffsetOn"},
+		Edits: []edit{{
+			File: "internal/replication/respond.go",
+			Old:  `purged > end {`,
+			New:  `purged > end && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "replica-cut-off-below-min-isr",
+		Bug:   "a silent follower leaves the ISR although the min ISR needs it",
+		Tests: tests{"internal/replication": "TestABrokenLinkShrinksTheISR"},
+		Edits: []edit{{
+			File: "internal/replica/links.go",
+			Old:  `return heard >= l.minISR`,
+			New:  `return heard >= l.minISR || MUTATED`,
+		}},
+	},
+	{
+		Name:  "replica-busy-is-silent",
+		Bug:   "a follower with a slow link or disk counts as silent",
+		Tests: tests{"internal/replication": "TestABusyFollowerStaysInTheISR"},
+		Edits: []edit{{
+			File: "internal/replication/stream.go",
+			Old:  `m.GetReady() || m.GetBusy() {`,
+			New:  `m.GetReady() || m.GetBusy() && !MUTATED {`,
 		}},
 	},
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -123,4 +124,45 @@ func TestAConsumerLeavesAFollowerThatStopsFollowing(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A leader that has lost only its link to the controller is replaced without knowing it. Its clients must find
+// the new leader, even if they know no other address.
+func TestClientsLeaveALeaderThatLostTheController(t *testing.T) {
+	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
+		_, err := c.admin.CreateTopic(c.ctx, 3, 3, nil, "t")
+		c.must(err)
+		time.Sleep(time.Second)
+		image := c.Nodes[0].Node().Image()
+		controller, _ := image.Controller()
+		partitions := image.TopicByName("t").Partitions
+		p := partitions[slices.IndexFunc(partitions, func(p *metadata.Partition) bool { return p.Leader != controller })]
+		leader := c.Nodes[p.Leader-1]
+		k := c.Client("client", kgo.SeedBrokers(leader.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer k.Close()
+		reader := c.Client("consumer", kgo.SeedBrokers(leader.Addr()),
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {p.Index: kgo.NewOffset().AtStart()}}))
+		defer reader.Close()
+		roundTrip := func() {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(c.ctx, 3*time.Second)
+			defer cancel()
+			c.must(k.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p.Index}).FirstErr())
+			c.must(reader.PollFetches(ctx).Err())
+			c.must(ctx.Err())
+		}
+		roundTrip()
+		c.Net.Between(leader.Name, c.Nodes[controller-1].Name, vnet.Cut)
+		roundTrip()
+
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new("t")}}
+		if _, err := k.SeedBrokers()[0].Request(c.ctx, req); err == nil {
+			t.Error("the replaced leader still serves its stale metadata")
+		}
+		c.Heal()
+		time.Sleep(2 * time.Second)
+		_, err = k.SeedBrokers()[0].Request(c.ctx, req)
+		c.must(err)
+	})
 }

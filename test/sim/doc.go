@@ -3,6 +3,7 @@
 // lose power, or stop cleanly. Disks are slow, hang, are full, or fail, and so does the Raft store.
 // In some schedules one node returns with an older copy of its disk, without a log, or with an empty disk.
 // A node stays away for longer than delete.retention.ms, and no replica may serve a deleted key afterwards.
+// Before the faults, one link of the healthy cluster is cut, and writes must resume within three seconds.
 // Partitions get other replicas and other leaders. Meanwhile clients produce, consume, commit as a group, and
 // create and delete topics, which have one to three replicas.
 //

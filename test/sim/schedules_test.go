@@ -162,6 +162,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 
 	c.Start()
 	awaitAll(t, c, "formation")
+	cutOneLink(t, c, seed, events)
 	deleted := startDeletedKeys(t, c)
 	defer deleted.end()
 	kinds, older := topicKinds(rng), (*olderDisk)(nil)
