@@ -93,12 +93,12 @@ func TestDemoPasses(t *testing.T) {
 	if next := p.until(`node ([123]) is the new Raft leader, term \d+, \d+ ms after the kill$`)[1]; next == dead {
 		t.Errorf("node %s is killed and the new leader", dead)
 	}
-	p.until(`all 6 partitions go on without it; the longest pause of one was \d+ ms$`)
-	p.until(`the consumer group reads and commits on$`)
+	p.until(`all 6 partitions accept writes again; the longest pause was \d+ ms$`)
+	p.until(`the consumer group continues to read and commit$`)
 	p.until(`node ` + dead + ` is back, ready \d+ ms after its start$`)
 	p.until(`its replicas of all 6 partitions are in sync again$`)
-	p.until(`all \d+ are there, each once, in order, byte for byte`)
-	p.until(`the consumer group has read all of them too, and committed$`)
+	p.until(`verified all \d+: no loss, duplicates, reordering or corruption`)
+	p.until(`the consumer group has read and committed all of them$`)
 	p.until(`^PASS in \d+\.\d s$`)
 	p.ended(0)
 	// The README shows what the demo prints, but for numbers.
@@ -128,7 +128,7 @@ func TestDemoKeepsTheClusterUntilInterrupted(t *testing.T) {
 	}
 	p := run(t, "demo", "--keep")
 	bootstrap := p.until(`Bootstrap servers: (\S+)$`)[1]
-	p.until(`^Ctrl-C stops it and removes its data.$`)
+	p.until(`^Ctrl-C stops the cluster and removes its data.$`)
 	for _, args := range [][]string{{"cluster", "status", "--exit-when-healthy", "--timeout", "1m"}, {"consume", "demo", "-n", "1"}, {"group", "describe", "demo-readers"}} {
 		if out, err := exec.Command("chronik-server", append(args, "-b", bootstrap)...).CombinedOutput(); err != nil {
 			t.Errorf("%v: %v\n%s", args, err, out)
@@ -143,10 +143,10 @@ func TestDemoCleansUpWhenInterrupted(t *testing.T) {
 		t.Skip("Windows has no interrupt for another process")
 	}
 	p := run(t, "demo")
-	p.until(`are at work$`)
+	p.until(`with two members$`)
 	p.interrupt()
 	p.ended(1)
-	if !strings.Contains(p.errors.String(), "interrupted; the nodes are stopped and their data is removed") {
+	if !strings.Contains(p.errors.String(), "interrupted; stopped the nodes and removed their data") {
 		t.Errorf("it says %q", &p.errors)
 	}
 }
@@ -154,7 +154,7 @@ func TestDemoCleansUpWhenInterrupted(t *testing.T) {
 // Nobody reads on: demo | head.
 func TestDemoCleansUpWhenItsOutputIsClosed(t *testing.T) {
 	p := run(t, "demo")
-	p.until(`are at work$`)
+	p.until(`with two members$`)
 	p.stdout.Close()
 	p.ended(1)
 }

@@ -1,8 +1,8 @@
-// Java takes certificates with a negative serial number, and so must a node that has the trust store of a Kafka broker:
+// Java accepts certificates with a negative serial number, so a node that uses the truststore of a Kafka broker must too:
 //
 //go:debug x509negativeserial=1
 
-// Command chronik-server is a Kafka-compatible broker and the tools around it.
+// Command chronik-server is a Kafka-compatible broker with its administration tools.
 package main
 
 import (

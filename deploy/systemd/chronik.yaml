@@ -1,5 +1,5 @@
-# /etc/chronik/chronik.yaml: what is the same on every node. All properties:
-# chronik-server config reference, or docs/reference/CONFIGURATION.md.
+# /etc/chronik/chronik.yaml: settings that all nodes share. For all properties, run
+# "chronik-server config reference" or see docs/reference/CONFIGURATION.md.
 
 log.format: json
 

@@ -1,5 +1,5 @@
-# /etc/chronik/chronik.yaml of a cluster with TLS, logins and ACLs: the same on every node.
-# docs/SECURITY.md says how the files are made, and what each property does.
+# /etc/chronik/chronik.yaml of a cluster with TLS, SASL and ACLs: settings that all nodes share.
+# docs/SECURITY.md explains each property and how to create the certificates.
 
 log.format: json
 
@@ -10,7 +10,7 @@ log.retention.hours: 168
 listeners: SASL_SSL://:9092
 sasl.enabled.mechanisms: SCRAM-SHA-256
 listener.security.protocol.map: RAFT:SSL
-# Both are read again while the node runs, so the user chronik must be able to read them.
+# The running node reloads both files, so the user chronik must be able to read them.
 ssl.keystore.location: /etc/chronik/node.pem
 ssl.truststore.location: /etc/chronik/ca.pem
 

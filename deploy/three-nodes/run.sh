@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs a cluster of three nodes on this machine: deploy/three-nodes/run.sh
-# With the word secured it has TLS, logins and ACLs: deploy/three-nodes/run.sh secured
-# Data, logs and certificates go below ./chronik-data; Ctrl-C stops the nodes in order.
+# To enable TLS, SASL and ACLs: deploy/three-nodes/run.sh secured
+# Data, logs and certificates are stored in ./chronik-data. Ctrl-C shuts the nodes down cleanly.
 set -eu
 
 server=${SERVER:-chronik-server}
 command -v "$server" >/dev/null || {
-	echo "$server is not in PATH: build it with make build, and set SERVER=bin/chronik-server" >&2
+	echo "$server is not in PATH; run make build and set SERVER=bin/chronik-server" >&2
 	exit 1
 }
 secured=${1:-}
@@ -50,15 +50,15 @@ start() { # node, Kafka port, Raft port, peers
 start 1 9092 5001 "2@localhost:5002,3@localhost:5003"
 start 2 9093 5002 "1@localhost:5001,3@localhost:5003"
 start 3 9094 5003 "1@localhost:5001,2@localhost:5002"
-echo "bootstrap servers: localhost:9092,localhost:9093,localhost:9094; Ctrl-C stops"
+echo "bootstrap servers: localhost:9092,localhost:9093,localhost:9094; Ctrl-C stops the cluster"
 if [ "$secured" ]; then
-	echo "commands get in with --command-config $data/admin.properties"
+	echo "to authenticate commands, add --command-config $data/admin.properties"
 fi
 
 while sleep 1; do
 	for pid in $pids; do
 		kill -0 "$pid" 2>/dev/null || {
-			echo "a node ended by itself: see its log" >&2
+			echo "a node exited unexpectedly; see its log" >&2
 			stop
 			exit 1
 		}

@@ -1,4 +1,4 @@
-# What run.sh secured starts its nodes with. Each gets its own listener and certificate, too.
+# Shared settings of "run.sh secured". The script adds a listener and a certificate for each node.
 sasl.enabled.mechanisms: SCRAM-SHA-256
 listener.security.protocol.map: RAFT:SSL
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer

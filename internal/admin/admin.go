@@ -1,9 +1,9 @@
-// Package admin is the HTTP server to watch a node: health (/livez, /readyz, /healthz), metrics (/metrics) and profiles
-// (/debug/pprof/). It is given its checks and metrics, and knows no other part of the broker.
+// Package admin is the HTTP server of a node's admin port. It serves health checks (/livez, /readyz, /healthz), metrics
+// (/metrics) and profiles (/debug/pprof/). The caller supplies the checks and metrics, so the package depends on no
+// other part of the broker.
 //
-// The three health endpoints answer different questions. /livez: must this process be restarted? /readyz: can this node serve?
-// /healthz: is the cluster well? /readyz checks this node alone, because a node must not be taken out of service when another one
-// is down.
+// /livez fails if the process needs a restart, /readyz if this node cannot serve clients, and /healthz if the cluster
+// is unhealthy. /readyz checks only the local node, so that one failed node does not take the others out of service.
 //
 // A Server owns its listener and is otherwise immutable.
 package admin
@@ -165,10 +165,10 @@ func program(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, os.Args[0])
 
 func index(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	fmt.Fprint(w, "/livez          is the process alive\n"+
-		"/readyz         can this node serve\n"+
-		"/healthz        how is the cluster\n"+
-		"                each with ?verbose, ?format=json, ?exclude=CHECK\n"+
-		"/metrics        for Prometheus\n"+
+	fmt.Fprint(w, "/livez          liveness of the process\n"+
+		"/readyz         readiness of this node\n"+
+		"/healthz        health of the cluster\n"+
+		"                each accepts ?verbose, ?format=json, ?exclude=CHECK\n"+
+		"/metrics        Prometheus metrics\n"+
 		"/debug/pprof/   profiles\n")
 }

@@ -210,7 +210,7 @@ func TestACheckThatHangsFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := endpoint{name: "livez", checks: []Check{{"stuck", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }}}}
 		got := e.report(t.Context(), nil).text(false)
-		if want := "[-] stuck failed: no answer in 5s: context deadline exceeded\nlivez: failed\n"; got != want {
+		if want := "[-] stuck failed: timed out after 5s: context deadline exceeded\nlivez: failed\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
@@ -268,8 +268,8 @@ func TestWhatIsLoggedOfTheServer(t *testing.T) {
 	for report, want := range map[string]string{
 		handshake + "EOF": "",
 		handshake + "read tcp [::1]:9644->[::1]:40404: read: connection reset by peer": "",
-		handshake + "unexpected EOF":                          `level=WARN msg="a TLS handshake has failed" error="` + handshake + `unexpected EOF"`,
-		"http: panic serving [::1]:40404: no\ngoroutine 1:\n": `level=WARN msg="the HTTP server reports an error" error="http: panic serving [::1]:40404: no\ngoroutine 1:"`,
+		handshake + "unexpected EOF":                          `level=WARN msg="TLS handshake failed" error="` + handshake + `unexpected EOF"`,
+		"http: panic serving [::1]:40404: no\ngoroutine 1:\n": `level=WARN msg="HTTP server error" error="http: panic serving [::1]:40404: no\ngoroutine 1:"`,
 	} {
 		var out bytes.Buffer
 		log.New(serverLog{slog.New(slog.NewTextHandler(&out, nil))}, "", 0).Print(report)

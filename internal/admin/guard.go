@@ -8,9 +8,9 @@ import (
 // Errors of Options.Admit.
 var (
 	// ErrLogin: the client must say who it is.
-	ErrLogin = errors.New("log in: with the name and password of a user by HTTP Basic, or with a client certificate")
+	ErrLogin = errors.New("authentication required: use HTTP Basic with a user name and password, or a client certificate")
 	// ErrForbidden: it is known, and has no right to that.
-	ErrForbidden = errors.New("this user has no right to that")
+	ErrForbidden = errors.New("permission denied for this user")
 )
 
 // guarded returns a handler that answers those whom Options.Admit lets in.

@@ -93,7 +93,7 @@ func run(ctx context.Context, c Check) error {
 		return fmt.Errorf("took %v", time.Since(began).Round(time.Millisecond))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer in %v: %w", checkLimit, err)
+		return fmt.Errorf("timed out after %v: %w", checkLimit, err)
 	}
 	return err
 }

@@ -21,9 +21,9 @@ func (s serverLog) Write(report []byte) (int, error) {
 	case handshake && (strings.HasSuffix(text, ": EOF") || strings.HasSuffix(text, ": "+syscall.ECONNRESET.Error())):
 		// A client that closes a connection without a word, as probes do, is no failure.
 	case handshake:
-		s.log.Warn("a TLS handshake has failed", "error", text)
+		s.log.Warn("TLS handshake failed", "error", text)
 	default:
-		s.log.Warn("the HTTP server reports an error", "error", text)
+		s.log.Warn("HTTP server error", "error", text)
 	}
 	return len(report), nil
 }
@@ -40,5 +40,5 @@ func (g gatherLog) Println(v ...any) {
 			return
 		}
 	}
-	g.log.Warn("metrics are missing from what was asked for", "error", strings.TrimSpace(fmt.Sprintln(v...)))
+	g.log.Warn("failed to gather some metrics", "error", strings.TrimSpace(fmt.Sprintln(v...)))
 }

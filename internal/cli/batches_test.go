@@ -20,7 +20,7 @@ func TestBatchesFitTheTopic(t *testing.T) {
 		{"produce small -p 0", lines, 0, "wrote 2000 records"},
 		{"produce small", "a\n" + strings.Repeat("x", 3900) + "\nb\n", 0, "wrote 3 records"},
 		{"produce small -z zstd", strings.Repeat("x", 50_000), 0, "wrote 1 record"},
-		{"produce small", strings.Repeat("x", 4000), 1, "larger than the topic takes"},
+		{"produce small", strings.Repeat("x", 4000), 1, "exceeds the topic's size limit"},
 		{"bench produce small -n 2000 --size 100", "", 0, "wrote 2000 records"},
 		{"bench produce small -n 20 --size 3800", "", 0, "wrote 20 records"},
 		{"topic create tiny -c max.message.bytes=200", "", 0, ""},
@@ -28,7 +28,7 @@ func TestBatchesFitTheTopic(t *testing.T) {
 		{"topic create large -c max.message.bytes=3000000", "", 0, ""},
 		{"bench produce large -n 3 --size 2000000", "", 0, "wrote 3 records"},
 		{"produce unknown", "", 0, "wrote 0 records"},
-		{"topic describe unknown", "", 3, "there is no topic"},
+		{"topic describe unknown", "", 3, "does not exist"},
 	} {
 		code, out, errs := s.run(tt.input, nil, append(strings.Fields(tt.line), "-b", s.at["PLAINTEXT"])...)
 		if code != tt.code || !strings.Contains(out+errs, tt.want) {

@@ -1,17 +1,16 @@
-// Package cli is the command line of chronik-server. It has the tree of commands, and those that start a node or show its
-// configuration. The packages below have the others: commands for a cluster, which are Kafka clients, commands for the files of a
-// node, and the demo.
+// Package cli is the command line of chronik-server. It builds the command tree and implements the commands that start
+// a node or inspect its configuration. Subpackages implement the Kafka client commands, the offline tools and the demo.
 //
-// These rules hold for all commands:
+// All commands follow these rules:
 //
-//   - A wrong value gets one line, which says what is wrong, why, and how to mend it.
-//   - A command asks questions only at a terminal.
-//   - Results go to standard output, in the form of --format, and everything else to standard error.
-//   - The exit code is 0 for success, 1 for a failure, 2 for wrong usage, 3 for not healthy, not found, or refused by acl test, and 78 for a node that
-//     cannot start with its configuration.
+//   - An error is one line that states what failed, why, and what to do next.
+//   - A command prompts only on a terminal.
+//   - Results go to standard output in the format of --format. Everything else goes to standard error.
+//   - The exit code is 0 for success, 1 for a failure, 2 for a usage error, 3 for unhealthy, not found or denied by
+//     acl test, and 78 for a node that cannot start with its configuration.
 //
-// Every call of Program.Main builds its own tree of commands, and runs the command on the caller's goroutine. Meanwhile another
-// goroutine waits for signals.
+// Each call of Program.Main builds a separate command tree and runs the command on the caller's goroutine. Another
+// goroutine handles signals.
 package cli
 
 import (
@@ -72,10 +71,10 @@ func (p *Program) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "chronik-server",
 		Short: "A Kafka-compatible broker cluster in one binary",
-		Long: "chronik-server is a Kafka-compatible broker. Without a command it runs a single node on loopback:\n" +
-			"point any Kafka client at localhost:9092.\n\n" +
-			"A value comes from a flag, else from CHRONIK_<NAME> in the environment, else from the file of --config,\n" +
-			"else it is the default; 'chronik-server config reference' describes all properties.",
+		Long: "chronik-server is a Kafka-compatible broker. Without a command it runs a single node on loopback; connect any\n" +
+			"Kafka client to localhost:9092.\n\n" +
+			"Flags take precedence over CHRONIK_<NAME> environment variables, which take precedence over the --config file.\n" +
+			"'chronik-server config reference' describes all properties.",
 		Args:              command.NoArgs,
 		DisableAutoGenTag: true,
 		Version:           p.Version,
@@ -93,7 +92,7 @@ func (p *Program) root() *cobra.Command {
 	root.AddGroup(
 		&cobra.Group{ID: "run", Title: "Run a node:"},
 		&cobra.Group{ID: "use", Title: "Use a cluster:"},
-		&cobra.Group{ID: "look", Title: "Look after a node:"},
+		&cobra.Group{ID: "look", Title: "Maintain a node:"},
 	)
 	root.SetHelpCommandGroupID("look")
 	root.SetCompletionCommandGroupID("look")
@@ -135,9 +134,9 @@ func flagError(cmd *cobra.Command, err error) error {
 		if unknown.GetSpecifiedShortnames() != "" {
 			name = "-" + unknown.GetSpecifiedName()
 		}
-		text = "there is no flag " + name
+		text = "unknown flag " + name
 		if instead := records.KcatCounterpart(cmd, strings.TrimLeft(name, "-")); instead != "" {
-			text += "; if it is kcat's, " + instead
+			text += "; for kcat's flag, " + instead
 		} else if near := config.Nearest(unknown.GetSpecifiedName(), flagNames(cmd)); near != "" && strings.HasPrefix(name, "--") {
 			text += "; did you mean --" + near + "?"
 		}
@@ -155,11 +154,11 @@ func valueReason(e *pflag.InvalidValueError) string {
 	case strings.HasPrefix(kind, "int") && errors.Is(e.Unwrap(), strconv.ErrRange), strings.HasPrefix(kind, "uint") && errors.Is(e.Unwrap(), strconv.ErrRange):
 		return "is out of range"
 	case strings.HasPrefix(kind, "int"), strings.HasPrefix(kind, "uint"):
-		return "must be a whole number"
+		return "must be an integer"
 	case strings.HasPrefix(kind, "float"):
 		return "must be a number"
 	case kind == "duration":
-		return "must be a time with its unit, as 500ms, 10s or 1h30m"
+		return "must be a duration with a unit, such as 500ms, 10s or 1h30m"
 	case kind == "bool":
 		return "must be true or false"
 	}

@@ -16,9 +16,9 @@ import (
 func (g *globals) config() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show and check a node's configuration; read and change that of a running cluster",
-		Long: "show, validate and reference look at the configuration a node is started with. get, list, set and unset talk to a running\n" +
-			"cluster: they read and change what can be changed there, for a topic, a broker, all brokers or a group.",
+		Short: "Inspect a node's configuration, or change that of a running cluster",
+		Long: "show, validate and reference inspect the static configuration that a node starts with. get, list, set and unset\n" +
+			"read and change the dynamic configuration of a topic, a broker, all brokers or a group in a running cluster.",
 	}
 	return command.WithSubcommands(cmd, append(admin.ConfigCommands(g.Globals), g.configShow(), g.configValidate(), g.configReference())...)
 }
@@ -35,20 +35,21 @@ func (g *globals) configShow() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "show [PROPERTY...]",
-		Short: "Print the configuration in force",
-		Long: "Prints every property with the value that a node started with the same flags, environment and file would have:\n" +
-			"of raft-cluster if peers are named, else of standalone. Properties of Kafka that have no effect here are left out unless they are set or named.",
+		Short: "Print the effective static configuration",
+		Long: "Prints the value that each property would have in a node started with the same flags, environment and file. The\n" +
+			"mode is raft-cluster if peers are set, and standalone otherwise. Kafka properties that have no effect are\n" +
+			"omitted unless they are set or named.",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: cobra.FixedCompletions(propertyNames(), cobra.ShellCompDirectiveNoFileComp),
 	}
-	cmd.Flags().BoolVar(&origin, "origin", false, "where each value comes from")
-	cmd.Flags().BoolVar(&changed, "changed", false, "only what is not the default")
+	cmd.Flags().BoolVar(&origin, "origin", false, "show the source of each value")
+	cmd.Flags().BoolVar(&changed, "changed", false, "omit default values")
 	command.FormatVar(cmd.Flags(), &format)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		for i, name := range names {
 			p := config.Lookup(name)
 			if p == nil {
-				return command.Usagef("there is no property %q%s", name, command.Suggest(name, propertyNames()))
+				return command.Usagef("unknown property %q%s", name, command.Suggest(name, propertyNames()))
 			}
 			names[i] = p.Name // with the name of a listener in lower case
 		}
@@ -98,13 +99,13 @@ func propertyNames() []string {
 func (g *globals) configValidate() *cobra.Command {
 	return &cobra.Command{
 		Use:   "validate [FILE]",
-		Short: "Check the configuration without starting anything",
-		Long:  "Checks a configuration file, with the flags and the environment over it, and lists all that is wrong, one a line.",
+		Short: "Validate the configuration without starting a node",
+		Long:  "Validates a configuration file together with the flags and the environment. Prints one line per error.",
 		Args:  command.RangeArgs(0, 1, "one file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				if g.File = args[0]; g.File == "" {
-					return command.Usagef("the name of the file is empty: give one, or leave it out")
+					return command.Usagef("the file name is empty; specify a file or omit the argument")
 				}
 			}
 			src, err := g.Sources(cmd, config.ByPeers)
@@ -134,7 +135,7 @@ func (g *globals) configValidate() *cobra.Command {
 func (g *globals) configReference() *cobra.Command {
 	return &cobra.Command{
 		Use:   "reference",
-		Short: "Describe every property, as Markdown",
+		Short: "Print the reference of all properties as Markdown",
 		Args:  command.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			return config.WriteReference(g.Out)

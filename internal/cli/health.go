@@ -19,11 +19,12 @@ func (g *globals) health() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "health [livez|readyz|healthz]",
-		Short: "Ask a node's admin port how it is",
-		Long: "Asks the admin port of a node: livez, whether its process is alive; readyz (the default), whether the node can serve;\n" +
-			"healthz, how the cluster is. The port is that of the node's own configuration: --admin-addr, or --kafka-port + 552.\n" +
-			"Where users have rights, healthz may want a login: name one as for other commands, with --command-config or -X.\n" +
-			"The exit code is 0 if all is well and 3 if not, so the command is fit for the health check of a container.",
+		Short: "Check the health of a node or its cluster",
+		Long: "Queries the admin port of a node. livez checks that the process is alive, readyz (the default) that the node can\n" +
+			"serve clients, and healthz that the cluster is healthy. The port comes from the node's configuration:\n" +
+			"--admin-addr, or --kafka-port + 552. If ACLs are enabled, healthz may require credentials from --command-config\n" +
+			"or -X.\n\n" +
+			"The exit code is 0 if the check passes and 3 if it fails, so the command can serve as a container health check.",
 		Example:   "  chronik-server health\n  chronik-server health healthz --kafka-port 9093",
 		ValidArgs: []string{"livez", "readyz", "healthz"},
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -31,14 +32,14 @@ func (g *globals) health() *cobra.Command {
 				return err
 			}
 			if len(args) == 1 && !slices.Contains(cmd.ValidArgs, args[0]) {
-				return command.Usagef("there is no endpoint %q: give one of livez, readyz, healthz", args[0])
+				return command.Usagef("unknown endpoint %q; use livez, readyz or healthz", args[0])
 			}
 			return nil
 		},
 	}
 	login := command.NewAdminClient(g.Globals, cmd)
 	command.FormatVar(cmd.Flags(), &format)
-	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the answer")
+	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		cfg, err := g.Load(cmd, config.ByPeers)
 		if err != nil {
@@ -60,7 +61,7 @@ func (g *globals) health() *cobra.Command {
 			return err
 		}
 		if err != nil {
-			return command.NotFoundf("no answer from the admin port %s: %w; is the node running? --admin-addr names another port", addr, command.Cause(err))
+			return command.NotFoundf("no response from the admin port %s: %w; check that the node is running, or select another port with --admin-addr", addr, command.Cause(err))
 		}
 		if err := healthResult(report).Print(g.Out, format); err != nil {
 			return err

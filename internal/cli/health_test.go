@@ -57,13 +57,13 @@ func TestHealthOfASecuredPort(t *testing.T) {
 		want string // in the output or the error
 	}{
 		{[]string{"health"}, 0, "readyz: ok"},
-		{[]string{"health", "healthz"}, 1, "wants a login"},
+		{[]string{"health", "healthz"}, 1, "requires authentication"},
 		{ada("b", own, "-X", trust), 0, "healthz: ok"},
-		{ada("b", own), 1, "from an authority that is not trusted"},
-		{ada("b", "--advertised-addr=node-2.example.com", "-X", trust), 1, "is not for 127.0.0.1, but for node-1.example.com"},
-		{ada("c", own, "-X", trust), 1, "the password is wrong"},
-		{[]string{"health", "healthz", own, "-X", "sasl.username=eve", "-X", "sasl.password=b", "-X", trust}, 1, "wants a user with DESCRIBE"},
-		{[]string{"health", "healthz", "-X", "sasl.oauthbearer.client.credentials.client.id=ada", "-X", "sasl.oauthbearer.client.credentials.client.secret=b"}, 1, "wants a login"},
+		{ada("b", own), 1, "issued by an untrusted CA"},
+		{ada("b", "--advertised-addr=node-2.example.com", "-X", trust), 1, "is not valid for 127.0.0.1, only for node-1.example.com"},
+		{ada("c", own, "-X", trust), 1, "wrong password"},
+		{[]string{"health", "healthz", own, "-X", "sasl.username=eve", "-X", "sasl.password=b", "-X", trust}, 1, "requires DESCRIBE"},
+		{[]string{"health", "healthz", "-X", "sasl.oauthbearer.client.credentials.client.id=ada", "-X", "sasl.oauthbearer.client.credentials.client.secret=b"}, 1, "requires authentication"},
 	} {
 		code, out, errs := s.run("", nil, append(c.args, at...)...)
 		if (code == 0) != (c.code == 0) || !strings.Contains(out+errs, c.want) {

@@ -22,6 +22,6 @@ func (p *Program) notify(logger *slog.Logger, state string) {
 		conn.Close()
 	}
 	if err != nil {
-		logger.Warn("cannot tell systemd", "state", state, "error", err)
+		logger.Warn("cannot notify systemd", "state", state, "error", err)
 	}
 }

@@ -19,14 +19,18 @@ func WriteReference(w io.Writer) error {
 	root := (&Program{}).root()
 	var b bytes.Buffer
 	b.WriteString("# Commands\n\n<!-- Generated from internal/cli: go generate ./internal/cli -->\n\n" +
-		"What a command finds goes to standard output, in the form of `--format`: `table` for people, `json` and `yaml` for programs, `name` for\n" +
-		"scripts; everything else goes to standard error. Nothing asks a question unless a person sits at a terminal: what deletes something takes\n" +
-		"`--yes`. Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not healthy, not found, or refused by `acl test`, 78 a node cannot start as it is called or configured.\n\n" +
-		"Commands that talk to a cluster take `-b host:port,...`, or `CHRONIK_BOOTSTRAP_SERVER` from the environment. A node's `--kafka-port`, `--bind-addr`,\n" +
-		"`--advertised-addr` and `--config` name the node to begin with, too, and go before the environment. Without any of them it is the port of\n" +
-		"`CHRONIK_KAFKA_PORT` or `CHRONIK_CONFIG` on this machine, else localhost:9092. How they connect and log in where that is needed, [SECURITY.md](../SECURITY.md#commands) says.\n" +
-		"Shell completion, with the names of\n" +
-		"topics, groups and configurations: `source <(chronik-server completion bash)`; also for `zsh`, `fish` and `powershell`.\n")
+		"Results go to standard output in the format of `--format`: `table` for people, `json` and `yaml` for programs, `name` for\n" +
+		"scripts. Everything else goes to standard error.\n\n" +
+		"Commands prompt only on a terminal. Without one, a command that deletes data needs `--yes`, and a change that lowers\n" +
+		"redundancy or retention is applied with a warning.\n\n" +
+		"Exit codes: 0 success; 1 failure; 2 usage error; 3 unhealthy, not found, or denied by `acl test`; 78 a node cannot start with\n" +
+		"its flags or configuration.\n\n" +
+		"Commands connect to the nodes in `-b host:port,...` or `CHRONIK_BOOTSTRAP_SERVER`. The node flags `--kafka-port`, `--bind-addr`,\n" +
+		"`--advertised-addr` and `--config` also select the bootstrap node, and take precedence over the environment. The default is\n" +
+		"the local port in `CHRONIK_KAFKA_PORT` or `CHRONIK_CONFIG`, or else localhost:9092. For TLS and authentication, see\n" +
+		"[SECURITY.md](../SECURITY.md#commands).\n\n" +
+		"Shell completion includes the names of topics, groups and configurations: `source <(chronik-server completion bash)`. It also\n" +
+		"supports `zsh`, `fish` and `powershell`.\n")
 	for _, group := range root.Groups() {
 		fmt.Fprintf(&b, "\n## %s\n", strings.TrimSuffix(group.Title, ":"))
 		for _, cmd := range root.Commands() {
@@ -35,7 +39,7 @@ func WriteReference(w io.Writer) error {
 			}
 		}
 	}
-	b.WriteString("\n## Flags of every command that runs or looks after a node\n\n")
+	b.WriteString("\n## Global flags\n\n")
 	describeFlags(&b, root.PersistentFlags())
 	_, err := w.Write(b.Bytes())
 	return err
@@ -50,7 +54,7 @@ func describeCommand(b *bytes.Buffer, cmd *cobra.Command) {
 	}
 	b.WriteString(text + "\n")
 	if len(cmd.Aliases) > 0 {
-		fmt.Fprintf(b, "\nAlso called %s.\n", strings.Join(cmd.Aliases, ", "))
+		fmt.Fprintf(b, "\nAliases: %s.\n", strings.Join(cmd.Aliases, ", "))
 	}
 	if !cmd.HasAvailableSubCommands() {
 		usage, example := strings.TrimSuffix(cmd.UseLine(), " [flags]"), ""
@@ -73,7 +77,7 @@ func describeCommand(b *bytes.Buffer, cmd *cobra.Command) {
 
 // describeFlags writes a table of flags.
 func describeFlags(b *bytes.Buffer, flags *pflag.FlagSet) {
-	b.WriteString("| flag | |\n|---|---|\n")
+	b.WriteString("| flag | description |\n|---|---|\n")
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Name == "help" || f.Hidden {
 			return

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-var grant = regexp.MustCompile(`'chronik-server (acl create [^']+)' gives the right`)
+var grant = regexp.MustCompile(`grant the permission with 'chronik-server (acl create [^']+)'`)
 
 // acl test decides as the nodes do, also where they allow what no ACL names.
 func TestACLTestKnowsWhatIsOpen(t *testing.T) {

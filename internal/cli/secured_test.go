@@ -183,23 +183,23 @@ func TestConnectionsAndLogins(t *testing.T) {
 		{what: "a token in a file", at: "TOKENS", options: []string{"tls.ca=" + trust, "sasl.oauthbearer.token.endpoint.url=file://" + s.write("good", []byte(token+"\n"))}},
 		{what: "an option over the file", at: "SASL_SSL", options: []string{"--command-config=" + jaas, "sasl.mechanism=SCRAM-SHA-256"}},
 
-		{what: "plaintext to TLS", at: "SSL", want: "@ speaks TLS: give -X security.protocol=SSL"},
-		{what: "TLS to plaintext", at: "OPEN", options: []string{"security.protocol=SSL"}, want: "@ speaks no TLS: name the port that does with -b, or give -X security.protocol=PLAINTEXT"},
-		{what: "TLS to plaintext with logins", at: "SCRAM", options: []string{"security.protocol=SASL_SSL", "user=alice", "pass=secret"}, want: "or give -X security.protocol=SASL_PLAINTEXT"},
-		{what: "an unknown authority", at: "SSL", options: []string{"tls.ca=" + other}, want: "the certificate of @ is from an authority that is not trusted here"},
-		{what: "another host's certificate", at: "ELSEWHERE", options: []string{"tls.ca=" + trust}, want: "the certificate of @ is not for localhost, but for elsewhere: connect by one of these names"},
+		{what: "plaintext to TLS", at: "SSL", want: "@ requires TLS; set -X security.protocol=SSL"},
+		{what: "TLS to plaintext", at: "OPEN", options: []string{"security.protocol=SSL"}, want: "@ does not use TLS; specify a TLS port with -b, or set -X security.protocol=PLAINTEXT"},
+		{what: "TLS to plaintext with logins", at: "SCRAM", options: []string{"security.protocol=SASL_SSL", "user=alice", "pass=secret"}, want: "or set -X security.protocol=SASL_PLAINTEXT"},
+		{what: "an unknown authority", at: "SSL", options: []string{"tls.ca=" + other}, want: "the certificate of @ was issued by an untrusted CA"},
+		{what: "another host's certificate", at: "ELSEWHERE", options: []string{"tls.ca=" + trust}, want: "the certificate of @ is not valid for localhost, only for elsewhere; connect with one of those names"},
 		{what: "a certificate without check of the host", at: "ELSEWHERE", options: []string{"tls.ca=" + trust, "ssl.endpoint.identification.algorithm="}},
-		{what: "no certificate", at: "CLOSED", options: []string{"tls.ca=" + trust}, want: "@ wants a certificate: name yours with -X ssl.keystore.location=FILE"},
-		{what: "a stranger's certificate", at: "CLOSED", options: []string{"tls.ca=" + trust, "ssl.keystore.location=" + foreign}, want: "@ refuses the certificate of this client"},
-		{what: "no login", at: "SCRAM", want: "@ wants a login: give -X sasl.username=NAME"},
-		{what: "no login by TLS", at: "SASL_SSL", options: []string{"tls.ca=" + trust}, want: "@ wants a login"},
-		{what: "a login where there is none", at: "OPEN", options: []string{"user=alice", "pass=secret"}, want: "@ has no logins: give -X security.protocol=PLAINTEXT"},
-		{what: "a wrong password", at: "SCRAM", options: []string{"user=alice", "pass=Secret", "sasl.mechanism=SCRAM-SHA-256"}, want: "@ refuses the login of alice with SCRAM-SHA-256: the password is wrong, or there is no such user"},
-		{what: "an unknown user", at: "SASL_SSL", options: []string{"tls.ca=" + trust, "user=bob", "pass=secret", "sasl.mechanism=plain"}, want: "@ refuses the login of bob with PLAIN: the password is wrong, or there is no such user"},
-		{what: "a password for another mechanism", at: "SASL_SSL", options: []string{"tls.ca=" + trust, "user=alice", "pass=secret", "sasl.mechanism=SCRAM-SHA-512"}, want: "@ refuses the login of alice with SCRAM-SHA-512"},
-		{what: "a mechanism that is not there", at: "SCRAM", options: []string{"security.protocol=SASL_PLAINTEXT", "user=alice", "pass=secret", "sasl.mechanism=PLAIN"}, want: "@ has no login with PLAIN: take -X sasl.mechanism=SCRAM-SHA-256"},
-		{what: "no password", at: "SCRAM", options: []string{"user=alice"}, want: "the password of alice is missing, and there is no terminal to ask at: set CHRONIK_CLIENT_SASL_PASSWORD"},
-		{what: "a token that is none", at: "TOKENS", options: []string{"tls.ca=" + trust, "sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url=file://" + tokens}, want: "@ refuses the token of this client"},
+		{what: "no certificate", at: "CLOSED", options: []string{"tls.ca=" + trust}, want: "@ requires a client certificate; set -X ssl.keystore.location=FILE"},
+		{what: "a stranger's certificate", at: "CLOSED", options: []string{"tls.ca=" + trust, "ssl.keystore.location=" + foreign}, want: "@ rejected the client certificate"},
+		{what: "no login", at: "SCRAM", want: "@ requires authentication; set -X sasl.username=NAME"},
+		{what: "no login by TLS", at: "SASL_SSL", options: []string{"tls.ca=" + trust}, want: "@ requires authentication"},
+		{what: "a login where there is none", at: "OPEN", options: []string{"user=alice", "pass=secret"}, want: "@ does not use SASL; set -X security.protocol=PLAINTEXT"},
+		{what: "a wrong password", at: "SCRAM", options: []string{"user=alice", "pass=Secret", "sasl.mechanism=SCRAM-SHA-256"}, want: "@ rejected the authentication of alice with SCRAM-SHA-256: wrong password or unknown user"},
+		{what: "an unknown user", at: "SASL_SSL", options: []string{"tls.ca=" + trust, "user=bob", "pass=secret", "sasl.mechanism=plain"}, want: "@ rejected the authentication of bob with PLAIN: wrong password or unknown user"},
+		{what: "a password for another mechanism", at: "SASL_SSL", options: []string{"tls.ca=" + trust, "user=alice", "pass=secret", "sasl.mechanism=SCRAM-SHA-512"}, want: "@ rejected the authentication of alice with SCRAM-SHA-512"},
+		{what: "a mechanism that is not there", at: "SCRAM", options: []string{"security.protocol=SASL_PLAINTEXT", "user=alice", "pass=secret", "sasl.mechanism=PLAIN"}, want: "@ does not enable the SASL mechanism PLAIN; set -X sasl.mechanism=SCRAM-SHA-256"},
+		{what: "no password", at: "SCRAM", options: []string{"user=alice"}, want: "no password for alice, and standard input is not a terminal; set CHRONIK_CLIENT_SASL_PASSWORD"},
+		{what: "a token that is none", at: "TOKENS", options: []string{"tls.ca=" + trust, "sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url=file://" + tokens}, want: "@ rejected the token"},
 
 		{what: "a file that is not there", at: "OPEN", options: []string{"--command-config=/none"}, want: "--command-config=/none: cannot be read: no such file or directory"},
 		{what: "a trust store that is not there", at: "SSL", options: []string{"tls.ca=/none"}, want: "-X tls.ca=/none: cannot be read: no such file or directory"},
@@ -226,7 +226,7 @@ func TestConnectionsAndLogins(t *testing.T) {
 	if code, out, errs := s.run("", nil, "topic", "list", "-b", s.at["SSL"]+","+s.at["OPEN"]); code != 0 || out != "no topics\n" {
 		t.Errorf("one of two addresses wants TLS: exit code %d: %s", code, errs)
 	}
-	if _, _, errs := s.run("", nil, "topic", "list", "-b", "127.0.0.1:1,"+s.at["SSL"]); !strings.Contains(errs, s.at["SSL"]+" speaks TLS") {
+	if _, _, errs := s.run("", nil, "topic", "list", "-b", "127.0.0.1:1,"+s.at["SSL"]); !strings.Contains(errs, s.at["SSL"]+" requires TLS") {
 		t.Errorf("an address where nothing is hides what is wrong with another: %s", errs)
 	}
 	if code, _, errs := s.run("", nil, "cluster", "status", "--exit-when-healthy", "-b", s.at["SCRAM"], "-Xuser=alice", "-Xpass=x"); code != 1 || strings.Count(errs, "\n") != 1 {
@@ -235,7 +235,7 @@ func TestConnectionsAndLogins(t *testing.T) {
 	// The certificate fits the address to begin with, and not the one that clients are told.
 	_, port, _ := net.SplitHostPort(s.at["NUMBERED"])
 	_, _, errs := s.run("", nil, "group", "list", "--timeout", "5s", "-b", "127.0.0.1:"+port, "-Xtls.ca="+trust)
-	if want := "the certificate of localhost:" + port + " is not for localhost, but for 127.0.0.1"; !strings.Contains(errs, want) {
+	if want := "the certificate of localhost:" + port + " is not valid for localhost, only for 127.0.0.1"; !strings.Contains(errs, want) {
 		t.Errorf("%s, want %s", errs, want)
 	}
 }
@@ -260,20 +260,20 @@ func TestUserCommands(t *testing.T) {
 		{args: login("secret", "SCRAM-SHA-256"), want: "no topics\n"},
 		{args: login("secret", "SCRAM-SHA-512"), want: "no topics\n"},
 		{args: login("secret", "PLAIN"), want: "no topics\n"},
-		{input: "x\n", args: []string{"user", "create", "alice"}, code: 1, want: "there is a user alice already: 'chronik-server user passwd alice' changes the password"},
+		{input: "x\n", args: []string{"user", "create", "alice"}, code: 1, want: "user alice already exists; change the password with 'chronik-server user passwd alice'"},
 		{args: []string{"user", "passwd", "alice", "--password-file", file}, want: "changed the password of alice, for SCRAM-SHA-256, SCRAM-SHA-512\n"},
 		{args: login("geheim", "PLAIN"), want: "no topics\n"},
-		{args: login("secret", "SCRAM-SHA-512"), code: 1, want: "the password is wrong"},
+		{args: login("secret", "SCRAM-SHA-512"), code: 1, want: "wrong password"},
 		{input: "x", args: []string{"user", "create", "bob", "--mechanism", "scram-sha-512", "--iterations", "8192", "--password-file", "-"}, want: "created bob, for SCRAM-SHA-512\n"},
 		{args: []string{"user", "list", "--format", "name"}, want: "alice\nbob\n"},
 		{args: []string{"user", "list"}, want: "NAME    MECHANISMS\nalice   SCRAM-SHA-256, SCRAM-SHA-512\nbob     SCRAM-SHA-512\n"},
-		{input: "x", args: []string{"user", "create", "User:eve"}, code: 2, want: "User:eve: ACLs write users so, but the name is what stands behind the colon: create eve"},
-		{args: []string{"user", "passwd", "eve"}, code: 3, want: "there is no user eve with a password"},
-		{args: []string{"user", "create", "eve"}, code: 2, want: "the first line of standard input is the password, and it is empty"},
-		{args: []string{"user", "create", "eve", "--password-file", "/none"}, code: 2, want: "--password-file /none: cannot be read: no such file or directory"},
-		{args: []string{"user", "create", "eve", "--iterations", "1"}, code: 2, want: "--iterations 1: must lie between 4096 and 16384"},
+		{input: "x", args: []string{"user", "create", "User:eve"}, code: 2, want: "User:eve: the prefix is only used in ACLs; create the user as eve"},
+		{args: []string{"user", "passwd", "eve"}, code: 3, want: "user eve has no SCRAM credential"},
+		{args: []string{"user", "create", "eve"}, code: 2, want: "the password on the first line of standard input is empty"},
+		{args: []string{"user", "create", "eve", "--password-file", "/none"}, code: 2, want: "cannot read --password-file /none: no such file or directory"},
+		{args: []string{"user", "create", "eve", "--iterations", "1"}, code: 2, want: "--iterations 1: must be between 4096 and 16384"},
 		{args: []string{"user", "delete", "alice"}, code: 2, want: "confirm with --yes"},
-		{args: []string{"user", "delete", "alice", "eve", "--yes"}, code: 3, want: "there is no user eve with a password"},
+		{args: []string{"user", "delete", "alice", "eve", "--yes"}, code: 3, want: "user eve has no SCRAM credential"},
 		{input: "secret", args: []string{"user", "create", "alice"}, want: "created alice, for SCRAM-SHA-256, SCRAM-SHA-512\n"},
 		{args: append([]string{"user", "delete", "alice", "--yes"}, login("secret", "SCRAM-SHA-256")[2:]...), want: "deleted alice\n"},
 		{input: "secret", args: []string{"user", "create", "alice"}, want: "created alice, for SCRAM-SHA-256, SCRAM-SHA-512\n"},
@@ -353,7 +353,7 @@ func TestDeletedUserWhoReads(t *testing.T) {
 	if _, err := io.Copy(io.Discard, shown); err != nil {
 		t.Error(err)
 	}
-	if c := <-code; c != 1 || !strings.Contains(errs.String(), "refuses the login of alice with SCRAM-SHA-256") {
+	if c := <-code; c != 1 || !strings.Contains(errs.String(), "rejected the authentication of alice with SCRAM-SHA-256") {
 		t.Errorf("exit code %d: %s", c, errs.String())
 	}
 }

@@ -31,8 +31,8 @@ func (g *globals) standalone() *cobra.Command {
 		Use:     "standalone",
 		Aliases: []string{"start"},
 		Short:   "Run a single node",
-		Long: "Runs a single node, the only voter of its own cluster; the bare command does the same.\n" +
-			"It is bound to loopback: give --bind-addr and --advertised-addr to serve other machines.",
+		Long: "Runs a single node as the only voter of its cluster. This is also the default command. The node binds to\n" +
+			"loopback; set --bind-addr and --advertised-addr to serve other machines.",
 		Example: "  chronik-server standalone --kafka-port 9092 --data-dir /var/lib/chronik",
 		Args:    command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,9 +47,9 @@ func (g *globals) raftCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "raft-cluster",
 		Short: "Run a node of a cluster",
-		Long: "Runs a node of a cluster whose metadata is replicated by Raft. Every founder is started with its own id and\n" +
-			"the others as --peers, in any order; the first start needs all of them, every later one a majority.\n" +
-			"A further node is started with --join and the address of any member.",
+		Long: "Runs a node of a cluster that replicates its metadata with Raft. Start each initial voter with its own ID and\n" +
+			"the other voters in --peers, in any order. The first start needs all initial voters; later starts need a\n" +
+			"majority. To add a node, start it with --join and the Raft address of any member.",
 		Example: "  chronik-server --node-id 1 --kafka-port 9092 --advertised-addr localhost \\\n" +
 			"    raft-cluster --raft-addr 0.0.0.0:5001 --peers \"2@localhost:5002,3@localhost:5003\"\n" +
 			"  chronik-server --node-id 4 --kafka-port 9095 --advertised-addr localhost \\\n" +
@@ -92,7 +92,7 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	logger.Info("starting", "version", g.program.Version, "mode", mode.String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
 		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ))
 	if err := vfs.PinProgram(); err != nil {
-		logger.Info("the program is not locked in memory, so a busy disk can stall this node; allow 128 MiB (LimitMEMLOCK, ulimit -l)", "error", err)
+		logger.Info("cannot lock the binary in memory, so a busy disk can stall this node; allow 128 MiB with LimitMEMLOCK or ulimit -l", "error", err)
 	}
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })
@@ -133,7 +133,7 @@ func newNode(dir string) bool {
 // has returned, so its connections and ports are closed first.
 func (p *Program) abandon(logger *slog.Logger, out *logging.Writer, err error) {
 	closeSockets()
-	logger.Error("ended without a clean stop", "error", command.OneLine(err))
+	logger.Error("exiting without a clean shutdown", "error", command.OneLine(err))
 	out.Flush(flushTimeout)
 	os.Exit(command.ExitFailed)
 }
@@ -163,7 +163,7 @@ func newLogger(out io.Writer, level, format string) (*slog.Logger, *logging.Writ
 		lines = slog.NewJSONHandler(w, options)
 	}
 	logger := logging.New(lines, l).Root()
-	w.OnLost = func(n int) { logger.Warn("lines of this log are lost: what reads it had stood still", "lines", n) }
+	w.OnLost = func(n int) { logger.Warn("dropped log lines because the log reader stalled", "lines", n) }
 	return logger, w
 }
 

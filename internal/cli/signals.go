@@ -55,10 +55,10 @@ func (p *Program) awaitSecondSignal(signals <-chan os.Signal, done <-chan struct
 			switch {
 			case first.IsZero():
 				first = time.Now()
-				briefly(func() { p.say(slog.LevelInfo, "stopping; once more ends at once", s) })
+				briefly(func() { p.say(slog.LevelInfo, "shutting down; signal again to exit immediately", s) })
 				cancel()
 			case time.Since(first) > signalDebounce:
-				briefly(func() { p.say(slog.LevelWarn, "ended without a clean stop, at the second signal", s) })
+				briefly(func() { p.say(slog.LevelWarn, "exiting without a clean shutdown after a second signal", s) })
 				return true
 			}
 		case <-done:

@@ -151,7 +151,7 @@ func TestTruncateKeepsWhatHasNoTime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const want = "dated-0: 1 record deleted, it begins at 1\n"
+	const want = "dated-0: 1 record deleted, new start offset 1\n"
 	if got := chronik(ctx, t, cl, "topic", "truncate", "timeless", "dated", "--before", "@-1m", "--yes"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -190,7 +190,7 @@ func TestFollowOutlivesTheCoordinator(t *testing.T) {
 	}
 	out.await(ctx, t, "one\n")
 	cl.Nodes[0].Kill9()
-	errs.await(ctx, t, "lost touch with group readers")
+	errs.await(ctx, t, "lost membership in group readers")
 	if err := cl.Nodes[0].Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +232,7 @@ func TestLargeRecords(t *testing.T) {
 
 	chronik(ctx, t, cl, "topic", "create", "small", "-p", "1", "-r", "1")
 	out, err := command(ctx, t, cl, "produce", "small", "-i", path).CombinedOutput()
-	want := "a batch with a record of 3000000 bytes is larger than the topic takes (MESSAGE_TOO_LARGE); 'chronik-server config get max.message.bytes --topic small'"
+	want := "a batch with a record of 3000000 bytes exceeds the topic's size limit (MESSAGE_TOO_LARGE); 'chronik-server config get max.message.bytes --topic small'"
 	if err == nil || !strings.Contains(string(out), want) {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -270,7 +270,7 @@ func TestUnreadableRecordsAreTold(t *testing.T) {
 	if out, err := command(ctx, t, cl, "consume", "hurt", "--timeout", "5s").CombinedOutput(); err == nil {
 		t.Errorf("consume: %s", out)
 	}
-	awaitUnhealthy(ctx, t, cl, "cannot be read; the node that leads has logged why: hurt-0\n")
+	awaitUnhealthy(ctx, t, cl, "unreadable records; see the leader's log: hurt-0\n")
 	bin, err := proctest.Binary()
 	if err != nil {
 		t.Fatal(err)
@@ -305,7 +305,7 @@ func TestAnOfflinePartitionIsTold(t *testing.T) {
 	if err := n.WaitReady(ctx); err != nil {
 		t.Fatal(err)
 	}
-	awaitUnhealthy(ctx, t, cl, "it has logged why: hurt-0\n")
+	awaitUnhealthy(ctx, t, cl, "see the leader's log: hurt-0\n")
 	bin, err := proctest.Binary()
 	if err != nil {
 		t.Fatal(err)

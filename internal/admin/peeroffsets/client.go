@@ -1,8 +1,8 @@
-// Package peeroffsets asks other brokers for the high watermarks of the partitions that they lead. The lag of a consumer group is
-// computed from them.
+// Package peeroffsets requests from other brokers the high watermarks of the partitions that they lead. Consumer lag
+// is computed from them.
 //
-// Brokers are asked over the port that only nodes use, and those of earlier versions in Kafka's protocol. For these a Client keeps a
-// connection to each broker. One call at a time uses it.
+// Requests use the Raft port. Brokers of version 0.1.0 are queried with ListOffsets instead; a Client keeps one
+// connection to each of them, which serves one call at a time.
 package peeroffsets
 
 import (
@@ -215,7 +215,7 @@ func (c *Client) warn(broker context.Context, id int32, at *metadata.Listener, e
 	if _, ok := c.warnings.Allow(fmt.Sprint(id)); !ok {
 		return
 	}
-	c.log.Warn("A broker does not tell where its partitions end: the metrics lack the lag of consumer groups on them",
+	c.log.Warn("cannot get high watermarks from a broker; consumer lag metrics are incomplete",
 		"broker", id, "address", net.JoinHostPort(at.Host, fmt.Sprint(at.Port)), "error", err)
 }
 
@@ -261,7 +261,7 @@ func (q *peer) connect(ctx, broker context.Context, dial Dial) error {
 		q.dialled, q.conn = nil, d.conn
 		return d.err
 	case <-ctx.Done():
-		return errors.New("its name is still being resolved, or the connection made")
+		return errors.New("still resolving the host name or connecting")
 	}
 }
 
@@ -339,7 +339,7 @@ func readEnds(conn io.Reader, correlationID int32) (*kmsg.ListOffsetsResponse, e
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n > maxAnswer {
-		return nil, fmt.Errorf("an answer of %d bytes, more than %d", n, maxAnswer)
+		return nil, fmt.Errorf("the response of %d bytes exceeds the limit of %d", n, maxAnswer)
 	}
 	frame := make([]byte, n)
 	if _, err := io.ReadFull(conn, frame); err != nil {
@@ -349,7 +349,7 @@ func readEnds(conn io.Reader, correlationID int32) (*kmsg.ListOffsetsResponse, e
 	id := r.Int32()
 	r.Tags(nil)
 	if r.Err() != nil || id != correlationID {
-		return nil, fmt.Errorf("an answer to request %d, not to %d: %w", id, correlationID, r.Err())
+		return nil, fmt.Errorf("the response has correlation ID %d instead of %d: %w", id, correlationID, r.Err())
 	}
 	if _, err := endsShape.Check(r.B, listOffsetsVersion, true); err != nil {
 		return nil, err

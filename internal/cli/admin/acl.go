@@ -19,9 +19,9 @@ import (
 func ACLCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acl",
-		Short: "List, create and delete ACLs, and tell what a user may do",
-		Long: "Looks after the rights of users. What no ACL allows is refused, and one that denies wins over all that allow. Who may read, write,\n" +
-			"alter or delete something may also describe it.",
+		Short: "List, create, delete and test ACLs",
+		Long: "Manages the permissions of users. An operation is denied unless an ACL allows it, and a deny ACL overrides every\n" +
+			"allow ACL. The permission to read, write, alter or delete a resource implies the permission to describe it.",
 	}
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.aclList(), c.aclCreate(), c.aclDelete(), c.aclTest())
@@ -108,11 +108,11 @@ func (c *client) aclList() *cobra.Command {
 	var users []string
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List ACLs: all, or those that concern a user or a resource",
+		Short:   "List ACLs, optionally filtered by user or resource",
 		Example: "  chronik-server acl list\n  chronik-server acl list --user alice --topic orders",
 		Args:    command.NoArgs,
 	}
-	cmd.Flags().StringArrayVar(&users, "user", nil, "of this `user`, without those of all users")
+	cmd.Flags().StringArrayVar(&users, "user", nil, "list only the ACLs of this `user`, excluding wildcard ACLs")
 	_ = cmd.RegisterFlagCompletionFunc("user", c.CompleteFlag(userNames))
 	f.addResources(c, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -148,14 +148,14 @@ func (c *client) aclCreate() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "create",
-		Short: "Allow or deny users something",
+		Short: "Create ACLs that allow or deny operations",
 		Example: "  chronik-server acl create --allow billing --consumer --topic orders --group billing\n" +
 			"  chronik-server acl create --allow shop --producer --topic orders- --prefix\n" +
 			"  chronik-server acl create --deny eve --operation all --topic '*' --host 10.0.0.0/8",
 		Args: command.NoArgs,
 	}
 	f.add(c, cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be created, and change nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the ACLs without creating them")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		list, err := f.bindings()
 		if err != nil {
@@ -169,7 +169,7 @@ func (c *client) aclCreate() *cobra.Command {
 				if _, err := c.findACLs(ctx, acl.Filter{Resource: acl.Cluster, Pattern: acl.Literal, Operation: acl.AnyOperation, Permission: acl.AnyPermission}); err != nil {
 					return err // so that it is told where there are no ACLs
 				}
-				return c.Print(aclResult(list, fmt.Sprintf("%s would be created; nothing was, because of --dry-run", command.Plural(len(list), "ACL"))))
+				return c.Print(aclResult(list, fmt.Sprintf("dry run: %s would be created", command.Plural(len(list), "ACL"))))
 			}
 			return c.createACLs(ctx, list)
 		})
@@ -190,7 +190,7 @@ func (c *client) createACLs(ctx context.Context, list []acl.Binding) error {
 		return err
 	}
 	if len(resp.Results) != len(list) {
-		return errors.New("the answer about the ACLs is not for what was asked")
+		return errors.New("the ACL response does not match the request")
 	}
 	var created []acl.Binding
 	var failed error
@@ -212,14 +212,14 @@ func (c *client) aclDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete",
 		Short: "Delete ACLs",
-		Long:  "Deletes the ACLs that the flags name; what no flag names may be anything. They are shown, and a person is asked before.",
+		Long:  "Deletes the ACLs that match the flags; an omitted flag matches anything. Shows the ACLs and asks for confirmation.",
 		Example: "  chronik-server acl delete --allow billing --consumer --topic orders --group billing\n" +
 			"  chronik-server acl delete --allow eve --deny eve --dry-run",
 		Args: command.NoArgs,
 	}
 	f.add(c, cmd)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted without deleting it")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f.splitLists(true)
 		filters, err := f.filters()
@@ -227,7 +227,7 @@ func (c *client) aclDelete() *cobra.Command {
 			return err
 		}
 		if !cmd.Flags().Changed("allow") && !cmd.Flags().Changed("deny") && !cmd.Flags().Changed("host") && !f.cluster && len(f.operations)+len(f.topics)+len(f.groups)+len(f.ids) == 0 {
-			return command.Usagef("acl delete needs to know which: give --allow or --deny with a user, or a resource")
+			return command.Usagef("acl delete needs a filter: --allow or --deny with a user, or a resource")
 		}
 		c.Alters = !dryRun
 		var found []acl.Binding
@@ -239,9 +239,9 @@ func (c *client) aclDelete() *cobra.Command {
 		}
 		switch {
 		case len(found) == 0:
-			return command.NotFoundf("there is no such ACL: 'chronik-server acl list' lists those there are")
+			return command.NotFoundf("no ACL matches; 'chronik-server acl list' lists the ACLs")
 		case dryRun:
-			return c.Print(aclResult(found, fmt.Sprintf("%s would be deleted; nothing was, because of --dry-run", command.Plural(len(found), "ACL"))))
+			return c.Print(aclResult(found, fmt.Sprintf("dry run: %s would be deleted", command.Plural(len(found), "ACL"))))
 		case !yes:
 			shown := &strings.Builder{}
 			if err := aclResult(found, "").Print(shown, "table"); err != nil {
@@ -270,7 +270,7 @@ func (c *client) deleteACLs(ctx context.Context, list []acl.Binding) error {
 		return err
 	}
 	if len(resp.Results) != len(list) {
-		return errors.New("the answer about the ACLs is not for what was asked")
+		return errors.New("the ACL response does not match the request")
 	}
 	var deleted []acl.Binding
 	var failed error

@@ -22,7 +22,7 @@ func TestACLCommands(t *testing.T) {
 		want string // the output, or a part of the error
 	}{
 		{"list", 0, "no ACLs\n"},
-		{"create --allow billing --consumer --topic orders --group billing --dry-run", 0, `3 ACLs would be created; nothing was, because of --dry-run
+		{"create --allow billing --consumer --topic orders --group billing --dry-run", 0, `dry run: 3 ACLs would be created
 PRINCIPAL      PERMISSION   OPERATION   RESOURCE   NAME      PATTERN   HOST
 User:billing   ALLOW        READ        TOPIC      orders    LITERAL   *
 User:billing   ALLOW        DESCRIBE    TOPIC      orders    LITERAL   *
@@ -51,32 +51,32 @@ User:billing   ALLOW        READ        GROUP      billing   LITERAL   *
 		{"test shop describe --topic orders-eu", 0, `yes: ALLOW DESCRIBE on PREFIXED TOPIC "order" for "User:shop" from "*"` + "\n"},
 		{"test billing write --topic orders", 3, "no: no ACL allows it\n"},
 		{"test eve read --topic orders --host 10.0.0.7 --format name", 3, "no\n"},
-		{"delete --allow billing --dry-run --topic orders", 0, "2 ACLs would be deleted; nothing was, because of --dry-run"},
+		{"delete --allow billing --dry-run --topic orders", 0, "dry run: 2 ACLs would be deleted"},
 		{"delete --allow billing", 2, "confirm with --yes"},
 		{"delete --allow billing --yes --format name", 0, "--allow billing --operation read --topic orders\n--allow billing --operation describe --topic orders\n--allow billing --operation read --group billing\n"},
-		{"delete --allow billing --yes", 3, "there is no such ACL: 'chronik-server acl list' lists those there are"},
+		{"delete --allow billing --yes", 3, "no ACL matches; 'chronik-server acl list' lists the ACLs"},
 		{"create --deny guest --operation read --topic wages,staff --format name", 0, "--deny guest --operation read --topic wages\n--deny guest --operation read --topic staff\n"},
 		{"list --user guest --topic staff --format name", 0, "--deny guest --operation read --topic staff\n"},
 		{"delete --deny guest --topic wages,staff --yes", 0, "deleted 2 ACLs"},
-		{"create --deny guest --operation read --topic a --host 10.0.0.1,10.0.0.2 --dry-run", 0, "2 ACLs would be created"},
+		{"create --deny guest --operation read --topic a --host 10.0.0.1,10.0.0.2 --dry-run", 0, "dry run: 2 ACLs would be created"},
 		{"create --deny guest --operation read --topic wages,", 2, "--topic is empty"},
 		{"create --deny guest --operation read --topic wages;staff", 2, `--topic "wages;staff" would match no topic`},
 
-		{"delete --yes", 2, "acl delete needs to know which: give --allow or --deny with a user, or a resource"},
-		{"create --topic a --operation read", 2, "for whom: give --allow or --deny with a user"},
-		{"create --allow a --operation read", 2, "on what: give --topic, --group, --transactional-id or --cluster"},
-		{"create --allow a --topic a", 2, "what may be done: give --producer, --consumer, or --operation"},
-		{"create --allow a --topic a --operation raed", 2, `there is no operation "raed"; did you mean read?`},
-		{"create --allow a --group a --operation write", 2, "--operation write: nothing needs it on a group; there are read, describe, delete, describe-configs, alter-configs"},
-		{"create --allow a --topic a-* --operation read", 2, "--topic a-*: '*' stands alone, for all; give --prefix and the begin of the names without it"},
-		{"create --deny a --topic a --operation read --host localhost", 2, "--host localhost: names are not looked up, so it would match nobody"},
+		{"delete --yes", 2, "acl delete needs a filter: --allow or --deny with a user, or a resource"},
+		{"create --topic a --operation read", 2, "no user specified; use --allow or --deny"},
+		{"create --allow a --operation read", 2, "no resource specified; use --topic, --group, --transactional-id or --cluster"},
+		{"create --allow a --topic a", 2, "no operation specified; use --producer, --consumer, or --operation"},
+		{"create --allow a --topic a --operation raed", 2, `unknown operation "raed"; did you mean read?`},
+		{"create --allow a --group a --operation write", 2, "--operation write: does not apply to a group; the valid operations are read, describe, delete, describe-configs, alter-configs"},
+		{"create --allow a --topic a-* --operation read", 2, "--topic a-*: '*' is only valid alone, as a wildcard; to match a prefix, omit the '*' and add --prefix"},
+		{"create --deny a --topic a --operation read --host localhost", 2, "--host localhost: host names are not resolved, so the ACL would never match"},
 		{"create --allow a --topic a --operation read --host x/99", 2, `host "x/99" is not a valid network; use CIDR notation, as in 10.0.0.0/8`},
 		{"create --allow a --topic a --consumer", 2, "--consumer needs --topic and --group"},
-		{"create --allow a --topic a --group b --producer", 2, "--producer and --consumer say nothing about a group"},
-		{"create --deny a --topic a --producer", 2, "leave out --deny"},
-		{"create --allow a --cluster --prefix --operation alter", 2, "--cluster has no name that could begin with something"},
-		{"test a read", 2, "acl test needs one resource"},
-		{"test a read --topic b --host here", 2, "--host here: is no address"},
+		{"create --allow a --topic a --group b --producer", 2, "--producer and --consumer do not apply to a group"},
+		{"create --deny a --topic a --producer", 2, "cannot be combined with --deny"},
+		{"create --allow a --cluster --prefix --operation alter", 2, "--cluster and --prefix are mutually exclusive"},
+		{"test a read", 2, "acl test needs exactly one resource"},
+		{"test a read --topic b --host here", 2, "--host here: expected an IP address"},
 	} {
 		args := append([]string{"acl"}, strings.Fields(tt.line)...)
 		code, out, errs := output(append(args, "-b", cluster.ListenAddrs()[0], "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "user=admin", "-X", "pass=secret")...)

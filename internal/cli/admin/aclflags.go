@@ -32,10 +32,10 @@ var aclOperations = map[acl.ResourceType][]acl.Operation{
 // addResources adds the flags that name resources.
 func (f *aclFlags) addResources(c *client, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a `topic`, several separated by commas, or '*' for all; may be repeated, like the other flags")
-	flags.StringArrayVarP(&f.groups, "group", "g", nil, "this consumer `group`")
-	flags.StringArrayVar(&f.ids, "transactional-id", nil, "the producers with this transactional `id`")
-	flags.BoolVar(&f.cluster, "cluster", false, "the cluster as a whole")
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a `topic`, several separated by commas, or '*' for all; repeatable, like the other flags")
+	flags.StringArrayVarP(&f.groups, "group", "g", nil, "a consumer `group`")
+	flags.StringArrayVar(&f.ids, "transactional-id", nil, "a transactional `id`")
+	flags.BoolVar(&f.cluster, "cluster", false, "the cluster resource")
 	_ = cmd.RegisterFlagCompletionFunc("topic", c.CompleteFlag(command.TopicNames))
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
 }
@@ -43,14 +43,14 @@ func (f *aclFlags) addResources(c *client, cmd *cobra.Command) {
 // add adds the flags for whole ACLs.
 func (f *aclFlags) add(c *client, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.allow, "allow", nil, "what this `user` may do; '*' for all users")
-	flags.StringArrayVar(&f.deny, "deny", nil, "what this `user` may not do, whatever else allows it")
-	flags.StringArrayVar(&f.hosts, "host", nil, "only from this `address` or network, as 10.0.0.0/8")
-	flags.StringSliceVar(&f.operations, "operation", nil, "these `operations`: "+strings.Join(operationNames(), ", "))
-	flags.BoolVar(&f.producer, "producer", false, "what a producer needs: write, describe and create on topics, write and describe on transactional ids")
-	flags.BoolVar(&f.consumer, "consumer", false, "what a consumer needs: read and describe on topics, read on its group")
+	flags.StringArrayVar(&f.allow, "allow", nil, "`user` to allow; '*' for all users")
+	flags.StringArrayVar(&f.deny, "deny", nil, "`user` to deny; overrides every allow ACL")
+	flags.StringArrayVar(&f.hosts, "host", nil, "client `address` or network, such as 10.0.0.0/8")
+	flags.StringSliceVar(&f.operations, "operation", nil, "`operations` to allow or deny: "+strings.Join(operationNames(), ", "))
+	flags.BoolVar(&f.producer, "producer", false, "the permissions of a producer: write, describe and create on topics, write and describe on transactional IDs")
+	flags.BoolVar(&f.consumer, "consumer", false, "the permissions of a consumer: read and describe on topics, read on its group")
 	f.addResources(c, cmd)
-	flags.BoolVar(&f.prefix, "prefix", false, "all resources whose names begin with those given")
+	flags.BoolVar(&f.prefix, "prefix", false, "treat the resource names as prefixes")
 	_ = cmd.RegisterFlagCompletionFunc("allow", c.CompleteFlag(userNames))
 	_ = cmd.RegisterFlagCompletionFunc("deny", c.CompleteFlag(userNames))
 	_ = cmd.RegisterFlagCompletionFunc("operation", cobra.FixedCompletions(operationNames(), cobra.ShellCompDirectiveNoFileComp))
@@ -83,7 +83,7 @@ func parseOperation(text string) (acl.Operation, error) {
 			return op, nil
 		}
 	}
-	return 0, command.Usagef("there is no operation %q%s", text, command.Suggest(text, operationNames()))
+	return 0, command.Usagef("unknown operation %q%s", text, command.Suggest(text, operationNames()))
 }
 
 // principal returns the principal of a user.
@@ -153,16 +153,16 @@ func (f *aclFlags) resources() ([]aclResource, error) {
 			begin, starred := strings.CutSuffix(name, "*")
 			switch {
 			case name == "":
-				return nil, command.Usagef("%s is empty: give a name, or '*' for all", of.flag)
+				return nil, command.Usagef("%s is empty; specify a name, or '*' for all", of.flag)
 			case starred && f.prefix, starred && begin != "" && of.on == acl.Topic:
-				return nil, command.Usagef("%s %s: '*' stands alone, for all; give --prefix and the begin of the names without it", of.flag, name)
+				return nil, command.Usagef("%s %s: '*' is only valid alone, as a wildcard; to match a prefix, omit the '*' and add --prefix", of.flag, name)
 			}
 			list = append(list, aclResource{of.on, name})
 		}
 	}
 	if f.cluster {
 		if f.prefix {
-			return nil, command.Usagef("--cluster has no name that could begin with something: leave out --prefix, or --cluster")
+			return nil, command.Usagef("--cluster and --prefix are mutually exclusive")
 		}
 		list = append(list, aclResource{acl.Cluster, acl.ClusterName})
 	}
@@ -182,7 +182,7 @@ func (f *aclFlags) onResource(on acl.ResourceType) ([]acl.Operation, error) {
 			for _, k := range known {
 				names = append(names, word(k))
 			}
-			return nil, command.Usagef("--operation %s: nothing needs it on a %s; there are %s", text, strings.ReplaceAll(word(on), "-", " "), strings.Join(names, ", "))
+			return nil, command.Usagef("--operation %s: does not apply to a %s; the valid operations are %s", text, strings.ReplaceAll(word(on), "-", " "), strings.Join(names, ", "))
 		}
 		list = append(list, op)
 	}
@@ -193,7 +193,7 @@ func (f *aclFlags) onResource(on acl.ResourceType) ([]acl.Operation, error) {
 		list = append(list, map[acl.ResourceType][]acl.Operation{acl.Topic: {acl.Read, acl.Describe}, acl.Group: {acl.Read}}[on]...)
 	}
 	if len(list) == 0 && (f.producer || f.consumer) {
-		return nil, command.Usagef("--producer and --consumer say nothing about a %s: give --operation for it, in a call of its own", strings.ReplaceAll(word(on), "-", " "))
+		return nil, command.Usagef("--producer and --consumer do not apply to a %s; use --operation in a separate command", strings.ReplaceAll(word(on), "-", " "))
 	}
 	slices.Sort(list)
 	return slices.Compact(list), nil
@@ -204,11 +204,11 @@ func (f *aclFlags) check() error {
 	sets := f.producer || f.consumer
 	switch {
 	case sets && len(f.operations) > 0:
-		return command.Usagef("--producer and --consumer name the operations: leave out --operation")
+		return command.Usagef("--producer and --consumer imply the operations; omit --operation")
 	case sets && len(f.deny) > 0:
-		return command.Usagef("--producer and --consumer say what is allowed: leave out --deny, or give --operation")
+		return command.Usagef("--producer and --consumer cannot be combined with --deny; use --operation instead")
 	case f.consumer && (len(f.topics) == 0 || len(f.groups) == 0):
-		return command.Usagef("--consumer needs --topic and --group; who reads without a group needs '--operation read' alone")
+		return command.Usagef("--consumer needs --topic and --group; for a consumer without a group, use '--operation read'")
 	case f.producer && len(f.topics) == 0:
 		return command.Usagef("--producer needs --topic")
 	}
@@ -289,13 +289,13 @@ func (f *aclFlags) forUsers(filters []acl.Filter) []acl.Filter {
 // bindings returns the ACLs that the flags name whole.
 func (f *aclFlags) bindings() ([]acl.Binding, error) {
 	if !f.cluster && len(f.topics)+len(f.groups)+len(f.ids) == 0 {
-		return nil, command.Usagef("this needs to know on what: give --topic, --group, --transactional-id or --cluster")
+		return nil, command.Usagef("no resource specified; use --topic, --group, --transactional-id or --cluster")
 	}
 	if len(f.allow)+len(f.deny) == 0 {
-		return nil, command.Usagef("this needs to know for whom: give --allow or --deny with a user")
+		return nil, command.Usagef("no user specified; use --allow or --deny")
 	}
 	if len(f.operations) == 0 && !f.producer && !f.consumer {
-		return nil, command.Usagef("this needs to know what may be done: give --producer, --consumer, or --operation with one or more of %s", strings.Join(operationNames(), ", "))
+		return nil, command.Usagef("no operation specified; use --producer, --consumer, or --operation with one or more of %s", strings.Join(operationNames(), ", "))
 	}
 	f.splitLists(false)
 	filters, err := f.filters()
@@ -315,7 +315,7 @@ func (f *aclFlags) bindings() ([]acl.Binding, error) {
 			return nil, command.Usagef("--topic %q would match no topic: names consist of ASCII letters, digits, '.', '_' and '-'; separate several with commas", b.Name)
 		}
 		if !acl.IsHost(b.Host) {
-			return nil, command.Usagef("--host %s: names are not looked up, so it would match nobody: give an address, or a network as 10.0.0.0/8", b.Host)
+			return nil, command.Usagef("--host %s: host names are not resolved, so the ACL would never match; use an IP address, or a network such as 10.0.0.0/8", b.Host)
 		}
 		list = append(list, b)
 	}

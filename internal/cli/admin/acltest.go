@@ -24,14 +24,14 @@ func (c *client) aclTest() *cobra.Command {
 	var host string
 	cmd := &cobra.Command{
 		Use:   "test USER OPERATION",
-		Short: "Tell whether a user may do something, and by which rule",
-		Long: "Tells whether a user may do something with one resource, by the ACLs and the settings of the cluster. The exit code is 0 for yes and\n" +
-			"3 for no. Without --host only rules for all hosts count.",
+		Short: "Check whether a user is allowed an operation, and by which rule",
+		Long: "Checks an operation of a user on one resource against the ACLs and settings of the cluster. Without --host, only\n" +
+			"ACLs for all hosts apply. The exit code is 0 if the operation is allowed and 3 if it is denied.",
 		Example: "  chronik-server acl test billing read --topic orders\n  chronik-server acl test CN=shop write --topic orders --host 10.0.0.7",
 		Args:    command.RangeArgs(2, 2, "a user and an operation"),
 	}
 	f.addResources(c, cmd)
-	command.TextVar(cmd.Flags(), &host, "host", "", "address", "from which the user connects")
+	command.TextVar(cmd.Flags(), &host, "host", "", "address", "IP address that the user connects from")
 	users := c.CompleteArgs(userNames)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		switch len(args) {
@@ -46,7 +46,7 @@ func (c *client) aclTest() *cobra.Command {
 		f.splitLists(false)
 		on, err := f.resources()
 		if err == nil && len(on) != 1 {
-			err = command.Usagef("acl test needs one resource: give --topic, --group, --transactional-id or --cluster")
+			err = command.Usagef("acl test needs exactly one resource: --topic, --group, --transactional-id or --cluster")
 		}
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ func (c *client) aclTest() *cobra.Command {
 		who := acl.Subject{Principal: principal(args[0])}
 		if cmd.Flags().Changed("host") {
 			if who.Address, err = netip.ParseAddr(host); err != nil {
-				return command.Usagef("--host %s: is no address: write it as 10.0.0.7", host)
+				return command.Usagef("--host %s: expected an IP address, such as 10.0.0.7", host)
 			}
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
@@ -98,11 +98,11 @@ func (c *client) aclSettings(ctx context.Context) (*acl.Settings, error) {
 		err = configs[0].Err
 	}
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		c.Notef("chronik-server: super.users and allow.everyone.if.no.acl.found do not count here: %s", c.KafkaErrorText(err, ""))
+		c.Notef("chronik-server: ignoring super.users and allow.everyone.if.no.acl.found, which cannot be read: %s", c.KafkaErrorText(err, ""))
 		return s, nil
 	}
 	if err == nil && len(configs) != 1 {
-		err = errors.New("no node tells its settings")
+		err = errors.New("no node reported its configuration")
 	}
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (c *client) aclSettings(ctx context.Context) (*acl.Settings, error) {
 	for _, k := range configs[0].Configs {
 		switch {
 		case k.Key == "super.users" && k.Value == nil:
-			c.Notef("chronik-server: this cluster does not tell its super.users, so they do not count here")
+			c.Notef("chronik-server: ignoring super.users, which this cluster does not report")
 		case k.Key == "super.users":
 			if s.SuperUsers, err = acl.SuperUsers(k.MaybeValue()); err != nil {
 				return nil, err

@@ -1,4 +1,5 @@
-// Package admin is the commands that administer a running cluster: its topics, partitions, consumer groups, configurations and quotas, and its nodes.
+// Package admin implements the commands that administer a running cluster: topics, partitions, consumer groups,
+// configurations, quotas, users, ACLs and nodes.
 package admin
 
 import "github.com/chronik-stream/chronik/internal/cli/command"

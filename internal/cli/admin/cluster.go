@@ -25,7 +25,7 @@ const metadataTopic = "__cluster_metadata"
 
 // ClusterCommand makes the command for the cluster itself.
 func ClusterCommand(g *command.Globals) *cobra.Command {
-	cmd := &cobra.Command{Use: "cluster", Short: "Show how a cluster is, what it serves and its disks, upgrade it, and take a node out"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and upgrade a cluster, and unregister nodes"}
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.clusterStatus(), c.clusterAPIVersions(), c.clusterDisk(), c.clusterUpgrade(), c.clusterUnregister())
 }
@@ -77,15 +77,15 @@ func (c *client) clusterStatus() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show nodes, the metadata quorum, and partitions that are not well",
-		Long: "Shows the nodes of the cluster, the Raft quorum that keeps its metadata, and which partitions lack a leader or replicas.\n" +
-			"Elections in which records may have been lost are shown until the node that answers is started again.\n" +
-			"The exit code is 0 if all is well and 3 if not.",
+		Short: "Show nodes, the metadata quorum and unhealthy partitions",
+		Long: "Shows the nodes, the Raft metadata quorum, and the partitions that are leaderless or under-replicated. Unclean\n" +
+			"leader elections are listed until the responding node restarts.\n\n" +
+			"The exit code is 0 if the cluster is healthy and 3 otherwise.",
 		Example: "  chronik-server cluster status --watch\n  chronik-server cluster status --exit-when-healthy --timeout 1m",
 		Args:    command.NoArgs,
 	}
 	w.Add(cmd)
-	cmd.Flags().BoolVarP(&w.UntilHealthy, "exit-when-healthy", "e", false, "wait until all is well, for --timeout at most, also for nodes that are not there yet")
+	cmd.Flags().BoolVarP(&w.UntilHealthy, "exit-when-healthy", "e", false, "wait up to --timeout until the cluster is reachable and healthy")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.Watch(cmd, w, func(ctx context.Context) (r command.Result, healthy bool, err error) {
 			s, err := c.clusterState(ctx)
@@ -144,7 +144,7 @@ func (s *clusterState) ask(ctx context.Context, b *kgo.Broker, patience time.Dur
 	} else if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return err // it is not the cluster that is unwell
 	} else if err != nil {
-		s.Problems = append(s.Problems, "the metadata quorum does not answer: "+command.KafkaErrorText(err, ""))
+		s.Problems = append(s.Problems, "the metadata quorum does not respond: "+command.KafkaErrorText(err, ""))
 	}
 	s.replicas(limited, b)
 	return nil
@@ -279,7 +279,7 @@ func (s *clusterState) logs(ctx context.Context, cl *kgo.Client, patience time.D
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				s.Problems = append(s.Problems, fmt.Sprintf("node %d does not tell how its logs are", n.ID))
+				s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report the state of its logs", n.ID))
 				return
 			}
 			for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
@@ -371,7 +371,7 @@ func quorumAnswer(resp *kmsg.DescribeQuorumResponse) (*kmsg.DescribeQuorumRespon
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the answer about the metadata quorum is empty")
+		return nil, errors.New("the DescribeQuorum response is empty")
 	}
 	p := &resp.Topics[0].Partitions[0]
 	return p, command.KafkaError(p.ErrorCode, p.ErrorMessage)
@@ -392,30 +392,30 @@ func (s *clusterState) judge() {
 		case n.Fenced:
 			fenced = append(fenced, n.ID)
 		case n.Unreached != "":
-			s.Problems = append(s.Problems, fmt.Sprintf("node %d cannot be reached from here at %s, the address clients are told: %s", n.ID, n.Addr, n.Unreached))
+			s.Problems = append(s.Problems, fmt.Sprintf("node %d is unreachable from here at its advertised address %s: %s", n.ID, n.Addr, n.Unreached))
 		}
 	}
 	if len(fenced) > 0 {
-		s.Problems = append(s.Problems, fmt.Sprintf("not serving: node %s; start it, or see its log", command.IDs(fenced)))
+		s.Problems = append(s.Problems, fmt.Sprintf("not serving: node %s; start it or check its log", command.IDs(fenced)))
 	}
 	if coming := s.comingVoters(); len(coming) > 0 {
-		s.Problems = append(s.Problems, fmt.Sprintf("the metadata quorum cannot lose a node until node %s votes, which takes a few seconds", command.IDs(coming)))
+		s.Problems = append(s.Problems, fmt.Sprintf("the metadata quorum cannot tolerate a failure until node %s becomes a voter, which takes a few seconds", command.IDs(coming)))
 	}
 	if len(s.Leaderless) > 0 {
 		s.Problems = append(s.Problems, command.Plural(len(s.Leaderless), "partition")+" without a leader: "+some(s.Leaderless))
 		s.Problems = append(s.Problems, advice(s.waiting)...)
 	}
 	if len(s.BelowMinISR) > 0 {
-		s.Problems = append(s.Problems, command.Plural(len(s.BelowMinISR), "partition")+" below min.insync.replicas, which take no writes with acks=all: "+some(s.BelowMinISR))
+		s.Problems = append(s.Problems, command.Plural(len(s.BelowMinISR), "partition")+" below min.insync.replicas, rejecting writes with acks=all: "+some(s.BelowMinISR))
 	}
 	if len(s.UnderReplicated) > 0 {
-		s.Problems = append(s.Problems, command.Plural(len(s.UnderReplicated), "partition")+" with replicas that are not in sync: "+some(s.UnderReplicated))
+		s.Problems = append(s.Problems, command.Plural(len(s.UnderReplicated), "partition")+" under-replicated: "+some(s.UnderReplicated))
 	}
 	if len(s.Offline) > 0 {
-		s.Problems = append(s.Problems, command.Plural(len(s.Offline), "partition")+" offline, because the node that leads cannot use the files; it has logged why: "+some(s.Offline))
+		s.Problems = append(s.Problems, command.Plural(len(s.Offline), "partition")+" offline because the leader cannot use the log files; see the leader's log: "+some(s.Offline))
 	}
 	if len(s.Unreadable) > 0 {
-		s.Problems = append(s.Problems, command.Plural(len(s.Unreadable), "partition")+" with records that cannot be read; the node that leads has logged why: "+some(s.Unreadable))
+		s.Problems = append(s.Problems, command.Plural(len(s.Unreadable), "partition")+" with unreadable records; see the leader's log: "+some(s.Unreadable))
 	}
 	s.Healthy = len(s.Problems) == 0
 }
@@ -466,10 +466,10 @@ func (s *clusterState) table(t *command.Table) {
 		t.Line("internal topics: %d with %s", s.InternalTopics, command.Plural(s.InternalPartitions, "partition"))
 	}
 	if len(s.Moving) > 0 {
-		t.Line("moving: %s; 'partition list' shows how far they are", command.Plural(len(s.Moving), "partition"))
+		t.Line("moving: %s; 'partition list' shows the progress", command.Plural(len(s.Moving), "partition"))
 	}
 	if len(s.Unclean) > 0 {
-		t.Line("unclean elections, in which records may have been lost:")
+		t.Line("unclean elections that may have lost records:")
 	}
 	for _, e := range s.Unclean {
 		t.Line("  %s", e)

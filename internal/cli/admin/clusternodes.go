@@ -40,7 +40,7 @@ type feature struct {
 func (c *client) clusterAPIVersions() *cobra.Command {
 	return &cobra.Command{
 		Use:   "api-versions",
-		Short: "Print which versions of Kafka's APIs each node serves",
+		Short: "Print the Kafka API versions and feature levels of each node",
 		Args:  command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.Run(cmd, false, func(ctx context.Context) error {
@@ -54,7 +54,7 @@ func (c *client) clusterAPIVersions() *cobra.Command {
 					n := nodeVersions{Node: a.NodeID, APIs: []apiVersions{}, Features: []feature{}}
 					if a.Err != nil {
 						n.Error = c.KafkaErrorText(a.Err, "")
-						failed = c.Failf("node %d does not tell its versions: %s", n.Node, n.Error)
+						failed = c.Failf("node %d did not report its API versions: %s", n.Node, n.Error)
 					} else {
 						n.fill(a.Raw())
 					}
@@ -152,15 +152,15 @@ func (c *client) clusterDisk() *cobra.Command {
 	var partitions bool
 	cmd := &cobra.Command{
 		Use:   "disk",
-		Short: "Print how much space the nodes' logs take, and how much is left",
-		Long: "Prints the directories of every node with the size of the logs in them and what is free on their volume.\n" +
-			"With the state full, producers are refused until records or topics are deleted.\n" +
-			"The exit code is 1 if a directory cannot be used, or a node does not tell.",
+		Short: "Print the disk usage and free space of each node",
+		Long: "Prints the log directory of every node, the size of its logs, and the free space on its volume. A node in the\n" +
+			"state full rejects writes until you delete records or topics.\n\n" +
+			"The exit code is 1 if a directory is unusable or a node does not respond.",
 		Example: "  chronik-server cluster disk\n  chronik-server cluster disk --partitions --topic orders",
 		Args:    command.NoArgs,
 	}
-	topicScopeVar(cmd.Flags(), &topics, "count only this `topic`, or topic:partition,...; may be given again")
-	cmd.Flags().BoolVar(&partitions, "partitions", false, "in a table: every partition too, the largest first")
+	topicScopeVar(cmd.Flags(), &topics, "include only this `topic` or topic:partition,...; repeatable")
+	cmd.Flags().BoolVar(&partitions, "partitions", false, "list every partition in the table, largest first")
 	_ = cmd.RegisterFlagCompletionFunc("topic", c.CompleteFlag(command.TopicNames))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		scopes, err := parseScopes("--topic ", topics)
@@ -177,9 +177,9 @@ func (c *client) clusterDisk() *cobra.Command {
 			answers, err := c.Admin.DescribeAllLogDirs(ctx, set)
 			var missing error
 			if err != nil {
-				if err = c.AllowPartial(err, "tell its directories"); err != nil {
+				if err = c.AllowPartial(err, "describe its log directories"); err != nil {
 					if errors.Is(err, kerr.UnsupportedVersion) {
-						return errors.New("these nodes are too old to tell of their directories: they do not serve DescribeLogDirs")
+						return errors.New("the nodes are too old to describe their log directories: they do not support DescribeLogDirs")
 					}
 					return err
 				}
@@ -188,7 +188,7 @@ func (c *client) clusterDisk() *cobra.Command {
 			for _, n := range c.allNodes(ctx) {
 				// The library asks those that serve. That others have replicas of the named topics is an error for it, without their names.
 				if _, told := answers[n.ID]; n.Fenced && !told && (set == nil || missing != nil) {
-					missing = c.Failf("node %d is down: its directories are missing here", n.ID)
+					missing = c.Failf("node %d is down; its directories are not listed", n.ID)
 				}
 			}
 			dirs := []logDir{}

@@ -26,7 +26,7 @@ func TestDisksWithoutANode(t *testing.T) {
 	at := withNodeDown(t)
 	for _, scope := range [][]string{nil, {"--topic", "orders"}} {
 		code, out, log := output(append([]string{"cluster", "disk", "-b", at}, scope...)...)
-		if code != command.ExitFailed || !strings.HasPrefix(out, "NODE ") || log != "chronik-server: node 7 is down: its directories are missing here\n" {
+		if code != command.ExitFailed || !strings.HasPrefix(out, "NODE ") || log != "chronik-server: node 7 is down; its directories are not listed\n" {
 			t.Errorf("%s: exit code %d: %s%s", scope, code, out, log)
 		}
 	}

@@ -26,13 +26,13 @@ func (c *client) clusterUpgrade() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Let a cluster use what is new in the version that its nodes run",
-		Long: "Lets a cluster use what is new in the version that its nodes run, once every node runs it: some of that must not\n" +
-			"be written as long as a node of an older version has to read it, and none can join afterwards.",
+		Short: "Enable the new features after a rolling upgrade",
+		Long: "Raises the cluster's feature levels to the newest that its nodes support. Run it after every node runs the new\n" +
+			"version. Afterward, nodes of an older version cannot start or join, so a rollback is no longer possible.",
 		Example: "  chronik-server cluster upgrade --dry-run\n  chronik-server cluster upgrade",
 		Args:    command.NoArgs,
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "let the cluster check it, and change nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			answers, err := c.Admin.ApiVersions(ctx)
@@ -53,9 +53,9 @@ func (c *client) clusterUpgrade() *cobra.Command {
 				for _, f := range changes {
 					switch {
 					case f.From == f.To:
-						t.Line("%s is at %d, the newest level that there is", f.Name, f.To)
+						t.Line("%s is already at the newest level, %d", f.Name, f.To)
 					case dryRun:
-						t.Line("%s could be raised from %d to %d; it was not, because of --dry-run", f.Name, f.From, f.To)
+						t.Line("dry run: %s would be raised from %d to %d", f.Name, f.From, f.To)
 					default:
 						t.Line("%s raised from %d to %d", f.Name, f.From, f.To)
 					}
@@ -87,7 +87,7 @@ func newestFeatures(answers kadm.BrokersApiVersions) ([]featureChange, error) {
 		}
 	}
 	if len(changes) == 0 {
-		return nil, errors.Join(errors.New("no node tells of a feature that has levels"), failed)
+		return nil, errors.Join(errors.New("no node reports any feature levels"), failed)
 	}
 	return slices.SortedFunc(maps.Values(changes), func(a, b featureChange) int { return cmp.Compare(a.Name, b.Name) }), nil
 }
@@ -111,7 +111,7 @@ func oldNodes(answers kadm.BrokersApiVersions, changes []featureChange) error {
 	if len(old) == 0 {
 		return nil
 	}
-	return fmt.Errorf("not every node runs the newest version yet: start node %s with it first", command.IDs(old))
+	return fmt.Errorf("not every node runs the newest version; upgrade node %s first", command.IDs(old))
 }
 
 // updateFeatures raises all features, or none.

@@ -29,11 +29,11 @@ func (c *client) configGet() *cobra.Command {
 	var f entityFlags
 	cmd := &cobra.Command{
 		Use:   "get NAME...",
-		Short: "Print configurations of a topic, a broker, the cluster or a group, with where each comes from",
-		Long: "Prints configurations as a running cluster has them, each with its source and the values that stand behind it:\n" +
-			"what would be in force if the one before were unset. What is not set for the whole cluster is shown as its nodes have it.",
+		Short: "Print configurations of a topic, a broker, the cluster or a group, with their sources",
+		Long: "Prints configurations of a running cluster. Each has its source and its synonyms: the values that would apply if\n" +
+			"it were unset. A configuration that is not set cluster-wide is shown with the value that the nodes use.",
 		Example: "  chronik-server config get num.partitions\n  chronik-server config get retention.ms --topic orders\n  chronik-server config get log.retention.ms --broker 1",
-		Args:    command.RangeArgs(1, 0, "the name of a configuration"),
+		Args:    command.RangeArgs(1, 0, "a configuration name"),
 	}
 	f.add(c, cmd)
 	cmd.ValidArgsFunction = completeConfigNames
@@ -59,8 +59,8 @@ func (c *client) configList() *cobra.Command {
 		Args:    command.NoArgs,
 	}
 	f.add(c, cmd)
-	cmd.Flags().BoolVar(&changed, "changed", false, "only what is set, not what is the default")
-	cmd.Flags().BoolVar(&synonyms, "synonyms", false, "in a table: the values that stand behind each one too")
+	cmd.Flags().BoolVar(&changed, "changed", false, "omit default values")
+	cmd.Flags().BoolVar(&synonyms, "synonyms", false, "show the synonyms of each configuration in the table")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.runOn(cmd, &f, func(ctx context.Context, e entity) error {
 			list, err := c.describeConfigs(ctx, e, nil)
@@ -68,7 +68,7 @@ func (c *client) configList() *cobra.Command {
 				return err
 			}
 			if len(list) == 0 && e.isDefault() {
-				c.Notef("chronik-server: nothing is set for the whole cluster; --broker lists what one of its nodes has in force")
+				c.Notef("chronik-server: no configuration is set cluster-wide; use --broker to list the effective values of a node")
 			}
 			if changed {
 				list = slices.DeleteFunc(list, func(k configEntry) bool { return k.Source == kmsg.ConfigSourceDefaultConfig.String() })
@@ -126,23 +126,24 @@ func (c *client) configSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME=VALUE...",
 		Short: "Set configurations of a topic, a broker, the cluster or a group",
-		Long: "Sets configurations in a running cluster: all of one call, or none. In a list, NAME+=VALUE adds elements and\n" +
-			"NAME-=VALUE takes them away.",
+		Long: "Sets configurations in a running cluster, either all of them or none. For a list, NAME+=VALUE appends elements\n" +
+			"and NAME-=VALUE removes them.\n\n" +
+			"If the change lowers retention or durability, the command asks on a terminal and warns without one.",
 		Example: "  chronik-server config set retention.ms=3600000 --topic orders\n  chronik-server config set log.retention.ms=86400000",
 		Args:    command.RangeArgs(1, 0, "name=value"),
 	}
-	c.alterOn(cmd, "let the cluster check the values, and change nothing", parseSets)
+	c.alterOn(cmd, "validate the values without applying them", parseSets)
 	return cmd
 }
 
 func (c *client) configUnset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "unset NAME...",
-		Short:   "Take what was set away, so that the default is in force again",
+		Short:   "Unset configurations, so that their defaults apply",
 		Example: "  chronik-server config unset retention.ms --topic orders",
-		Args:    command.RangeArgs(1, 0, "the name of a configuration"),
+		Args:    command.RangeArgs(1, 0, "a configuration name"),
 	}
-	c.alterOn(cmd, "let the cluster check it, and change nothing", func(names []string) ([]configChange, error) { return unsets(names), nil })
+	c.alterOn(cmd, "validate the change without applying it", func(names []string) ([]configChange, error) { return unsets(names), nil })
 	return cmd
 }
 

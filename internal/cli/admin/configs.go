@@ -61,7 +61,7 @@ func (c *client) describeConfigs(ctx context.Context, e entity, names []string) 
 		return nil, c.unreached(ctx, e, err)
 	}
 	if len(resp.Resources) != 1 {
-		return nil, fmt.Errorf("the answer about the configurations of %s is empty", e)
+		return nil, fmt.Errorf("the DescribeConfigs response for %s is empty", e)
 	}
 	r := resp.Resources[0]
 	if err := c.entityError(ctx, e, kerr.ErrorForCode(r.ErrorCode), r.ErrorMessage, "read"); err != nil {
@@ -90,9 +90,9 @@ func (c *client) unreached(ctx context.Context, e entity, err error) error {
 		return err
 	}
 	if slices.ContainsFunc(c.allNodes(ctx), func(n nodeState) bool { return strconv.Itoa(int(n.ID)) == e.name }) {
-		return fmt.Errorf("broker %s does not serve, and no other can tell or change its own configurations: start it first", e.name)
+		return fmt.Errorf("broker %s is down, and only it can read or change its own configurations; start it first", e.name)
 	}
-	return command.NotFoundf("there is no broker %s: 'chronik-server cluster status' lists those there are", e.name)
+	return command.NotFoundf("broker %s does not exist; 'chronik-server cluster status' lists the brokers", e.name)
 }
 
 // entityError makes an error from a broker's error code for an entity.
@@ -128,7 +128,7 @@ func parseSet(text string) (configChange, error) {
 		change.op, change.name = kmsg.IncrementalAlterConfigOpSubtract, n
 	}
 	if !ok || change.name == "" {
-		return change, command.Usagef("%s: write name=value, as in retention.ms=3600000", text)
+		return change, command.Usagef("%s: expected name=value, such as retention.ms=3600000", text)
 	}
 	return change, nil
 }
@@ -195,7 +195,7 @@ func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []
 		}
 		changed = append(changed, e.name)
 		if dryRun {
-			t.Line("%s could be changed; nothing was, because of --dry-run", e)
+			t.Line("dry run: %s would be changed", e)
 		} else {
 			t.Line("changed %s", e)
 		}

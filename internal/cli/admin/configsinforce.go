@@ -74,9 +74,9 @@ func (c *client) configsInForce(ctx context.Context, names []string) ([]configEn
 	}
 	for _, k := range list {
 		if differ := others[k.Name]; len(differ) > 0 {
-			c.Notef("chronik-server: %s is not set for the whole cluster: shown is what node %d has, but %s", k.Name, first, strings.Join(differ, ", "))
+			c.Notef("chronik-server: %s is not set cluster-wide; showing the value of node %d, but %s", k.Name, first, strings.Join(differ, ", "))
 		} else {
-			c.Notef("chronik-server: %s is not set for the whole cluster: shown is what its nodes have", k.Name)
+			c.Notef("chronik-server: %s is not set cluster-wide; showing the value that the nodes use", k.Name)
 		}
 	}
 	return list, nil

@@ -40,9 +40,9 @@ func TestConfigsInForce(t *testing.T) {
 		code     int
 		out, log string
 	}{
-		{"num.partitions", command.ExitOK, `"value": "1"`, "num.partitions is not set for the whole cluster: shown is what its nodes have\n"},
-		{"broker.id", command.ExitOK, `"value": "0"`, "shown is what node 0 has, but node 1 has 1, node 2 has 2\n"},
-		{"listener.name.SSL.max.connections", command.ExitOK, `"value": "5"`, "shown is what its nodes have\n"}, // as listeners spell it
+		{"num.partitions", command.ExitOK, `"value": "1"`, "num.partitions is not set cluster-wide; showing the value that the nodes use\n"},
+		{"broker.id", command.ExitOK, `"value": "0"`, "showing the value of node 0, but node 1 has 1, node 2 has 2\n"},
+		{"listener.name.SSL.max.connections", command.ExitOK, `"value": "5"`, "showing the value that the nodes use\n"}, // as listeners spell it
 		{"num.partition", command.ExitUnhealthy, "", `a broker has no configuration "num.partition"; did you mean num.partitions?`},
 	} {
 		code, out, log := output("config", "get", x.name, "--format", "json", "-b", cluster.ListenAddrs()[0])
@@ -91,9 +91,9 @@ func TestConfigsOfABrokerThatIsDown(t *testing.T) {
 		code int
 		log  string
 	}{
-		{[]string{"get", "num.partitions", "--broker", "7"}, command.ExitFailed, "broker 7 does not serve"},
-		{[]string{"set", "log.retention.ms=5", "--broker", "7"}, command.ExitFailed, "broker 7 does not serve"},
-		{[]string{"list", "--broker", "8"}, command.ExitUnhealthy, "there is no broker 8"},
+		{[]string{"get", "num.partitions", "--broker", "7"}, command.ExitFailed, "broker 7 is down"},
+		{[]string{"set", "log.retention.ms=5", "--broker", "7"}, command.ExitFailed, "broker 7 is down"},
+		{[]string{"list", "--broker", "8"}, command.ExitUnhealthy, "broker 8 does not exist"},
 	} {
 		code, out, log := output(append([]string{"config", "-b", at}, x.args...)...)
 		if code != x.code || out != "" || !strings.Contains(log, x.log) {

@@ -23,7 +23,7 @@ func (e entity) String() string {
 	case e.kind == kmsg.ConfigResourceTypeGroupConfig:
 		return "group " + e.name
 	case e.name == "":
-		return "the cluster's default"
+		return "the cluster-wide default"
 	default:
 		return "broker " + e.name
 	}
@@ -40,10 +40,10 @@ type entityFlags struct {
 
 func (f *entityFlags) add(c *client, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	command.TextVar(flags, &f.topic, "topic", "t", "topic", "of this topic")
-	flags.Int32Var(&f.broker, "broker", -1, "of the broker with this `id`; without --topic, --broker, --group: what the whole cluster has")
+	command.TextVar(flags, &f.topic, "topic", "t", "topic", "select this topic")
+	flags.Int32Var(&f.broker, "broker", -1, "select the broker with this `id`; without --topic, --broker or --group, the cluster-wide default is selected")
 	flags.Lookup("broker").DefValue = "0" // which the help leaves out
-	command.TextVar(flags, &f.group, "group", "g", "group", "of this consumer group")
+	command.TextVar(flags, &f.group, "group", "g", "group", "select this consumer group")
 	_ = cmd.RegisterFlagCompletionFunc("topic", c.CompleteFlag(command.TopicNames))
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
 }
@@ -56,7 +56,7 @@ func (f *entityFlags) entity(cmd *cobra.Command) (entity, error) {
 	}
 	if cmd.Flags().Changed("broker") {
 		if f.broker < 0 {
-			return entity{}, command.Usagef("--broker %d: must be a node's id", f.broker)
+			return entity{}, command.Usagef("--broker %d: must be a node ID", f.broker)
 		}
 		named = append(named, entity{kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(f.broker))})
 	}
@@ -68,9 +68,9 @@ func (f *entityFlags) entity(cmd *cobra.Command) (entity, error) {
 		return entity{kind: kmsg.ConfigResourceTypeBroker}, nil
 	case 1:
 		if named[0].name == "" {
-			return entity{}, command.Usagef("%s is named with an empty text: give its name", strings.TrimSpace(named[0].String()))
+			return entity{}, command.Usagef("the %s name is empty", strings.TrimSpace(named[0].String()))
 		}
 		return named[0], nil
 	}
-	return entity{}, command.Usagef("--topic, --broker and --group exclude each other: give one of them")
+	return entity{}, command.Usagef("--topic, --broker and --group are mutually exclusive")
 }

@@ -48,7 +48,7 @@ func checkStates(states []string) error {
 func (c *client) groupList() *cobra.Command {
 	var states []string
 	cmd := &cobra.Command{Use: "list", Short: "List consumer groups", Args: command.NoArgs}
-	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in one of these `states`: "+strings.Join(groupStates[:5], ", "))
+	cmd.Flags().StringSliceVar(&states, "state", nil, "list only groups in these `states`: "+strings.Join(groupStates[:5], ", "))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := checkStates(states); err != nil {
 			return err
@@ -99,7 +99,7 @@ func (c *client) noteMissingGroups(ctx context.Context) (complete bool, err erro
 	}
 	if t := topics[group.Topic]; t.Err == nil {
 		if n := withoutLeader(t.Partitions); n > 0 {
-			c.Notef("chronik-server: %d of %d partitions of %s have no leader: the groups in them are missing here; 'chronik-server cluster status' tells which node is down", n, len(t.Partitions), group.Topic)
+			c.Notef("chronik-server: %d of %d partitions of %s have no leader, so their groups are not listed; 'chronik-server cluster status' shows which node is down", n, len(t.Partitions), group.Topic)
 			return false, nil
 		}
 	}
@@ -149,14 +149,14 @@ func (c *client) groupDescribe() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
-		Short: "Describe consumer groups: members, committed offsets, lag",
+		Short: "Show the members, committed offsets and lag of consumer groups",
 		Long: "Shows the members, committed offsets and lag of consumer groups. The lag covers every partition of the topics that\n" +
 			"a group subscribes to or has committed offsets for; a partition without a committed offset counts in full.\n" +
 			"LAG-SECONDS is the age of the next batch to consume, by its record timestamps.",
-		Args:              command.RangeArgs(1, 0, "the name of a group"),
+		Args:              command.RangeArgs(1, 0, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
-	cmd.Flags().BoolVar(&members, "members", false, "in a table: the members and what they are assigned, instead of the partitions")
+	cmd.Flags().BoolVar(&members, "members", false, "show the members and their assignments in the table, instead of the partitions")
 	w.Add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		return c.Watch(cmd, w, func(ctx context.Context) (r command.Result, there bool, err error) {
@@ -200,7 +200,7 @@ func (c *client) describeGroups(ctx context.Context, names []string) ([]groupDes
 
 func (c *client) noGroup(ctx context.Context, name string) error {
 	known, _ := command.GroupNames(ctx, c.Admin)
-	return command.NotFoundf("there is no group %q%s", name, command.Suggest(name, known))
+	return command.NotFoundf("group %q does not exist%s", name, command.Suggest(name, known))
 }
 
 func describeGroup(l kadm.DescribedGroupLag) groupDescription {

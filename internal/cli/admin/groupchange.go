@@ -47,29 +47,30 @@ func (c *client) groupReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset GROUP",
 		Short: "Set the committed offsets of a consumer group",
-		Long: "Sets where a consumer group reads on. Without --execute it only shows what would be set. The group must have no members:\n" +
-			"stop its consumers first. Without --topic it is about every partition that the group has committed an offset of.",
+		Long: "Sets the offsets at which a consumer group resumes. Without --execute it only shows the new offsets. The group\n" +
+			"must be empty, so stop its consumers first. Without --topic it resets every partition that has a committed\n" +
+			"offset.",
 		Example: "  chronik-server group reset billing --to-earliest\n" +
 			"  chronik-server group reset billing --to-datetime 2026-01-02T15:04:05Z --topic orders --execute\n" +
 			"  chronik-server group reset billing --shift-by -10 --topic orders:0,2 --execute\n" +
 			"  chronik-server group reset billing --to-current --export > offsets.csv\n" +
 			"  chronik-server group reset billing --from-file offsets.csv --execute",
-		Args:              command.RangeArgs(1, 1, "the name of a group"),
+		Args:              command.RangeArgs(1, 1, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&r.toEarliest, "to-earliest", false, "to the first record there is")
-	flags.BoolVar(&r.toLatest, "to-latest", false, "behind the last record there is")
-	flags.BoolVar(&r.toCurrent, "to-current", false, "to what is committed now; with --export, to keep it")
-	command.TextVar(flags, &r.toDatetime, "to-datetime", "", "time", "to the first record at or after this time: 2026-01-02T15:04:05Z, or milliseconds")
-	command.SpanVar(flags, &r.byDuration, "by-duration", "to the first record that is not older than this `span`, as 1h30m or 7d")
-	flags.Int64Var(&r.shiftBy, "shift-by", 0, "`n` records on from what is committed; back if n < 0")
-	flags.Int64Var(&r.toOffset, "to-offset", 0, "to this `offset`")
-	command.TextVar(flags, &r.fromFile, "from-file", "", "file", "as in this file, a line topic,partition,offset each; - is standard input")
-	topicScopeVar(flags, &r.topics, "only this `topic`, or topic:partition,...; may be given again")
-	flags.BoolVar(&r.execute, "execute", false, "do it, instead of showing it")
-	flags.BoolVar(&r.dryRun, "dry-run", false, "only show it: the default")
-	flags.BoolVar(&r.export, "export", false, "print it as a file for --from-file")
+	flags.BoolVar(&r.toEarliest, "to-earliest", false, "reset to the log start offset")
+	flags.BoolVar(&r.toLatest, "to-latest", false, "reset to the end offset")
+	flags.BoolVar(&r.toCurrent, "to-current", false, "keep the committed offsets; use with --export to save them")
+	command.TextVar(flags, &r.toDatetime, "to-datetime", "", "time", "reset to the first record at or after this time: 2026-01-02T15:04:05Z, or milliseconds")
+	command.SpanVar(flags, &r.byDuration, "by-duration", "reset to the first record that is not older than this `duration`, such as 1h30m or 7d")
+	flags.Int64Var(&r.shiftBy, "shift-by", 0, "move the committed offsets forward by `n`, or back if n is negative")
+	flags.Int64Var(&r.toOffset, "to-offset", 0, "reset to this `offset`")
+	command.TextVar(flags, &r.fromFile, "from-file", "", "file", "read topic,partition,offset lines from this file; - is standard input")
+	topicScopeVar(flags, &r.topics, "reset only this `topic` or topic:partition,...; repeatable")
+	flags.BoolVar(&r.execute, "execute", false, "commit the new offsets")
+	flags.BoolVar(&r.dryRun, "dry-run", false, "only show the new offsets (the default)")
+	flags.BoolVar(&r.export, "export", false, "print the new offsets as CSV for --from-file")
 	_ = cmd.RegisterFlagCompletionFunc("topic", c.CompleteFlag(command.TopicNames))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := r.check(cmd, time.Now())
@@ -93,15 +94,15 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 			continue
 		}
 		if r.way != "" {
-			return command.Usagef("--%s and --%s exclude each other: give one of them", r.way, way)
+			return command.Usagef("--%s and --%s are mutually exclusive", r.way, way)
 		}
 		r.way = way
 	}
 	if r.way == "" {
-		return command.Usagef("group reset needs where to: one of --to-earliest, --to-latest, --to-datetime, --by-duration, --shift-by, --to-offset, --from-file, --to-current")
+		return command.Usagef("group reset needs one of --to-earliest, --to-latest, --to-datetime, --by-duration, --shift-by, --to-offset, --from-file, --to-current")
 	}
 	if r.execute && (r.dryRun || r.export) {
-		return command.Usagef("--execute excludes --dry-run and --export: leave out one of them")
+		return command.Usagef("--execute cannot be combined with --dry-run or --export")
 	}
 	var err error
 	switch r.way {
@@ -111,16 +112,16 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 		}
 	case "by-duration":
 		if r.byDuration < 0 {
-			return command.Usagef("--by-duration %v: is a span before now: leave out the minus", r.byDuration)
+			return command.Usagef("--by-duration %v: must not be negative; it already counts back from now", r.byDuration)
 		}
 		r.millis = now.Add(-r.byDuration).UnixMilli()
 	case "to-offset":
 		if r.toOffset < 0 {
-			return command.Usagef("--to-offset %d: must be 0 or more; --shift-by moves by a number of records", r.toOffset)
+			return command.Usagef("--to-offset %d: must be 0 or more; use --shift-by for a relative offset", r.toOffset)
 		}
 	case "from-file":
 		if len(r.topics) > 0 {
-			return command.Usagef("--from-file and --topic exclude each other: the file names the partitions")
+			return command.Usagef("--from-file and --topic are mutually exclusive: the file lists the partitions")
 		}
 	}
 	r.scopes, err = parseScopes("--topic ", r.topics)
@@ -150,7 +151,7 @@ func (c *client) resetGroup(ctx context.Context, group string, r *resetting) err
 		if err := c.Print(resetResult(group, plan)); err != nil {
 			return err
 		}
-		c.Notef("chronik-server: nothing was changed; --execute does it")
+		c.Notef("chronik-server: nothing was changed; add --execute to commit these offsets")
 		return nil
 	}
 	var offsets kadm.Offsets
@@ -187,7 +188,7 @@ func (c *client) groupIsEmpty(ctx context.Context, group string) error {
 	case g.State == "Empty" || g.State == "Dead" || g.State == "":
 		return nil
 	}
-	return fmt.Errorf("group %s has %s (%s), which would go on with the offsets they have: stop them first; 'chronik-server group describe %s --members' lists them",
+	return fmt.Errorf("group %s has %s (%s); stop them first, or they overwrite the new offsets; 'chronik-server group describe %s --members' lists them",
 		group, command.Plural(len(g.Members), "member"), g.State, group)
 }
 
@@ -196,9 +197,9 @@ func (c *client) groupChangeError(do, group string, err error) error {
 	text := fmt.Sprintf("cannot %s group %s: %s", do, group, c.KafkaErrorText(err, ""))
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup), errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.GroupSubscribedToTopic), errors.Is(err, kerr.RebalanceInProgress):
-		return fmt.Errorf("%s; it has members: stop them first, 'chronik-server group describe %s --members' lists them", text, group)
+		return fmt.Errorf("%s; stop its members first; 'chronik-server group describe %s --members' lists them", text, group)
 	case errors.Is(err, kerr.GroupIDNotFound):
-		return command.NotFoundf("%s; 'chronik-server group list' lists those there are", text)
+		return command.NotFoundf("%s; 'chronik-server group list' lists the groups", text)
 	}
 	return errors.New(text)
 }
@@ -223,7 +224,7 @@ func (c *client) planReset(ctx context.Context, group string, r *resetting) (pla
 	default:
 		set = committed.Offsets().TopicsSet()
 		if len(set) == 0 {
-			return nil, nil, command.NotFoundf("group %s has committed nothing: name the topics with --topic", group)
+			return nil, nil, command.NotFoundf("group %s has no committed offsets; specify the topics with --topic", group)
 		}
 	}
 	names := sortedTopics(set)
@@ -257,7 +258,7 @@ func (c *client) planReset(ctx context.Context, group string, r *resetting) (pla
 	for _, name := range names {
 		for p := range set[name] {
 			if _, ok := topics[name].Partitions[p]; !ok {
-				return nil, nil, command.NotFoundf("topic %s has no partition %d: it has %s", name, p, command.Plural(len(topics[name].Partitions), "partition"))
+				return nil, nil, command.NotFoundf("topic %s has no partition %d; it has %s", name, p, command.Plural(len(topics[name].Partitions), "partition"))
 			}
 		}
 	}
@@ -267,7 +268,7 @@ func (c *client) planReset(ctx context.Context, group string, r *resetting) (pla
 // one finds the new offset of one partition; nil if there is nothing to set it from.
 func (r *resetting) one(o partitionOffsets, committed kadm.OffsetResponses) (p *reset, note string, err error) {
 	if o.Start == nil || o.End == nil {
-		return nil, "", fmt.Errorf("cannot learn the offsets of %s-%d: it has no leader; 'chronik-server cluster status' tells which node is missing", o.Topic, o.Partition)
+		return nil, "", fmt.Errorf("cannot list the offsets of %s-%d: it has no leader; 'chronik-server cluster status' shows which node is down", o.Topic, o.Partition)
 	}
 	p = &reset{Topic: o.Topic, Partition: o.Partition}
 	if at, ok := committed.Lookup(o.Topic, o.Partition); ok && at.At >= 0 {
@@ -280,12 +281,12 @@ func (r *resetting) one(o partitionOffsets, committed kadm.OffsetResponses) (p *
 		p.New = *o.End
 	case "to-datetime", "by-duration":
 		if o.At == nil || *o.At < 0 {
-			return nil, "", fmt.Errorf("cannot look up the time in %s-%d: it has no leader", o.Topic, o.Partition)
+			return nil, "", fmt.Errorf("cannot look up the timestamp in %s-%d: it has no leader", o.Topic, o.Partition)
 		}
 		p.New = min(*o.At, *o.End) // where no record is that late, it is the end, looked up a moment later: there may have been one since
 	case "to-current", "shift-by":
 		if p.Committed == nil {
-			return nil, fmt.Sprintf("%s-%d is left out: the group has committed nothing there", o.Topic, o.Partition), nil
+			return nil, fmt.Sprintf("skipping %s-%d: the group has no committed offset for it", o.Topic, o.Partition), nil
 		}
 		p.New, note = within(o.Topic, o.Partition, *p.Committed+r.shiftBy, *o.Start, *o.End)
 	case "to-offset":
@@ -314,16 +315,16 @@ func (c *client) groupDelete() *cobra.Command {
 	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Use:               "delete GROUP...",
-		Short:             "Delete consumer groups and what they have committed",
-		Long:              "Deletes consumer groups with all the offsets they have committed. A group must have no members: stop its consumers first.",
-		Args:              command.RangeArgs(1, 0, "the name of a group"),
+		Short:             "Delete consumer groups and their committed offsets",
+		Long:              "Deletes consumer groups and all their committed offsets. A group must be empty, so stop its consumers first.",
+		Args:              command.RangeArgs(1, 0, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted or refused, and delete nothing")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted or rejected without deleting it")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if !yes && !dryRun {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s and all they have committed?", command.Plural(len(names), "group"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s and all committed offsets?", command.Plural(len(names), "group"))); err != nil {
 				return err
 			}
 		}
@@ -363,7 +364,7 @@ func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) 
 		deleted = append(deleted, name)
 		if dryRun {
 			committed, _ := c.Admin.FetchOffsets(ctx, name)
-			t.Line("%s would be deleted, with what it has committed for %s", name, command.Plural(len(committed.Sorted()), "partition"))
+			t.Line("%s would be deleted, with its committed offsets for %s", name, command.Plural(len(committed.Sorted()), "partition"))
 		} else {
 			t.Line("deleted %s", name)
 		}
@@ -398,15 +399,15 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 	var topics []string
 	cmd := &cobra.Command{
 		Use:               "offset-delete GROUP",
-		Short:             "Delete what a consumer group has committed for topics",
-		Long:              "Deletes the offsets that a consumer group has committed for some topics. No member of it may be subscribed to them.",
+		Short:             "Delete the committed offsets of a consumer group for topics",
+		Long:              "Deletes the committed offsets of a consumer group for the given topics. No member may be subscribed to them.",
 		Example:           "  chronik-server group offset-delete billing --topic orders --topic clicks:0,1",
-		Args:              command.RangeArgs(1, 1, "the name of a group"),
+		Args:              command.RangeArgs(1, 1, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
-	topicScopeVar(cmd.Flags(), &topics, "this `topic`, or topic:partition,...; may be given again")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted or refused, and delete nothing")
+	topicScopeVar(cmd.Flags(), &topics, "delete the offsets for this `topic` or topic:partition,...; repeatable")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted or rejected without deleting it")
 	_ = cmd.RegisterFlagCompletionFunc("topic", c.CompleteFlag(command.TopicNames))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		scopes, err := parseScopes("--topic ", topics)
@@ -414,10 +415,10 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 			return err
 		}
 		if len(scopes) == 0 {
-			return command.Usagef("group offset-delete needs --topic, as in --topic orders or --topic orders:0,2")
+			return command.Usagef("group offset-delete needs --topic, such as --topic orders or --topic orders:0,2")
 		}
 		if !yes && !dryRun {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete what group %s has committed for %s?", args[0], command.Plural(len(scopes), "topic"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete the committed offsets of group %s for %s?", args[0], command.Plural(len(scopes), "topic"))); err != nil {
 				return err
 			}
 		}
@@ -440,7 +441,7 @@ func (c *client) deleteOffsets(ctx context.Context, group string, scopes []scope
 			}
 		}
 		if _, some := set[s.topic]; !some {
-			return command.NotFoundf("group %s has committed nothing for %s", group, s.topic)
+			return command.NotFoundf("group %s has no committed offsets for %s", group, s.topic)
 		}
 	}
 	request, text := c.Admin.DeleteOffsets, "deleted the offset of %s"

@@ -40,11 +40,11 @@ func advice(list []leaderless) (lines []string) {
 		waiting := byNodes[key]
 		scope, nodes := scopeOf(waiting), strings.ReplaceAll(command.IDs(slices.Sorted(slices.Values(waiting[0].waitsFor))), ",", " or ")
 		if len(waiting[0].others) == 0 {
-			lines = append(lines, fmt.Sprintf("%s: start node %s; no node that serves has a copy. Only if it is lost for good, begin anew without records: "+
+			lines = append(lines, fmt.Sprintf("%s: start node %s; no live node has a replica. Only if it is permanently lost, restart the partitions empty: "+
 				"'chronik-server partition move %s --from %d', then 'chronik-server partition elect --unclean %s'", scope, nodes, scope, slices.Min(waiting[0].waitsFor), scope))
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("%s: start node %s, which may have records that the others lack. Only if it is lost for good, give them up: "+
+		lines = append(lines, fmt.Sprintf("%s: start node %s, which may have records that the others lack. Only if it is permanently lost, abandon those records: "+
 			"'chronik-server partition elect --unclean %s'", scope, nodes, scope))
 	}
 	return lines

@@ -14,9 +14,9 @@ func TestAdviceForPartitionsWithoutALeader(t *testing.T) {
 		newLeaderless("soon", 0, []int32{1, 2}, []int32{1}, []int32{2}, eligible{}), // node 1 is back
 	}
 	want := []string{
-		"clicks:2: start node 2 or 3, which may have records that the others lack. Only if it is lost for good, give them up: 'chronik-server partition elect --unclean clicks:2'",
-		"clicks:1: start node 3; no node that serves has a copy. Only if it is lost for good, begin anew without records: 'chronik-server partition move clicks:1 --from 3', then 'chronik-server partition elect --unclean clicks:1'",
-		"orders:0,2: start node 3, which may have records that the others lack. Only if it is lost for good, give them up: 'chronik-server partition elect --unclean orders:0,2'",
+		"clicks:2: start node 2 or 3, which may have records that the others lack. Only if it is permanently lost, abandon those records: 'chronik-server partition elect --unclean clicks:2'",
+		"clicks:1: start node 3; no live node has a replica. Only if it is permanently lost, restart the partitions empty: 'chronik-server partition move clicks:1 --from 3', then 'chronik-server partition elect --unclean clicks:1'",
+		"orders:0,2: start node 3, which may have records that the others lack. Only if it is permanently lost, abandon those records: 'chronik-server partition elect --unclean orders:0,2'",
 	}
 	if got := advice(list); !slices.Equal(got, want) {
 		t.Errorf("%q", got)

@@ -30,7 +30,7 @@ func (c *client) readOffsets(path string) (kadm.Offsets, error) {
 	}
 	offsets, err := parseOffsets(in)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the offsets in %s: %w; a line is topic,partition,offset", command.InputName(path), err)
+		return nil, fmt.Errorf("cannot read the offsets in %s: %w; each line must be topic,partition,offset", command.InputName(path), err)
 	}
 	return offsets, nil
 }
@@ -76,16 +76,16 @@ func parseOffsets(in io.Reader) (kadm.Offsets, error) {
 		}
 		partition, err := strconv.ParseInt(fields[1], 10, 32)
 		if err != nil || partition < 0 {
-			return nil, fmt.Errorf("line %d: %q is no partition", line, fields[1])
+			return nil, fmt.Errorf("line %d: invalid partition %q", line, fields[1])
 		}
 		at, err := strconv.ParseInt(fields[2], 10, 64)
 		if err != nil || at < 0 {
-			return nil, fmt.Errorf("line %d: %q is no offset", line, fields[2])
+			return nil, fmt.Errorf("line %d: invalid offset %q", line, fields[2])
 		}
 		offsets.Add(kadm.Offset{Topic: fields[0], Partition: int32(partition), At: at})
 	}
 	if len(offsets) == 0 {
-		return nil, errors.New("it names none")
+		return nil, errors.New("no offsets found")
 	}
 	return offsets, nil
 }

@@ -31,9 +31,9 @@ func TestOffsetsAsSpreadsheetsSaveThem(t *testing.T) {
 		}
 	}
 	for in, want := range map[string]string{
-		"":                           "it names none",
+		"":                           "no offsets found",
 		"orders,0,5\norders,1\n":     "line 2 has 2 fields",
-		"orders,0,5\norders,1,1.5\n": `line 2: "1.5" is no offset`,
+		"orders,0,5\norders,1,1.5\n": `line 2: invalid offset "1.5"`,
 		"orders 0 5\n":               "line 1 has 1 field",
 	} {
 		if _, err := parseOffsets(strings.NewReader(in)); err == nil || err.Error() != want {

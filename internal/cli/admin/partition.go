@@ -18,7 +18,7 @@ import (
 
 // PartitionCommand makes the command for the replicas and leaders of partitions.
 func PartitionCommand(g *command.Globals) *cobra.Command {
-	cmd := &cobra.Command{Use: "partition", Short: "Move partitions to other nodes, and elect their leaders"}
+	cmd := &cobra.Command{Use: "partition", Short: "Reassign partitions and elect their leaders"}
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.partitionList(), c.partitionMove(), c.partitionCancel(), c.partitionElect())
 }
@@ -120,15 +120,15 @@ func (c *client) partitionList() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "list " + partitionScope,
-		Short: "List the partitions that are on their way to other nodes",
-		Long: "Lists the partitions that are on their way to other nodes, how much has been copied, and what each still waits for.\n" +
-			"Without names: of all topics.",
+		Short: "List the ongoing partition reassignments",
+		Long: "Lists the partitions that are being reassigned, how much has been copied, and what each reassignment waits for.\n" +
+			"Without arguments it covers all topics.",
 		Example:           "  chronik-server partition list --watch\n  chronik-server partition list --exit-when-done --timeout 1h",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
 	w.Add(cmd)
-	cmd.Flags().BoolVarP(&w.UntilHealthy, "exit-when-done", "e", false, "wait until all have arrived, for --timeout at most")
+	cmd.Flags().BoolVarP(&w.UntilHealthy, "exit-when-done", "e", false, "wait up to --timeout until the reassignments have finished")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		scopes, err := parseScopes("", args)
 		if err != nil {
@@ -177,13 +177,13 @@ func (c *client) movingPartitions(ctx context.Context, scopes []scope) ([]moving
 // waitsFor says what the end of a move waits for.
 func (m *replicaMap) waitsFor(p kadm.PartitionDetail, moving kmsg.ListPartitionReassignmentsResponseTopicPartition) string {
 	if p.Leader < 0 {
-		return "a leader: 'chronik-server cluster status' tells which node is missing"
+		return "a leader: 'chronik-server cluster status' shows which node is down"
 	}
 	missing := without(moving.AddingReplicas, p.ISR)
 	what := "copying to node"
 	if len(missing) == 0 { // replicas that stay may have fallen behind
 		missing = without(without(moving.Replicas, moving.RemovingReplicas), p.ISR)
-		what = "records that are missing on node"
+		what = "catching up on node"
 	}
 	down := m.down(missing)
 	var reasons []string
@@ -221,7 +221,7 @@ func (p *movingPartition) measure(leader int32, dirs kadm.DescribedAllLogDirs) {
 func movingResult(list []movingPartition) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) {
 		if len(list) == 0 {
-			t.Line("no partition is on its way to other nodes")
+			t.Line("no partition is being reassigned")
 			return
 		}
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "ISR", "ADDING", "REMOVING", "COPIED", "WAITS FOR")

@@ -29,18 +29,19 @@ func (c *client) partitionElect() *cobra.Command {
 	var all, unclean, dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "elect " + partitionScope,
-		Short: "Have the preferred leaders lead",
-		Long: "Has the first replica of each partition lead again. With --unclean, partitions without a leader get one although it may\n" +
-			"lack records that were acknowledged. They are lost then, also if the node that has them returns: first try to start that one.\n" +
-			"Of the nodes that serve, the one with the most records is taken.",
+		Short: "Run preferred or unclean leader elections",
+		Long: "Makes the preferred (first) replica of each partition its leader.\n\n" +
+			"With --unclean, elects the live replica with the most records for each leaderless partition, even if it lacks\n" +
+			"acknowledged records. Those records are then lost, even if the node that has them returns. Try to start that\n" +
+			"node first.",
 		Example:           "  chronik-server partition elect --all\n  chronik-server partition elect orders:2 --unclean --dry-run",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "all partitions of all topics, internal ones too")
-	cmd.Flags().BoolVar(&unclean, "unclean", false, "have any replica lead that is alive, where there is no leader; records may be lost")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which partitions need an election, and change nothing")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before records are given up")
+	cmd.Flags().BoolVar(&all, "all", false, "select all partitions of all topics, including internal topics")
+	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect any live replica for leaderless partitions; this may lose records")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the partitions that need an election without running it")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before an election that may lose records")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if all == (len(args) > 0) {
 			return command.Usagef("partition elect needs either names or --all: %s", cmd.UseLine())
@@ -141,8 +142,8 @@ func (c *client) reportFailedLogs(ctx context.Context, m *replicaMap, partitions
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
-		failed = c.Failf("%s: node %d leads and cannot use the files; it has logged why, and a restart may recover them. To give up what only that node has, "+
-			"stop it first: 'chronik-server cluster status' then has the command", scopeOf(byLeader[node]), node)
+		failed = c.Failf("%s: the leader, node %d, cannot use the log files; see its log, and try a restart. To abandon the records that only this node has, "+
+			"stop it and run the command that 'chronik-server cluster status' then shows", scopeOf(byLeader[node]), node)
 	}
 	return failed
 }
@@ -161,7 +162,7 @@ func givenUp(list []election) string {
 		return ""
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
-	return fmt.Sprintf("%s: records that were acknowledged and that only node %s has are lost for good, also if it returns. Elect other leaders?",
+	return fmt.Sprintf("%s: acknowledged records that only node %s has will be lost permanently, even if it returns. Elect new leaders?",
 		command.Plural(partitions, "partition"), strings.ReplaceAll(command.IDs(nodes), ",", " or "))
 }
 
@@ -218,7 +219,7 @@ func electedResult(list []election, dryRun bool) command.Result {
 			t.Row(row...)
 		}
 		if dryRun {
-			t.Line("nothing was changed, because of --dry-run")
+			t.Line("dry run: nothing was changed")
 		}
 	}}
 	for _, e := range list {

@@ -43,7 +43,7 @@ func TestElectBesideAFailedLog(t *testing.T) {
 	elect := func(scope string) (code int, out, log string) {
 		return output("partition", "elect", "--unclean", scope, "-b", cluster.ListenAddrs()[0])
 	}
-	if code, out, log := elect("orders"); code != command.ExitFailed || out != "" || !strings.Contains(log, "orders:1: node 2 leads and cannot use the files") || !strings.Contains(log, "stop it first") {
+	if code, out, log := elect("orders"); code != command.ExitFailed || out != "" || !strings.Contains(log, "orders:1: the leader, node 2, cannot use the log files") || !strings.Contains(log, "stop it and run") {
 		t.Errorf("exit code %d: %s%s", code, out, log)
 	}
 	if code, out, log := elect("orders:0"); code != command.ExitOK || !strings.Contains(out, "no partition needs an election") {

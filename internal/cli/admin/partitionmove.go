@@ -32,31 +32,33 @@ func (c *client) partitionMove() *cobra.Command {
 	var f consent
 	cmd := &cobra.Command{
 		Use:   "move " + partitionScope,
-		Short: "Move partitions to other nodes",
-		Long: "Moves partitions to other nodes. They are written to and read meanwhile: the new replicas copy all records, and the old\n" +
-			"ones go when these are in sync. 'chronik-server partition list' shows how far they are.",
+		Short: "Reassign partitions to other nodes",
+		Long: "Reassigns partitions to other nodes while they stay available. The new replicas copy all records, and the old\n" +
+			"replicas are deleted once the new ones are in sync. 'chronik-server partition list' shows the progress.\n\n" +
+			"--to is the complete list of replicas. If it lowers the replication factor, the command asks on a terminal and\n" +
+			"warns without one.",
 		Example: "  chronik-server partition move orders:0,2 --to 3,1,2\n" +
 			"  chronik-server partition move --all --from 3 --dry-run",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().Int32SliceVar(&to, "to", nil, "`ids` of the nodes that are to have each partition, the preferred leader first")
-	cmd.Flags().Int32Var(&from, "from", -1, "move only the replicas on the node with this `id`: to the one node of --to, else each to the best place")
+	cmd.Flags().Int32SliceVar(&to, "to", nil, "node `ids` of the new replicas, with the preferred leader first")
+	cmd.Flags().Int32Var(&from, "from", -1, "move only the replicas on the node with this `id`, to the single node in --to or else to the best available nodes")
 	cmd.Flags().Lookup("from").DefValue = "0" // which the help leaves out
-	cmd.Flags().BoolVar(&all, "all", false, "all partitions of all topics, internal ones too")
+	cmd.Flags().BoolVar(&all, "all", false, "select all partitions of all topics, including internal topics")
 	f.add(cmd, "show the plan without applying it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		replaces := cmd.Flags().Changed("from")
 		switch {
 		case len(to) == 0 && !replaces || len(to) > 1 && replaces:
-			return command.Usagef("partition move needs --to, the nodes that are to have the partitions; with --from it is one, or none")
+			return command.Usagef("partition move needs --to with the new replicas, or --from with at most one node in --to")
 		case len(slices.Compact(slices.Sorted(slices.Values(to)))) < len(to):
-			return command.Usagef("--to %s: names a node twice", command.IDs(to))
+			return command.Usagef("--to %s: contains a node twice", command.IDs(to))
 		}
 		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			for _, id := range to {
 				if !slices.ContainsFunc(m.nodes, func(n nodeState) bool { return n.ID == id }) {
-					return nil, command.NotFoundf("there is no node %d: 'chronik-server cluster status' lists those there are", id)
+					return nil, command.NotFoundf("node %d does not exist; 'chronik-server cluster status' lists the nodes", id)
 				}
 			}
 			if len(to) == 0 {
@@ -72,7 +74,7 @@ func (c *client) partitionMove() *cobra.Command {
 					case at < 0:
 						continue
 					case slices.Contains(replicas, to[0]):
-						return nil, fmt.Errorf("%s-%d has a replica on node %d already: without --to it gets another node", p.Topic, p.Partition, to[0])
+						return nil, fmt.Errorf("%s-%d already has a replica on node %d; omit --to to select another node automatically", p.Topic, p.Partition, to[0])
 					}
 					replicas[at] = to[0]
 				}
@@ -101,7 +103,7 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 		rest := without(before, []int32{node})
 		switch {
 		case len(m.nodes) == 0:
-			return nil, fmt.Errorf("there is no other node than %d: add one first", node)
+			return nil, fmt.Errorf("node %d is the only node; add another node first", node)
 		case len(rest) < len(m.nodes):
 			plan = m.add(plan, p, places.Change(rest, p.ISR, len(before)))
 		case !slices.Contains(full, p.Topic):
@@ -109,7 +111,7 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 		}
 	}
 	if len(full) > 0 {
-		return nil, fmt.Errorf("partitions of %s have replicas on every other node too: add a node first, or give them fewer with 'chronik-server topic alter %s --replication-factor %d'",
+		return nil, fmt.Errorf("partitions of %s already have replicas on every other node; add a node, or lower the replication factor with 'chronik-server topic alter %s --replication-factor %d'",
 			command.Plural(len(full), "topic"), strings.Join(full, " "), len(m.nodes))
 	}
 	return plan, nil
@@ -136,12 +138,12 @@ func (c *client) partitionCancel() *cobra.Command {
 	var f consent
 	cmd := &cobra.Command{
 		Use:               "cancel " + partitionScope,
-		Short:             "Give partitions that are on their way to other nodes back the replicas that they had",
+		Short:             "Cancel reassignments and restore the original replicas",
 		Example:           "  chronik-server partition cancel orders:2\n  chronik-server partition cancel --all",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "whatever is on its way")
+	cmd.Flags().BoolVar(&all, "all", false, "cancel all reassignments")
 	f.add(cmd, "show the reassignments without canceling them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
@@ -161,7 +163,7 @@ func (c *client) partitionCancel() *cobra.Command {
 func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bool, factor int, f consent) error {
 	return c.changeReplicas(cmd, names, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 		if factor > len(m.nodes) {
-			return nil, fmt.Errorf("a replication factor of %d needs as many nodes, and the cluster has %d", factor, len(m.nodes))
+			return nil, fmt.Errorf("the replication factor %d is larger than the number of nodes, %d", factor, len(m.nodes))
 		}
 		places, err := m.places(cmd.Context(), c)
 		if err != nil {
@@ -286,9 +288,9 @@ func reassignedResult(list []reassignment, dryRun bool) command.Result {
 		}
 		switch {
 		case dryRun:
-			t.Line("nothing was changed, because of --dry-run")
+			t.Line("dry run: nothing was changed")
 		case copies:
-			t.Line("the new replicas copy all records first: 'chronik-server partition list' shows how far they are")
+			t.Line("the new replicas are copying the records; 'chronik-server partition list' shows the progress")
 		}
 	}}
 	for _, p := range list {

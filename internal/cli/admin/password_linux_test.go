@@ -32,9 +32,9 @@ func TestPasswordsAtATerminal(t *testing.T) {
 		code    int
 		want    string
 	}{
-		{[]string{"create", "alice"}, []string{"password of admin: ", "hidden", "new password of alice: ", "secret", "once more: ", "secret"}, 0, "created alice, for SCRAM-SHA-256, SCRAM-SHA-512\n"},
-		{[]string{"passwd", "alice"}, []string{"password of admin: ", "hidden", "new password of alice: ", "secret", "once more: ", "sacred"}, 1, "these are two different passwords; nothing was changed"},
-		{[]string{"list"}, []string{"password of admin: ", ""}, 2, "no password was given"},
+		{[]string{"create", "alice"}, []string{"password for admin: ", "hidden", "new password for alice: ", "secret", "repeat the password: ", "secret"}, 0, "created alice, for SCRAM-SHA-256, SCRAM-SHA-512\n"},
+		{[]string{"passwd", "alice"}, []string{"password for admin: ", "hidden", "new password for alice: ", "secret", "repeat the password: ", "sacred"}, 1, "the passwords do not match; nothing was changed"},
+		{[]string{"list"}, []string{"password for admin: ", ""}, 2, "no password was entered"},
 	} {
 		asked, questions := io.Pipe()
 		var out bytes.Buffer

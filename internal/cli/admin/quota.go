@@ -19,7 +19,7 @@ import (
 
 // QuotaCommand makes the command for quotas.
 func QuotaCommand(g *command.Globals) *cobra.Command {
-	cmd := &cobra.Command{Use: "quota", Short: "List, set and delete quotas of clients"}
+	cmd := &cobra.Command{Use: "quota", Short: "List, set and delete client quotas"}
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.quotaList(), c.quotaSet(), c.quotaDelete())
 }
@@ -35,10 +35,10 @@ type quotaFlags struct {
 
 func (f *quotaFlags) add(c *client, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	command.TextVar(flags, &f.names[0], "user", "", "name", "of this user; clients that have not logged in are ANONYMOUS")
-	command.TextVar(flags, &f.names[1], "client", "", "id", "of this client id, or with --user of the user's clients with this id")
-	command.TextVar(flags, &f.names[2], "ip", "", "address", "of this IP address")
-	flags.StringSliceVar(&f.defaults, "default", nil, "of all without a quota of their own of one of these `kinds`: user, client, ip")
+	command.TextVar(flags, &f.names[0], "user", "", "name", "select this user; unauthenticated clients are ANONYMOUS")
+	command.TextVar(flags, &f.names[1], "client", "", "id", "select this client ID; with --user, only that user's clients")
+	command.TextVar(flags, &f.names[2], "ip", "", "address", "select this IP address")
+	flags.StringSliceVar(&f.defaults, "default", nil, "select the default entity of these `types`: user, client, ip")
 	_ = cmd.RegisterFlagCompletionFunc("user", c.CompleteFlag(userNames))
 	_ = cmd.RegisterFlagCompletionFunc("default", cobra.FixedCompletions([]string{"user", "client", "ip"}, cobra.ShellCompDirectiveNoFileComp))
 }
@@ -50,9 +50,9 @@ func (f *quotaFlags) entity(cmd *cobra.Command) (kadm.ClientQuotaEntity, error) 
 		named, byDefault := cmd.Flags().Changed(k.flag), slices.Contains(f.defaults, k.flag)
 		switch {
 		case named && byDefault:
-			return nil, command.Usagef("--%s %s and --default %s exclude each other: give one of them", k.flag, f.names[i], k.flag)
+			return nil, command.Usagef("--%s %s and --default %s are mutually exclusive", k.flag, f.names[i], k.flag)
 		case named && f.names[i] == "":
-			return nil, command.Usagef("--%s is empty: give a name, or --default %s", k.flag, k.flag)
+			return nil, command.Usagef("--%s is empty; specify a name, or use --default %s", k.flag, k.flag)
 		case named:
 			e = append(e, kadm.ClientQuotaEntityComponent{Type: k.kind, Name: &f.names[i]})
 		case byDefault:
@@ -108,7 +108,7 @@ func (c *client) quotaList() *cobra.Command {
 	var f quotaFlags
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List quotas: all, or those in which what is named has a part",
+		Short:   "List quotas, optionally filtered by entity",
 		Example: "  chronik-server quota list\n  chronik-server quota list --user alice",
 		Args:    command.NoArgs,
 	}
@@ -166,9 +166,9 @@ func quotaTable(t *command.Table, rows []quotaRow) {
 func (c *client) quotaSet() *cobra.Command {
 	return c.quotaAlter(&cobra.Command{
 		Use:   "set NAME=VALUE...",
-		Short: "Set quotas of a user, a client id or an IP address",
-		Long: "Sets quotas of a user, a client id, the clients of a user with one id, or an IP address. " + quotaNames() + "\n" +
-			"The first that is found counts: of the user's client id, of the user's other client ids, of the user, the same of the default user, of the client id.",
+		Short: "Set quotas of a user, a client ID or an IP address",
+		Long: "Sets quotas of a user, a client ID, a user's client ID, or an IP address.\n" + quotaNames() + "\n" +
+			"The first match applies, in this order: the user with the client ID, the user with the default client ID, the user,\nthe same three for the default user, the client ID, the default client ID.",
 		Example: "  chronik-server quota set producer_byte_rate=1048576 --client reports\n" +
 			"  chronik-server quota set consumer_byte_rate=5000000 request_percentage=50 --default user",
 		Args: command.RangeArgs(1, 0, "name=value"),
@@ -176,7 +176,7 @@ func (c *client) quotaSet() *cobra.Command {
 		name, text, ok := strings.Cut(arg, "=")
 		value, err := strconv.ParseFloat(text, 64)
 		if !ok || name == "" || err != nil {
-			return op, command.Usagef("%s: write name=number, as in producer_byte_rate=1048576", arg)
+			return op, command.Usagef("%s: expected name=number, such as producer_byte_rate=1048576", arg)
 		}
 		return kadm.AlterClientQuotaOp{Key: name, Value: value}, nil
 	})
@@ -185,9 +185,9 @@ func (c *client) quotaSet() *cobra.Command {
 func (c *client) quotaDelete() *cobra.Command {
 	return c.quotaAlter(&cobra.Command{
 		Use:     "delete NAME...",
-		Short:   "Delete quotas, so that the next that is found counts",
+		Short:   "Delete quotas, so that the next matching quota applies",
 		Example: "  chronik-server quota delete producer_byte_rate --client reports",
-		Args:    command.RangeArgs(1, 0, "the name of a quota"),
+		Args:    command.RangeArgs(1, 0, "a quota name"),
 	}, "deleted", func(name string) (kadm.AlterClientQuotaOp, error) {
 		return kadm.AlterClientQuotaOp{Key: name, Remove: true}, nil
 	})
@@ -202,7 +202,7 @@ func quotaNames() string {
 		}
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("There are\n%s; and of an address %s.", list(false), list(true))
+	return fmt.Sprintf("Quotas of users and clients: %s.\nQuotas of IP addresses: %s.", list(false), list(true))
 }
 
 // quotaAlter makes a command that changes quotas. change reads one argument, and done is the verb for the output.
@@ -210,12 +210,12 @@ func (c *client) quotaAlter(cmd *cobra.Command, done string, change func(string)
 	var f quotaFlags
 	var dryRun bool
 	f.add(c, cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "let the cluster check it, and change nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	cmd.ValidArgsFunction = completeQuotaNames
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := f.entity(cmd)
 		if err == nil && len(e) == 0 {
-			err = command.Usagef("quota %s needs to know whose: give --user, --client, --ip or --default", cmd.Name())
+			err = command.Usagef("quota %s needs an entity: --user, --client, --ip or --default", cmd.Name())
 		}
 		entry := kadm.AlterClientQuotaEntry{Entity: e}
 		for _, arg := range args {
@@ -237,7 +237,7 @@ func (c *client) quotaAlter(cmd *cobra.Command, done string, change func(string)
 			}
 			row := newQuotaRow(e)
 			if len(changed) != 1 {
-				return fmt.Errorf("the answer about the quotas of %s is empty", row)
+				return fmt.Errorf("the AlterClientQuotas response for %s is empty", row)
 			}
 			if err := changed[0].Err; err != nil {
 				return fmt.Errorf("cannot change the quotas of %s: %s", row, c.KafkaErrorText(err, changed[0].ErrMessage))
@@ -249,7 +249,7 @@ func (c *client) quotaAlter(cmd *cobra.Command, done string, change func(string)
 			}
 			return c.Print(command.Result{Value: row, Names: []string{row.String()}, Table: func(t *command.Table) {
 				if dryRun {
-					t.Line("%s could be %s for %s; nothing was, because of --dry-run", strings.Join(args, ", "), done, row)
+					t.Line("dry run: %s would be %s for %s", strings.Join(args, ", "), done, row)
 				} else {
 					t.Line("%s %s for %s", done, strings.Join(args, ", "), row)
 				}

@@ -31,12 +31,12 @@ func parseScopes(flag string, texts []string) ([]scope, error) {
 			}
 			p, err := strconv.ParseInt(part, 10, 32)
 			if err != nil || p < 0 {
-				return nil, command.Usagef("%s%s: write a topic, or topic:partition,..., as in orders:0,2", flag, text)
+				return nil, command.Usagef("%s%s: expected topic or topic:partition,..., such as orders:0,2", flag, text)
 			}
 			s.partitions = append(s.partitions, int32(p))
 		}
 		if topic == "" {
-			return nil, command.Usagef("%s%q: names no topic", flag, text)
+			return nil, command.Usagef("%s%q: the topic name is empty", flag, text)
 		}
 		scopes = append(scopes, s)
 	}
@@ -74,7 +74,7 @@ func topicScopeVar(flags *pflag.FlagSet, value *[]string, usage string) {
 // within fails where an offset cannot be: it is for commands that must not move it silently.
 func within(topic string, p int32, at, start, end int64) (int64, string) {
 	if to := min(max(at, start), end); to != at {
-		return to, fmt.Sprintf("%s-%d: %d lies outside of it, %d is the nearest offset it has", topic, p, at, to)
+		return to, fmt.Sprintf("%s-%d: offset %d is out of range; using the nearest offset, %d", topic, p, at, to)
 	}
 	return at, ""
 }

@@ -19,7 +19,7 @@ import (
 
 // TopicCommand makes the command for topics.
 func TopicCommand(g *command.Globals) *cobra.Command {
-	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics"}
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.topicCreate(), c.topicList(), c.topicDescribe(), c.topicAlter(), c.topicAddPartitions(),
 		c.topicOffsets(), c.topicTruncate(), c.topicDelete())
@@ -45,23 +45,23 @@ func (c *client) topicCreate() *cobra.Command {
 		Use:     "create NAME...",
 		Short:   "Create topics",
 		Example: "  chronik-server topic create orders -p 6 -c retention.ms=3600000",
-		Args:    command.RangeArgs(1, 0, "the name of a topic"),
+		Args:    command.RangeArgs(1, 0, "a topic name"),
 	}
-	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "`number` of partitions; -1: as the cluster's num.partitions says")
-	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "`number` of replicas of each; -1: as default.replication.factor says")
-	cmd.Flags().StringArrayVarP(&configs, "topic-config", "c", nil, "a property of the topic, as `key=value`; may be given again")
-	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "a topic that is there already is no failure")
+	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "`number` of partitions; -1 uses the cluster's num.partitions")
+	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "`number` of replicas per partition; -1 uses the cluster's default.replication.factor")
+	cmd.Flags().StringArrayVarP(&configs, "topic-config", "c", nil, "topic configuration as `key=value`; repeatable")
+	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		set := map[string]*string{}
 		for _, pair := range configs {
 			key, value, ok := strings.Cut(pair, "=")
 			if !ok {
-				return command.Usagef("-c %s: write key=value, as in -c retention.ms=3600000", pair)
+				return command.Usagef("-c %s: expected key=value, such as -c retention.ms=3600000", pair)
 			}
 			set[key] = &value
 		}
 		if partitions == 0 || partitions < -1 || replicas == 0 || replicas < -1 {
-			return command.Usagef("a topic needs at least 1 partition and 1 replica: give -p and -r 1 or more, or leave them out")
+			return command.Usagef("a topic needs at least 1 partition and 1 replica; set -p and -r to 1 or more, or omit them")
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			return c.createTopics(ctx, names, partitions, replicas, set, ifNotExists)
@@ -96,7 +96,7 @@ func (c *client) createTopics(ctx context.Context, names []string, partitions in
 			}
 			t.Line("created %s: %s, replication factor %d", name, command.Plural(a.NumPartitions, "partition"), a.ReplicationFactor)
 		case ifNotExists && errors.Is(err, kerr.TopicAlreadyExists):
-			t.Line("%s is there already", name)
+			t.Line("%s already exists", name)
 		default:
 			failed = c.Failf("cannot create %s: %s", name, c.KafkaErrorText(err, a.ErrMessage))
 		}
@@ -112,8 +112,8 @@ func (c *client) topicList() *cobra.Command {
 	var internal bool
 	var pattern string
 	cmd := &cobra.Command{Use: "list", Short: "List topics", Args: command.NoArgs}
-	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "internal topics too")
-	cmd.Flags().StringVarP(&pattern, "regex", "r", "", "only topics whose whole name matches this `RE`")
+	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
+	cmd.Flags().StringVarP(&pattern, "regex", "r", "", "list only topics whose whole name matches this `regexp`")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		match, err := wholeName(pattern)
 		if err != nil {
@@ -193,11 +193,11 @@ func (c *client) topicDescribe() *cobra.Command {
 	var configs bool
 	cmd := &cobra.Command{
 		Use:               "describe NAME...",
-		Short:             "Describe topics: leaders, replicas and offsets of their partitions",
-		Args:              command.RangeArgs(1, 0, "the name of a topic"),
+		Short:             "Show the leaders, replicas and offsets of topics",
+		Args:              command.RangeArgs(1, 0, "a topic name"),
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().BoolVarP(&configs, "all-configs", "a", false, "the configurations of each topic too, with where they come from")
+	cmd.Flags().BoolVarP(&configs, "all-configs", "a", false, "also show the configurations of each topic and their sources")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			topics, err := c.FindTopics(ctx, names)
@@ -298,8 +298,8 @@ func (c *client) topicDelete() *cobra.Command {
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().StringVarP(&pattern, "regex", "r", "", "all topics whose whole name matches this `RE`, internal ones never")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().StringVarP(&pattern, "regex", "r", "", "delete all non-internal topics whose whole name matches this `regexp`")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if (len(names) == 0) == (pattern == "") {
 			return command.Usagef("topic delete needs either names or --regex: %s", cmd.UseLine())
@@ -314,7 +314,7 @@ func (c *client) topicDelete() *cobra.Command {
 				return err
 			}
 			if !yes {
-				if err := c.Confirm(ctx, fmt.Sprintf("delete %s and all records in it?", strings.Join(doomed, ", "))); err != nil {
+				if err := c.Confirm(ctx, fmt.Sprintf("delete %s and all records?", strings.Join(doomed, ", "))); err != nil {
 					return err
 				}
 			}

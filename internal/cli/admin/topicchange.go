@@ -18,32 +18,34 @@ func (c *client) topicAlter() *cobra.Command {
 	var f consent
 	cmd := &cobra.Command{
 		Use:   "alter NAME...",
-		Short: "Change the configurations of topics, or their replication factor",
-		Long: "Changes the configurations of topics, or their replication factor. Topics are written to and read while replicas are added;\n" +
-			"'chronik-server partition list' shows how far these are.",
+		Short: "Change the configuration or replication factor of topics",
+		Long: "Changes the configuration or the replication factor of topics. Topics stay available while replicas are added;\n" +
+			"'chronik-server partition list' shows the progress.\n\n" +
+			"If the change lowers the replication factor, retention or durability, the command asks on a terminal and warns\n" +
+			"without one.",
 		Example: "  chronik-server topic alter orders -c retention.ms=3600000 -c cleanup.policy=compact\n" +
 			"  chronik-server topic alter orders --delete-config retention.ms\n" +
 			"  chronik-server topic alter --all --replication-factor 3 --dry-run",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().StringArrayVarP(&set, "topic-config", "c", nil, "set a configuration, as `key=value`; may be given again")
-	cmd.Flags().StringSliceVar(&remove, "delete-config", nil, "take what was set for these `keys` away, so that the cluster's default is in force again")
-	cmd.Flags().IntVarP(&factor, "replication-factor", "r", 0, "`number` of replicas that each partition is to have")
-	cmd.Flags().BoolVar(&all, "all", false, "with --replication-factor: all topics, internal ones too")
+	cmd.Flags().StringArrayVarP(&set, "topic-config", "c", nil, "set a configuration, as `key=value`; repeatable")
+	cmd.Flags().StringSliceVar(&remove, "delete-config", nil, "unset these `keys`, so that the cluster's defaults apply")
+	cmd.Flags().IntVarP(&factor, "replication-factor", "r", 0, "new `number` of replicas per partition")
+	cmd.Flags().BoolVar(&all, "all", false, "apply --replication-factor to all topics, including internal topics")
 	f.add(cmd, "validate the values, or show the new replicas, without applying the change")
 	_ = cmd.RegisterFlagCompletionFunc("delete-config", completeConfigNames)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		replicas := cmd.Flags().Changed("replication-factor")
 		switch {
 		case len(set)+len(remove) == 0 && !replicas:
-			return command.Usagef("topic alter needs what to change: give -c key=value or --delete-config key, or --replication-factor")
+			return command.Usagef("topic alter needs -c key=value, --delete-config key or --replication-factor")
 		case replicas && (len(set)+len(remove) > 0 || factor < 1):
-			return command.Usagef("--replication-factor %d: must be 1 or more, and changes nothing else at the same time", factor)
+			return command.Usagef("--replication-factor %d: must be 1 or more, and cannot be combined with configuration changes", factor)
 		case replicas:
 			return c.setReplicationFactor(cmd, names, all, factor, f)
 		case all || len(names) == 0:
-			return command.Usagef("topic alter needs the name of a topic: %s", cmd.UseLine())
+			return command.Usagef("topic alter needs a topic name: %s", cmd.UseLine())
 		}
 		changes, err := parseSets(set)
 		if err != nil {
@@ -64,19 +66,19 @@ func (c *client) topicAddPartitions() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "add-partitions NAME...",
-		Short: "Give topics more partitions",
-		Long: "Gives topics more partitions. Records stay where they are, so from then on a key may go to another partition than before;\n" +
-			"partitions cannot be taken away again.",
+		Short: "Add partitions to topics",
+		Long: "Adds partitions to topics. Existing records stay in their partitions, so a key may map to a different partition\n" +
+			"afterward. Partitions cannot be removed.",
 		Example:           "  chronik-server topic add-partitions orders --to 12",
-		Args:              command.RangeArgs(1, 0, "the name of a topic"),
+		Args:              command.RangeArgs(1, 0, "a topic name"),
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	cmd.Flags().IntVar(&to, "to", 0, "`number` of partitions each topic is to have in the end")
-	cmd.Flags().IntVar(&add, "add", 0, "`number` of partitions each topic is to get in addition")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "let the cluster check it, and change nothing")
+	cmd.Flags().IntVar(&to, "to", 0, "new total `number` of partitions")
+	cmd.Flags().IntVar(&add, "add", 0, "`number` of partitions to add")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if (to > 0) == (add > 0) || to < 0 || add < 0 {
-			return command.Usagef("topic add-partitions needs either --to or --add, with 1 or more")
+			return command.Usagef("topic add-partitions needs either --to or --add, with a value of 1 or more")
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			topics, err := c.FindTopics(ctx, names)
@@ -116,16 +118,16 @@ func (c *client) addPartitions(ctx context.Context, topics kadm.TopicDetails, na
 			err = a.Err
 		}
 		if err != nil {
-			failed = c.Failf("cannot give %s %s, it has %d: %s", name, command.Plural(want, "partition"), had, c.KafkaErrorText(err, a.ErrMessage))
+			failed = c.Failf("cannot expand %s to %s from %d: %s", name, command.Plural(want, "partition"), had, c.KafkaErrorText(err, a.ErrMessage))
 			continue
 		}
 		row := describeRow(topics[name])
 		row.Partitions = want
 		rows = append(rows, row)
 		if dryRun {
-			t.Line("%s could have %s instead of %d; nothing was changed, because of --dry-run", name, command.Plural(want, "partition"), had)
+			t.Line("dry run: %s would have %s instead of %d", name, command.Plural(want, "partition"), had)
 		} else {
-			t.Line("%s has %s now, it had %d", name, command.Plural(want, "partition"), had)
+			t.Line("%s now has %s (previously %d)", name, command.Plural(want, "partition"), had)
 		}
 	}
 	r := command.Result{Value: command.NonNil(rows), Table: func(out *command.Table) { *out = *t }}

@@ -26,7 +26,7 @@ func TestAddPartitionsTellsWhatItHasDone(t *testing.T) {
 		return nil, nil, req.(*kmsg.CreatePartitionsRequest).Topics[0].Topic != "first"
 	})
 	code, out, log := output("topic", "add-partitions", "first", "second", "third", "--add", "1", "--timeout", "15s", "-b", cluster.ListenAddrs()[0])
-	if code != command.ExitFailed || out != "first has 2 partitions now, it had 1\n" || !strings.Contains(log, "stopped at second") || !strings.Contains(log, "no answer within 15s") {
+	if code != command.ExitFailed || out != "first now has 2 partitions (previously 1)\n" || !strings.Contains(log, "stopped at second") || !strings.Contains(log, "no response within 15s") {
 		t.Errorf("exit code %d: %s%s", code, out, log)
 	}
 }

@@ -31,16 +31,16 @@ func (c *client) topicOffsets() *cobra.Command {
 	var partitions []int32
 	cmd := &cobra.Command{
 		Use:   "offsets NAME...",
-		Short: "Print where partitions begin and end, and how large they are",
-		Long: "Prints the first offset of partitions, the one after the last, and their size on disk; with --at also the first offset\n" +
-			"whose record is not older than a time.",
+		Short: "Print the start offset, end offset and size of partitions",
+		Long: "Prints the start offset, end offset and size on disk of each partition. With --at it also prints the first\n" +
+			"offset at or after a time.",
 		Example: "  chronik-server topic offsets orders\n" +
 			"  chronik-server topic offsets orders --at -1h\n" +
 			"  chronik-server topic offsets orders --at 2026-01-02T15:04:05Z -p 0",
-		Args:              command.RangeArgs(1, 0, "the name of a topic"),
+		Args:              command.RangeArgs(1, 0, "a topic name"),
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	command.TextVar(cmd.Flags(), &at, "at", "", "time", "the first offset at or after this time too: milliseconds, RFC 3339, or -1h")
+	command.TextVar(cmd.Flags(), &at, "at", "", "time", "also print the first offset at or after this time: milliseconds, RFC 3339, or -1h")
 	command.PartitionsVar(cmd.Flags(), &partitions)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		millis := int64(-1)
@@ -71,17 +71,17 @@ func (c *client) topicOffsets() *cobra.Command {
 // partitionOffsets asks for the offsets of the given partitions, of all if none is given.
 func (c *client) partitionOffsets(ctx context.Context, topics kadm.TopicDetails, names []string, partitions []int32, millis int64) ([]partitionOffsets, error) {
 	starts, err := c.Admin.ListStartOffsets(ctx, names...)
-	if err = c.AllowPartial(err, "tell where its partitions begin"); err != nil {
+	if err = c.AllowPartial(err, "report its start offsets"); err != nil {
 		return nil, err
 	}
 	ends, err := c.Admin.ListEndOffsets(ctx, names...)
-	if err = c.AllowPartial(err, "tell where its partitions end"); err != nil {
+	if err = c.AllowPartial(err, "report its end offsets"); err != nil {
 		return nil, err
 	}
 	var timed kadm.ListedOffsets
 	if millis >= 0 {
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, millis, names...)
-		if err = c.AllowPartial(err, "look up the time"); err != nil {
+		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
 			return nil, err
 		}
 	}
@@ -186,21 +186,21 @@ func (c *client) topicTruncate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "truncate NAME...",
 		Short: "Delete the oldest records of topics",
-		Long: "Deletes the records before an offset, or before a time, from topics. The topics, their offsets and what groups have\n" +
-			"committed stay; records that are newer stay too.",
+		Long: "Deletes the records before an offset or a time. Newer records keep their offsets, and the committed offsets of\n" +
+			"groups do not change.",
 		Example: "  chronik-server topic truncate orders --before 1000 -p 0 --dry-run\n" +
 			"  chronik-server topic truncate orders --before @-24h\n" +
 			"  chronik-server topic truncate orders --before end --yes",
-		Args:              command.RangeArgs(1, 0, "the name of a topic"),
+		Args:              command.RangeArgs(1, 0, "a topic name"),
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
 	}
-	command.TextVar(cmd.Flags(), &before, "before", "", "where", "the first record that stays: end (none stays), N, -N (the last N stay), @TIME (milliseconds, RFC 3339 or -1h)")
+	command.TextVar(cmd.Flags(), &before, "before", "", "position", "first record to keep: end (keep none), N, -N (keep the last N), @TIME (milliseconds, RFC 3339 or -1h)")
 	command.PartitionsVar(cmd.Flags(), &partitions)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and delete nothing")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted without deleting it")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if before == "" {
-			return command.Usagef("topic truncate needs --before, the first record that stays: end, N, -N or @TIME")
+			return command.Usagef("topic truncate needs --before with the first record to keep: end, N, -N or @TIME")
 		}
 		spec, err := command.ParseOffsetSpec("--before", before, time.Now())
 		if err != nil {
@@ -260,10 +260,10 @@ func (c *client) planTruncation(ctx context.Context, names []string, partitions 
 			continue // no record has a timestamp, so none is known to be older
 		}
 		if o.Start == nil || o.End == nil || millis >= 0 && o.At == nil {
-			return nil, fmt.Errorf("cannot truncate %s-%d: it has no leader; 'chronik-server cluster status' tells which node is missing, -p leaves it out", o.Topic, o.Partition)
+			return nil, fmt.Errorf("cannot truncate %s-%d: it has no leader; 'chronik-server cluster status' shows which node is down, and -p can exclude the partition", o.Topic, o.Partition)
 		}
 		if spec.Kind == command.AtOffset && spec.N > *o.End {
-			return nil, fmt.Errorf("cannot truncate %s-%d before offset %d: it ends at %d", o.Topic, o.Partition, spec.N, *o.End)
+			return nil, fmt.Errorf("cannot truncate %s-%d before offset %d: its end offset is %d", o.Topic, o.Partition, spec.N, *o.End)
 		}
 		at := int64(0)
 		if o.At != nil {
@@ -308,11 +308,11 @@ func (c *client) truncate(ctx context.Context, plan []truncation) error {
 func truncationResult(list []truncation, what string) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) {
 		if len(list) == 0 {
-			t.Line("no record is older than that")
+			t.Line("no records to delete")
 			return
 		}
 		for _, p := range list {
-			t.Line("%s-%d: %s %s, it begins at %d", p.Topic, p.Partition, command.Plural(p.NewStart-p.Start, "record"), what, p.NewStart)
+			t.Line("%s-%d: %s %s, new start offset %d", p.Topic, p.Partition, command.Plural(p.NewStart-p.Start, "record"), what, p.NewStart)
 		}
 	}}
 	for _, p := range list {

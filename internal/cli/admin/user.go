@@ -23,8 +23,9 @@ func UserCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "user",
 		Short: "List, create and delete users, and change their passwords",
-		Long: "Looks after the users who log in with a password, by SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN. A password is asked for at a\n" +
-			"terminal, or is the first line of standard input or of --password-file. It does not leave this machine: what is sent is hashed.",
+		Long: "Manages the users who authenticate with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN. The password comes from a prompt\n" +
+			"on a terminal, or from the first line of standard input or --password-file. Only a salted hash is sent to the\n" +
+			"cluster.",
 	}
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.userList(), c.userCreate(), c.userPasswd(), c.userDelete())
@@ -59,7 +60,7 @@ func (r userRow) String() string {
 
 func (c *client) userList() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List users with the mechanisms that they have a password for", Args: command.NoArgs,
+		Use: "list", Short: "List users and their SCRAM mechanisms", Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.Run(cmd, false, func(ctx context.Context) error {
 				users, err := c.Admin.DescribeUserSCRAMs(ctx)
@@ -97,20 +98,20 @@ type newPassword struct {
 }
 
 func (p *newPassword) add(cmd *cobra.Command) {
-	command.TextVar(cmd.Flags(), &p.file, "password-file", "", "file", "the first line of this file is the password; - is standard input")
-	cmd.Flags().Int32Var(&p.iterations, "iterations", sasl.DefaultIterations, "how often the password is hashed: 4096 to 16384")
+	command.TextVar(cmd.Flags(), &p.file, "password-file", "", "file", "read the password from the first line of this file; - is standard input")
+	cmd.Flags().Int32Var(&p.iterations, "iterations", sasl.DefaultIterations, "SCRAM iteration count, from 4096 to 16384")
 }
 
 // read returns the password: from the file, a person, or standard input.
 func (p *newPassword) read(c *client, cmd *cobra.Command, user string) (string, error) {
 	if p.file == "" && c.AtTerminal() {
-		password, err := c.AskSecret(cmd.Context(), fmt.Sprintf("new password of %s: ", user))
+		password, err := c.AskSecret(cmd.Context(), fmt.Sprintf("new password for %s: ", user))
 		if err != nil {
 			return "", err
 		}
-		again, err := c.AskSecret(cmd.Context(), "once more: ")
+		again, err := c.AskSecret(cmd.Context(), "repeat the password: ")
 		if err == nil && again != password {
-			err = errors.New("these are two different passwords; nothing was changed")
+			err = errors.New("the passwords do not match; nothing was changed")
 		}
 		return password, err
 	}
@@ -118,18 +119,18 @@ func (p *newPassword) read(c *client, cmd *cobra.Command, user string) (string, 
 	if p.file != "" && p.file != "-" {
 		f, err := os.Open(p.file)
 		if err != nil {
-			return "", command.Usagef("--password-file %s: cannot be read: %v", p.file, errors.Unwrap(err))
+			return "", command.Usagef("cannot read --password-file %s: %v", p.file, errors.Unwrap(err))
 		}
 		defer f.Close()
 		in, name = f, p.file
 	}
 	content, err := text.ReadSmall(in)
 	if err != nil {
-		return "", command.Usagef("no password can be read from %s: %v", name, err)
+		return "", command.Usagef("cannot read the password from %s: %v", name, err)
 	}
 	password, _, _ := strings.Cut(content, "\n")
 	if password == "" {
-		return "", command.Usagef("the first line of %s is the password, and it is empty", name)
+		return "", command.Usagef("the password on the first line of %s is empty", name)
 	}
 	return password, nil
 }
@@ -178,18 +179,18 @@ func (c *client) userCreate() *cobra.Command {
 		Short: "Create a user with a password",
 		Example: "  chronik-server user create alice\n" +
 			"  chronik-server user create billing --password-file /run/secrets/billing",
-		Args: command.RangeArgs(1, 1, "the name of a user"),
+		Args: command.RangeArgs(1, 1, "a user name"),
 	}
 	p.add(cmd)
-	command.ChoiceVar(cmd.Flags(), &only, "mechanism", "", "with what the user can log in, beside PLAIN", "all", metadata.ScramSHA256.String(), metadata.ScramSHA512.String())
+	command.ChoiceVar(cmd.Flags(), &only, "mechanism", "", "SCRAM mechanism of the credential; PLAIN works with any", "all", metadata.ScramSHA256.String(), metadata.ScramSHA512.String())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if name, typed := strings.CutPrefix(args[0], "User:"); typed {
-			return command.Usagef("%s: ACLs write users so, but the name is what stands behind the colon: create %s", args[0], name)
+			return command.Usagef("%s: the prefix is only used in ACLs; create the user as %s", args[0], name)
 		}
 		mechanisms := slices.DeleteFunc(slices.Clone(metadata.ScramMechanisms), func(m metadata.ScramMechanism) bool { return only != "all" && only != m.String() })
 		return c.setPassword(cmd, &p, args[0], "created", func(has []metadata.ScramMechanism) ([]metadata.ScramMechanism, error) {
 			if len(has) > 0 {
-				return nil, fmt.Errorf("there is a user %s already: 'chronik-server user passwd %[1]s' changes the password", args[0])
+				return nil, fmt.Errorf("user %s already exists; change the password with 'chronik-server user passwd %[1]s'", args[0])
 			}
 			return mechanisms, nil
 		})
@@ -201,15 +202,15 @@ func (c *client) userPasswd() *cobra.Command {
 	var p newPassword
 	cmd := &cobra.Command{
 		Use:               "passwd NAME",
-		Short:             "Give a user another password; connections stay open",
-		Args:              command.RangeArgs(1, 1, "the name of a user"),
+		Short:             "Change a user's password; existing connections stay open",
+		Args:              command.RangeArgs(1, 1, "a user name"),
 		ValidArgsFunction: c.CompleteArgs(userNames),
 	}
 	p.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.setPassword(cmd, &p, args[0], "changed the password of", func(has []metadata.ScramMechanism) ([]metadata.ScramMechanism, error) {
 			if len(has) == 0 {
-				return nil, command.NotFoundf("there is no user %s with a password: 'chronik-server user list' lists those there are", args[0])
+				return nil, command.NotFoundf("user %s has no SCRAM credential; 'chronik-server user list' lists the users", args[0])
 			}
 			return has, nil // the old password must not stay valid for any of them
 		})
@@ -220,7 +221,7 @@ func (c *client) userPasswd() *cobra.Command {
 // setPassword sets the password of a user for the mechanisms that choose returns, given those that the user has.
 func (c *client) setPassword(cmd *cobra.Command, p *newPassword, user, done string, choose func(has []metadata.ScramMechanism) ([]metadata.ScramMechanism, error)) error {
 	if p.iterations < 4096 || p.iterations > 16384 {
-		return command.Usagef("--iterations %d: must lie between 4096 and 16384", p.iterations)
+		return command.Usagef("--iterations %d: must be between 4096 and 16384", p.iterations)
 	}
 	if err := command.Filled(cmd, "password-file"); err != nil {
 		return err
@@ -244,7 +245,7 @@ func (c *client) setPassword(cmd *cobra.Command, p *newPassword, user, done stri
 	return c.Run(cmd, false, func(ctx context.Context) error {
 		row, err := p.set(ctx, c, user, password, mechanisms)
 		if err != nil && len(row.Mechanisms) > 0 {
-			c.Notef("chronik-server: the password of %s counts for %s already, and perhaps not for the others: 'chronik-server user delete %[1]s', and create it again", user, row)
+			c.Notef("chronik-server: the password of %s was set for %s, but possibly not for the other mechanisms; run 'chronik-server user delete %[1]s' and create the user again", user, row)
 		}
 		if err != nil {
 			return err
@@ -257,12 +258,12 @@ func (c *client) userDelete() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:               "delete NAME...",
-		Short:             "Delete users; their connections are closed",
-		Long:              "Deletes users, and closes their connections. ACLs that name them stay, and count again if a user of that name is created.",
-		Args:              command.RangeArgs(1, 0, "the name of a user"),
+		Short:             "Delete users and close their connections",
+		Long:              "Deletes users and closes their connections. Their ACLs remain, and apply again if a user of the same name is created.",
+		Args:              command.RangeArgs(1, 0, "a user name"),
 		ValidArgsFunction: c.CompleteArgs(userNames),
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if !yes {
 			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s?", strings.Join(names, ", "))); err != nil {
@@ -281,7 +282,7 @@ func (c *client) deleteUsers(ctx context.Context, names []string) error {
 	for _, name := range names {
 		has, err := c.findUser(ctx, name)
 		if err == nil && len(has) == 0 {
-			err = command.NotFoundf("there is no user %s with a password", name)
+			err = command.NotFoundf("user %s has no SCRAM credential", name)
 		}
 		user, mechanism := c.Login()
 		own := func(m metadata.ScramMechanism) bool { return user == name && m.String() == mechanism }

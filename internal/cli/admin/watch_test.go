@@ -97,7 +97,7 @@ func TestAWaitOutlastsAnError(t *testing.T) {
 		return resp, nil, true
 	})
 	code, out, log := output("partition", "list", "--exit-when-done", "--timeout", "1m", "-b", cluster.ListenAddrs()[0])
-	if code != command.ExitOK || !strings.Contains(out, "no partition is on its way") {
+	if code != command.ExitOK || !strings.Contains(out, "no partition is being reassigned") {
 		t.Errorf("exit code %d: %s%s", code, out, log)
 	}
 }

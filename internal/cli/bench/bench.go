@@ -1,4 +1,4 @@
-// Package bench is the command that measures how fast a cluster takes and gives records.
+// Package bench implements the commands that measure the throughput and latency of a cluster.
 package bench
 
 import (
@@ -47,10 +47,10 @@ type benchmark struct {
 func Command(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure how fast a cluster takes and gives records",
-		Long: "Measures a cluster with a client in this process. Throughput and latencies are shown every second at a terminal, and\n" +
-			"summed up in the end. Without -n or --duration a benchmark ends after 10 s. The topic is made if it is not there, and\n" +
-			"left: 'chronik-server topic delete " + defaultTopic + "' removes it.",
+		Short: "Measure the throughput and latency of a cluster",
+		Long: "Measures a cluster with clients in this process. Shows throughput and latency every second on a terminal, and a\n" +
+			"summary at the end. Without -n or --duration a benchmark runs for 10 s. It creates the topic if necessary and\n" +
+			"keeps it; remove it with 'chronik-server topic delete " + defaultTopic + "'.",
 	}
 	c := command.NewClient(g, cmd)
 	return command.WithSubcommands(cmd, produceCommand(c), consumeCommand(c), e2eCommand(c))
@@ -61,23 +61,23 @@ func newCommand(c *command.Client, b *benchmark, use, short, long string) *cobra
 	b.c = c
 	cmd := &cobra.Command{Use: use + " [TOPIC]", Short: short, Long: long, Args: command.RangeArgs(0, 1, "one topic"), ValidArgsFunction: c.CompleteArgs(command.TopicNames)}
 	flags := cmd.Flags()
-	flags.Int64VarP(&b.records, "number", "n", 0, "end after that many records; 0: no limit")
-	flags.DurationVar(&b.duration, "duration", 0, "end after this `time`")
-	flags.IntVar(&b.clients, "clients", 1, "`number` of clients, each with connections of its own")
+	flags.Int64VarP(&b.records, "number", "n", 0, "stop after this many records; 0 is unlimited")
+	flags.DurationVar(&b.duration, "duration", 0, "stop after this `duration`")
+	flags.IntVar(&b.clients, "clients", 1, "`number` of clients, each with separate connections")
 	return cmd
 }
 
 // producerFlags adds those of the benchmarks that write.
 func (b *benchmark) producerFlags(cmd *cobra.Command, rate float64, linger time.Duration) {
 	flags := cmd.Flags()
-	flags.IntVar(&b.size, "size", 1024, "`bytes` of each value")
-	flags.Float64Var(&b.rate, "rate", rate, "records a second, of all clients together; 0: as fast as it goes")
-	flags.Int32VarP(&b.partitions, "partitions", "p", -1, "`number` of partitions, if the topic is made; -1: the cluster's num.partitions")
-	flags.Int16VarP(&b.replicas, "replication-factor", "r", -1, "`number` of replicas, if the topic is made; -1: default.replication.factor")
-	command.ChoiceVar(flags, &b.codec, "compression", "z", "compression of the records", "none", "gzip", "snappy", "lz4", "zstd")
-	command.ChoiceVar(flags, &b.acks, "acks", "", "whose acknowledgement to wait for", "all", "1", "0")
+	flags.IntVar(&b.size, "size", 1024, "size of each value in `bytes`")
+	flags.Float64Var(&b.rate, "rate", rate, "total records per second; 0 is unlimited")
+	flags.Int32VarP(&b.partitions, "partitions", "p", -1, "`number` of partitions of a new topic; -1 uses the cluster's num.partitions")
+	flags.Int16VarP(&b.replicas, "replication-factor", "r", -1, "`number` of replicas of a new topic; -1 uses default.replication.factor")
+	command.ChoiceVar(flags, &b.codec, "compression", "z", "compression codec", "none", "gzip", "snappy", "lz4", "zstd")
+	command.ChoiceVar(flags, &b.acks, "acks", "", "acknowledgments to wait for", "all", "1", "0")
 	flags.DurationVar(&b.linger, "linger", linger, "how long a client waits for a batch to fill")
-	flags.IntVar(&b.inFlight, "in-flight", 10_000, "records a client sends before it waits for acknowledgements; 1: one after the other")
+	flags.IntVar(&b.inFlight, "in-flight", 10_000, "maximum number of unacknowledged records per client")
 }
 
 // check takes the topic from the arguments, and refuses flags that do not go together.
@@ -90,11 +90,11 @@ func (b *benchmark) check(args []string) error {
 	case b.records < 0:
 		return command.Usagef("--number %d: must be 0 or more", b.records)
 	case b.duration < 0:
-		return command.Usagef("--duration %v: must be more than 0", b.duration)
+		return command.Usagef("--duration %v: must be greater than 0", b.duration)
 	case b.clients < 1 || b.clients > 1000:
-		return command.Usagef("--clients %d: must lie between 1 and 1000", b.clients)
+		return command.Usagef("--clients %d: must be between 1 and 1000", b.clients)
 	case b.size < 0 || b.size > 1<<30:
-		return command.Usagef("--size %d: must lie between 0 and 1073741824", b.size)
+		return command.Usagef("--size %d: must be between 0 and 1073741824", b.size)
 	case b.rate < 0:
 		return command.Usagef("--rate %v: must be 0 or more", b.rate)
 	}
@@ -103,9 +103,9 @@ func (b *benchmark) check(args []string) error {
 
 func produceCommand(c *command.Client) *cobra.Command {
 	var b benchmark
-	cmd := newCommand(c, &b, "produce", "Measure writing",
-		"Writes records as fast as it goes, or at --rate. A latency is the time from the call to the acknowledgement; with --rate it is\n"+
-			"counted from when the record was due, so that a cluster that stalls cannot hide it by being sent less.")
+	cmd := newCommand(c, &b, "produce", "Measure produce throughput and latency",
+		"Writes records as fast as possible, or at --rate. Latency is the time from the produce call to the\n"+
+			"acknowledgment. With --rate it is measured from the record's scheduled time, which avoids coordinated omission.")
 	cmd.Example = "  chronik-server bench produce -p 6 --duration 30s\n" +
 		"  chronik-server bench produce --rate 5000 --size 200 -n 100000 --format json\n" +
 		"  chronik-server bench produce --in-flight 1 --linger 0"
@@ -174,7 +174,7 @@ func (b *benchmark) measure(ctx context.Context, what string, work func(context.
 		err = errors.Join(b.c.Print(s.result(what)), err)
 	}
 	if b.c.Context().Err() != nil {
-		return errors.New("interrupted before the end")
+		return errors.New("interrupted before completion")
 	}
 	return err
 }

@@ -18,8 +18,8 @@ import (
 
 func consumeCommand(c *command.Client) *cobra.Command {
 	var b benchmark
-	cmd := newCommand(c, &b, "consume", "Measure reading",
-		"Reads a topic from its begin to where it ends now, or until -n or --duration. More clients share the partitions.")
+	cmd := newCommand(c, &b, "consume", "Measure consume throughput",
+		"Reads a topic from the start to its current end, or until -n or --duration is reached. Multiple clients share the partitions.")
 	cmd.Example = "  chronik-server bench consume\n  chronik-server bench consume orders --clients 3"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := b.check(args); err != nil {
@@ -95,7 +95,7 @@ func (b *benchmark) consume(ctx context.Context, starts, ends kadm.ListedOffsets
 				if !maps.EqualFunc(before, position.Behind(), maps.Equal) {
 					progress = time.Now()
 				} else if time.Since(progress) > max(time.Second, b.c.Timeout*5/4) {
-					fail(fmt.Errorf("nothing came for %v, before the end of %s; 'chronik-server cluster status' tells whether a node is missing",
+					fail(fmt.Errorf("received no records for %v before reaching the end of %s; check 'chronik-server cluster status'",
 						time.Since(progress).Round(time.Second), position.Waiting()))
 				}
 				if b.records > 0 && b.meter.count() >= b.records {

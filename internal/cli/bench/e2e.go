@@ -18,9 +18,9 @@ import (
 
 func e2eCommand(c *command.Client) *cobra.Command {
 	var b benchmark
-	cmd := newCommand(c, &b, "e2e", "Measure the way of a record from a producer to a consumer",
-		"Writes records at a rate and reads them at the same time. A latency is the time from when a record was due to be sent\n"+
-			"until a consumer had it.")
+	cmd := newCommand(c, &b, "e2e", "Measure end-to-end latency from producer to consumer",
+		"Writes records at a fixed rate and reads them concurrently. Latency is the time from a record's scheduled send\n"+
+			"time until a consumer receives it.")
 	cmd.Example = "  chronik-server bench e2e --rate 1000 --duration 30s"
 	b.producerFlags(cmd, 100, 0)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -28,7 +28,7 @@ func e2eCommand(c *command.Client) *cobra.Command {
 			return err
 		}
 		if b.size < markBytes {
-			return command.Usagef("--size %d: must be %d or more, for a value tells when it was sent", b.size, markBytes)
+			return command.Usagef("--size %d: must be %d or more, because each value contains its send time", b.size, markBytes)
 		}
 		if b.inFlight < 1 {
 			return command.Usagef("--in-flight %d: must be 1 or more", b.inFlight)
@@ -87,7 +87,7 @@ func (b *benchmark) endToEnd(ctx context.Context, opts []kgo.Opt, ends kadm.List
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			err = fmt.Errorf("%s acknowledged, but only %d of them read within %v after that", command.Plural(written.Load(), "record"), read.Load(), b.c.Timeout)
+			err = fmt.Errorf("%s acknowledged, but only %d were read within the following %v", command.Plural(written.Load(), "record"), read.Load(), b.c.Timeout)
 		}
 	}
 	stop()

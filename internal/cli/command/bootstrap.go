@@ -39,7 +39,7 @@ func (c *Client) seeds(client *properties.Properties) ([]string, error) {
 	case env != "":
 		return parseSeeds("CHRONIK_BOOTSTRAP_SERVER", env)
 	case other != "":
-		return nil, Usagef("%s belongs to a node and does not tell where it listens, so this could act on another cluster: name a node with -b host:port or --kafka-port%s",
+		return nil, Usagef("%s configures a node and does not select one, so the command could reach the wrong cluster; use -b host:port or --kafka-port%s",
 			other, c.instead(other))
 	}
 	addr, err := config.ClientAddr(config.Sources{Flags: settings, Environ: c.Environ, File: file}, !named)
@@ -57,7 +57,7 @@ func (c *Client) checkConfigFlag() error {
 	if isFile, _ := vfs.Exists(vfs.OS{}, c.File); isFile {
 		return nil
 	}
-	return Usagef("--config names the file of a node; a topic's configuration is set with -c key=value")
+	return Usagef("--config specifies a node's configuration file; set a topic configuration with -c key=value")
 }
 
 // whereabouts reports whether a node's settings have its address for clients. other is the flag of a setting that means nothing to a
@@ -80,7 +80,7 @@ func whereabouts(settings []config.Setting) (where bool, other string) {
 // instead returns a hint at the flag that a command has in the place of a node's -o, "" if it has none.
 func (c *Client) instead(given string) string {
 	if strings.HasPrefix(given, "-o") && c.cmd.Flags().Lookup("topic-config") != nil {
-		return "; a topic's configuration is set with -c"
+		return "; set a topic configuration with -c"
 	}
 	return ""
 }
@@ -105,7 +105,7 @@ func parseSeeds(from, text string) ([]string, error) {
 		seeds = append(seeds, seed)
 	}
 	if len(seeds) == 0 {
-		return nil, Usagef("%s %q names no address: write host:port, as in %s", from, text, defaultBootstrap)
+		return nil, Usagef("%s %q contains no address; expected host:port, such as %s", from, text, defaultBootstrap)
 	}
 	return seeds, nil
 }

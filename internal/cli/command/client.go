@@ -51,7 +51,7 @@ func NewClient(g *Globals, cmd *cobra.Command) *Client {
 func (c *Client) AddFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
 	c.addLoginFlags(cmd)
-	TextVar(flags, &c.bootstrap, "bootstrap-server", "b", "host:port,...", "some nodes of the cluster (CHRONIK_BOOTSTRAP_SERVER; default "+defaultBootstrap+")")
+	TextVar(flags, &c.bootstrap, "bootstrap-server", "b", "host:port,...", "bootstrap servers (CHRONIK_BOOTSTRAP_SERVER; default "+defaultBootstrap+")")
 	FormatVar(flags, &c.Format)
 	flags.DurationVar(&c.Timeout, "timeout", 10*time.Second, "how long to wait for the cluster")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
@@ -60,15 +60,15 @@ func (c *Client) AddFlags(cmd *cobra.Command) {
 // addLoginFlags adds --command-config and -X.
 func (c *Client) addLoginFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
-	TextVar(flags, &c.settings, "command-config", "", "file", "how to connect and log in, as properties of a Kafka client (CHRONIK_COMMAND_CONFIG)")
-	flags.StringArrayVarP(&c.options, "client-option", "X", nil, "one such property, as `key=value`, also by its name in librdkafka or rpk; may be given again")
+	TextVar(flags, &c.settings, "command-config", "", "file", "Kafka client properties for TLS and authentication (CHRONIK_COMMAND_CONFIG)")
+	flags.StringArrayVarP(&c.options, "client-option", "X", nil, "client property as `key=value`; librdkafka and rpk names work too; repeatable")
 	_ = cmd.RegisterFlagCompletionFunc("client-option", completeOptions)
 }
 
 // Run connects and calls do. The context ends after the command's timeout, or, with endless, only with the command.
 func (c *Client) Run(cmd *cobra.Command, endless bool, do func(ctx context.Context) error, opts ...kgo.Opt) error {
 	if c.Timeout <= 0 {
-		return Usagef("--timeout %v: must be more than 0", c.Timeout)
+		return Usagef("--timeout %v: must be greater than 0", c.Timeout)
 	}
 	c.cmd = cmd
 	settings, err := c.properties()
@@ -184,14 +184,14 @@ func (c *Client) Explain(err error) error {
 	case c.observer.certificate.Load() != nil && !errors.As(err, &ke):
 		return *c.observer.certificate.Load()
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no answer within %v; is the cluster without a leader? 'chronik-server cluster status' tells, --timeout waits longer", c.Timeout)
+		return fmt.Errorf("no response within %v; check 'chronik-server cluster status', or raise --timeout", c.Timeout)
 	case errors.As(err, &shards) && len(shards.Errs) > 0:
 		return c.Explain(shards.Errs[0].Err)
 	case errors.As(err, &ke):
 		return errors.New(c.KafkaErrorText(err, "") + remedies[ke])
 	case Unserved(err):
-		return errors.New("the cluster does not serve a request that this needs: 'chronik-server cluster api-versions' lists what it serves; " +
-			"when every node runs this version, 'chronik-server cluster upgrade' adds the rest")
+		return errors.New("the cluster does not support a request that this command needs; 'chronik-server cluster api-versions' lists the supported APIs; " +
+			"once every node runs this version, 'chronik-server cluster upgrade' enables the rest")
 	default:
 		return err
 	}
@@ -220,7 +220,7 @@ func (c *Client) AllowPartial(err error, what string) error {
 		if s.Broker.NodeID < 0 {
 			continue // there is no broker to ask; the caller reports missing partitions
 		}
-		c.Notef("chronik-server: node %d did not %s: %s; what it has is missing here", s.Broker.NodeID, what, KafkaErrorText(s.Err, ""))
+		c.Notef("chronik-server: node %d did not %s: %s; the result is incomplete", s.Broker.NodeID, what, KafkaErrorText(s.Err, ""))
 	}
 	return nil
 }

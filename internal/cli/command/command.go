@@ -1,5 +1,5 @@
-// Package command has the parts that the commands of chronik-server share: the global flags, the connection to a cluster, the forms of
-// the output, errors with their exit codes, and the completion of names.
+// Package command provides what the commands of chronik-server share: global flags, the cluster connection, output
+// formats, prompts, errors with exit codes, and shell completion.
 package command
 
 import (
@@ -57,9 +57,9 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if !cmd.HasAvailableSubCommands() {
-		return Usagef("%s takes no argument, but was given %q", Path(cmd), args[0])
+		return Usagef("%s accepts no arguments, but got %q", Path(cmd), args[0])
 	}
-	text := fmt.Sprintf("there is no command %q", strings.TrimSpace(Path(cmd)+" "+args[0]))
+	text := fmt.Sprintf("unknown command %q", strings.TrimSpace(Path(cmd)+" "+args[0]))
 	var names []string
 	for _, sub := range cmd.Commands() {
 		names = append(append(names, sub.Name()), sub.Aliases...)
@@ -91,7 +91,7 @@ func RangeArgs(low, high int, what string) cobra.PositionalArgs {
 		case len(args) < low:
 			return Usagef("%s needs %s: %s", Path(cmd), what, cmd.UseLine())
 		case high > 0 && len(args) > high:
-			return Usagef("%s takes only %s, but was given %q too: %s", Path(cmd), what, args[high], cmd.UseLine())
+			return Usagef("%s accepts only %s, but also got %q: %s", Path(cmd), what, args[high], cmd.UseLine())
 		}
 		return nil
 	}

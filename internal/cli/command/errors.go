@@ -75,14 +75,14 @@ func Cause(err error) error {
 
 // remedies say how to mend errors of the broker whose texts do not say that.
 var remedies = map[*kerr.Error]string{
-	kerr.CoordinatorNotAvailable:   "; the group's offsets live on a node that is not there: 'chronik-server cluster status' tells which",
-	kerr.CoordinatorLoadInProgress: "; the node that keeps the group's offsets has just started: try again",
-	kerr.KafkaStorageError:         "; the disk of the partition's leader fails or is full: its log and 'chronik-server cluster disk' tell more",
-	kerr.InvalidRecord:             "; a compacted topic takes no record without a key: give one with -k or -K",
-	kerr.InvalidTimestamp:          "; the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms say how far from now a record's time may lie",
-	kerr.NotEnoughReplicas:         "; fewer replicas are in sync than the topic's min.insync.replicas: 'chronik-server topic describe' tells which",
-	kerr.LeaderNotAvailable:        "; 'chronik-server cluster status' tells which node is missing",
-	kerr.NotController:             "; the cluster has no leader at the moment: 'chronik-server cluster status' tells more",
+	kerr.CoordinatorNotAvailable:   "; the group's coordinator is down; check 'chronik-server cluster status'",
+	kerr.CoordinatorLoadInProgress: "; the group's coordinator is still loading; try again",
+	kerr.KafkaStorageError:         "; the leader's disk is failing or full; check its log and 'chronik-server cluster disk'",
+	kerr.InvalidRecord:             "; a compacted topic requires a key; set one with -k or -K",
+	kerr.InvalidTimestamp:          "; the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms limit how far a timestamp may be from now",
+	kerr.NotEnoughReplicas:         "; the ISR is smaller than the topic's min.insync.replicas; check 'chronik-server topic describe'",
+	kerr.LeaderNotAvailable:        "; 'chronik-server cluster status' shows which node is down",
+	kerr.NotController:             "; the cluster has no active controller; check 'chronik-server cluster status'",
 }
 
 // Remedy says, after a semicolon, how to mend an error of the broker whose text does not say that; "" if there is nothing to add.
@@ -102,7 +102,7 @@ func KafkaErrorText(err error, message string) string {
 		message = library.ErrMessage
 	}
 	if message == "" && resources[ke] != "" {
-		message = "this is not allowed"
+		message = "permission denied"
 	}
 	if message == "" {
 		message = strings.TrimSuffix(ke.Description, ".")

@@ -66,7 +66,7 @@ func TextVar(flags *pflag.FlagSet, value *string, name, shorthand, what, usage s
 func Filled(cmd *cobra.Command, names ...string) error {
 	for _, name := range names {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
-			return Usagef("--%s: is empty; give it a value, or leave it out", name)
+			return Usagef("--%s is empty; specify a value or omit the flag", name)
 		}
 	}
 	return nil
@@ -80,5 +80,5 @@ func ChoiceVar(flags *pflag.FlagSet, value *string, name, shorthand, usage strin
 
 // FormatVar adds --format, which every command has that shows something.
 func FormatVar(flags *pflag.FlagSet, value *string) {
-	ChoiceVar(flags, value, "format", "", "form of the output", formats...)
+	ChoiceVar(flags, value, "format", "", "output format", formats...)
 }

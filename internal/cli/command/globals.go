@@ -24,7 +24,7 @@ func (g *Globals) Register(root *cobra.Command) {
 	g.values = map[string]*string{}
 	flags := root.PersistentFlags()
 	TextVar(flags, &g.File, "config", "", "file", "YAML file of properties (CHRONIK_CONFIG)")
-	flags.StringArrayVarP(&g.Options, "option", "o", nil, "value of any property, as `key=value`; may be given again")
+	flags.StringArrayVarP(&g.Options, "option", "o", nil, "set any property, as `key=value`; repeatable")
 	for _, p := range config.Properties() {
 		if p.Flag == "all" {
 			g.values[p.Name] = new(string)
@@ -82,7 +82,7 @@ func (g *Globals) Settings(cmd *cobra.Command) ([]config.Setting, error) {
 	for _, option := range g.Options {
 		name, value, ok := strings.Cut(option, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
-			return nil, Usagef("-o %s: write key=value, as in -o num.partitions=3", config.ShownName(option))
+			return nil, Usagef("-o %s: expected key=value, such as -o num.partitions=3", config.ShownName(option))
 		}
 		list = append(list, config.Setting{Name: name, Value: value, Flag: "-o"})
 	}

@@ -30,13 +30,13 @@ type AdminRefusal struct{ error }
 func (a AdminPort) refusal(status int) error {
 	switch {
 	case status == http.StatusForbidden:
-		return AdminRefusal{errors.New("the admin port wants a user with DESCRIBE on the cluster: 'chronik-server acl create --allow USER --operation describe --cluster' allows it")}
+		return AdminRefusal{errors.New("the admin port requires DESCRIBE on the cluster; grant it with 'chronik-server acl create --allow USER --operation describe --cluster'")}
 	case status != http.StatusUnauthorized:
 		return nil
 	case a.User != "":
-		return AdminRefusal{fmt.Errorf("the admin port refuses the login of %q: there is no such user, or the password is wrong", a.User)}
+		return AdminRefusal{fmt.Errorf("authentication of %q failed on the admin port: unknown user or wrong password", a.User)}
 	}
-	return AdminRefusal{errors.New("the admin port wants a login: name the user in --command-config, or with -X sasl.username=... and CHRONIK_CLIENT_SASL_PASSWORD")}
+	return AdminRefusal{errors.New("the admin port requires authentication; set the credentials in --command-config, or with -X sasl.username=... and CHRONIK_CLIENT_SASL_PASSWORD")}
 }
 
 // Health fetches the report of one endpoint.
@@ -70,7 +70,7 @@ func (a AdminPort) Health(ctx context.Context, endpoint string) (*admin.Report, 
 	}
 	var report admin.Report
 	if err := json.Unmarshal(body, &report); err != nil || report.Endpoint != endpoint {
-		return nil, fmt.Errorf("what answers there is not a node's admin port (HTTP %d)", resp.StatusCode)
+		return nil, fmt.Errorf("the server at this address is not a Chronik admin port (HTTP %d)", resp.StatusCode)
 	}
 	return &report, nil
 }

@@ -55,9 +55,9 @@ func completeOptions(_ *cobra.Command, _ []string, prefix string) ([]cobra.Compl
 // askLogin asks for the password with which a user logs in.
 func (c *Client) askLogin(user string) (string, error) {
 	if c.silent || !c.AtTerminal() {
-		return "", Usagef("the password of %s is missing, and there is no terminal to ask at: set CHRONIK_CLIENT_SASL_PASSWORD, or sasl.password in a file for --command-config", user)
+		return "", Usagef("no password for %s, and standard input is not a terminal; set CHRONIK_CLIENT_SASL_PASSWORD, or sasl.password in the --command-config file", user)
 	}
-	return c.AskSecret(c.cmd.Context(), fmt.Sprintf("password of %s: ", user))
+	return c.AskSecret(c.cmd.Context(), fmt.Sprintf("password for %s: ", user))
 }
 
 // AtTerminal reports whether a person can be asked.
@@ -71,7 +71,7 @@ func (e *Env) AskSecret(ctx context.Context, question string) (string, error) {
 	at := int(e.In.(*os.File).Fd())
 	before, err := term.MakeRaw(at)
 	if err != nil {
-		return "", fmt.Errorf("cannot ask for a password at this terminal: %w", err)
+		return "", fmt.Errorf("cannot prompt for a password on this terminal: %w", err)
 	}
 	defer func() { _ = term.Restore(at, before) }()
 	if e.terminal == nil { // kept, because it may have read more than a line
@@ -95,7 +95,7 @@ func (e *Env) AskSecret(ctx context.Context, question string) (string, error) {
 			fmt.Fprint(e.Err, "\r\n")
 		}
 		if a.text == "" {
-			return "", Usagef("no password was given")
+			return "", Usagef("no password was entered")
 		}
 		return a.text, nil
 	case <-ctx.Done():

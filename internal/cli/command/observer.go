@@ -144,7 +144,7 @@ func (c *Client) missingRight(err error) string {
 	if user == "" {
 		user = "USER"
 	}
-	return fmt.Sprintf("; 'chronik-server acl create --allow %s %s' gives the right", user, what)
+	return fmt.Sprintf("; grant the permission with 'chronik-server acl create --allow %s %s'", user, what)
 }
 
 // KafkaErrorText words an error of the broker, and says how to get a right that is missing.

@@ -66,7 +66,7 @@ func ParseTime(flag, text string, now time.Time) (int64, error) {
 			return t.UnixMilli(), nil
 		}
 	}
-	return 0, Usagef("%s: %q is no time: write milliseconds (1764000000000), a date (2026-01-02T15:04:05Z) or a span before now (-1h, -7d)", flag, text)
+	return 0, Usagef("%s: invalid time %q; expected milliseconds (1764000000000), a date (2026-01-02T15:04:05Z) or a time relative to now (-1h, -7d)", flag, text)
 }
 
 // longUnits are the units of a span that Go does not have: d is 24 hours, w is 7 days.
@@ -103,7 +103,7 @@ func SpanVar(flags *pflag.FlagSet, value *time.Duration, name, usage string) {
 func (s span) Set(text string) error {
 	d, err := parseSpan(text)
 	if err != nil {
-		return errors.New("must be a span of time, as 1h30m, 7d or 2w")
+		return errors.New("must be a duration, such as 1h30m, 7d or 2w")
 	}
 	*s.value = d
 	return nil

@@ -69,7 +69,7 @@ func (c *Client) findReachable(ctx context.Context, seeds []string) ([]string, e
 	case c.cmd.Context().Err() != nil:
 		return nil, errors.New("interrupted")
 	case len(seeds) > 1 && !refused:
-		return nil, fmt.Errorf("none of %d addresses answers: %w", len(seeds), first)
+		return nil, fmt.Errorf("none of the %d bootstrap servers responded: %w", len(seeds), first)
 	default:
 		return nil, first
 	}
@@ -79,7 +79,7 @@ func (c *Client) findReachable(ctx context.Context, seeds []string) ([]string, e
 func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	conn, err := c.dial(ctx, seed)
 	if err != nil {
-		return fmt.Errorf("cannot reach Kafka at %s: %w; start a node with 'chronik-server', or name another address with -b", seed, Cause(err))
+		return fmt.Errorf("cannot reach Kafka at %s: %w; start a node with 'chronik-server', or specify another address with -b", seed, Cause(err))
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -94,16 +94,16 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	err = p.ask(kmsg.NewPtrApiVersionsRequest(), nil)
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s takes connections, but has not answered within %v: a node that is starting or hangs, or another port than Kafka's; "+
-			"'chronik-server health' tells what a node waits for", seed, c.Timeout)
+		return fmt.Errorf("%s accepted the connection but did not respond within %v: the node is starting or stalled, or this is not a Kafka port; "+
+			"check 'chronik-server health'", seed, c.Timeout)
 	case errors.Is(err, errOther):
-		return fmt.Errorf("%s is another port than Kafka's: name that with -b", seed)
+		return fmt.Errorf("%s is not a Kafka port; specify the Kafka port with -b", seed)
 	case aboutOurs(err):
 		return c.certificateRefused(seed)
 	case err != nil && c.security.TLS == nil && c.speaksTLS(ctx, seed):
-		return refusef("%s speaks TLS: give -X security.protocol=SSL, or SASL_SSL with a user, and -X ssl.ca.location=FILE for the authority that has issued its certificate", seed)
+		return refusef("%s requires TLS; set -X security.protocol=SSL (or SASL_SSL with a user), and -X ssl.ca.location=FILE with the CA that issued its certificate", seed)
 	case err != nil:
-		return fmt.Errorf("%s closes connections: another port than Kafka's, or a node that waits for others or takes no more of them; 'chronik-server health' there tells: %w", seed, Cause(err))
+		return fmt.Errorf("%s closed the connection: this is not a Kafka port, or the node is waiting for its peers or at its connection limit; run 'chronik-server health' on that node: %w", seed, Cause(err))
 	}
 	if len(c.security.Logins) > 0 {
 		return c.login(ctx, p, seed, login)
@@ -111,9 +111,9 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	metadata := kmsg.NewPtrMetadataRequest() // of no topic
 	metadata.Version, metadata.Topics = 4, []kmsg.MetadataRequestTopic{}
 	if err := p.ask(metadata, nil); err != nil && c.wantsLogin(ctx, seed) {
-		return refusef("%s wants a login: give -X sasl.username=NAME; the password is asked for, or comes from CHRONIK_CLIENT_SASL_PASSWORD or a file with --command-config", seed)
+		return refusef("%s requires authentication; set -X sasl.username=NAME, and enter the password at the prompt or set it in CHRONIK_CLIENT_SASL_PASSWORD or the --command-config file", seed)
 	} else if err != nil {
-		return fmt.Errorf("%s closes connections: a node that is stopping, or takes no more of them: %w", seed, Cause(err))
+		return fmt.Errorf("%s closed the connection: the node is shutting down or at its connection limit: %w", seed, Cause(err))
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		at := slices.IndexFunc(c.security.Logins, func(m sasl.Mechanism) bool { return slices.Contains(offer.SupportedMechanisms, m.Name()) })
 		if at < 0 || at == login {
 			slices.Sort(offer.SupportedMechanisms)
-			return refusef("%s has no login with %s: take -X sasl.mechanism=%s", seed, m.Name(), strings.Join(offer.SupportedMechanisms, " or "))
+			return refusef("%s does not enable the SASL mechanism %s; set -X sasl.mechanism=%s", seed, m.Name(), strings.Join(offer.SupportedMechanisms, " or "))
 		}
 		return c.probe(ctx, seed, at) // on another connection: the node closes this one
 	}
@@ -195,10 +195,10 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		if c.security.TLS != nil {
 			instead = "SSL"
 		}
-		return refusef("%s has no logins: give -X security.protocol=%s, or name another port with -b", seed, instead)
+		return refusef("%s does not use SASL; set -X security.protocol=%s, or specify another port with -b", seed, instead)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: the login does not begin: %w", seed, Cause(err))
+		return fmt.Errorf("%s: the SASL handshake failed: %w", seed, Cause(err))
 	}
 	session, message, err := m.Authenticate(ctx, seed)
 	for done := false; err == nil && !done; {
@@ -212,7 +212,7 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		done, message, err = session.Challenge(answer.SASLAuthBytes)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: the login with %s fails: %w", seed, m.Name(), Cause(err))
+		return fmt.Errorf("%s: authentication with %s failed: %w", seed, m.Name(), Cause(err))
 	}
 	c.mechanism.Store(int32(login))
 	return nil
@@ -220,13 +220,13 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 
 func (c *Client) loginRefused(seed, mechanism string) error {
 	if c.security.User == "" {
-		return refusef("%s refuses the token of this client: it has ended, or is for somebody else; the log of the node says more", seed)
+		return refusef("%s rejected the token: it has expired or was issued for another audience; see the node's log", seed)
 	}
 	other := ""
 	if !c.security.Chosen {
-		other = ", or no password for this mechanism; -X sasl.mechanism=NAME takes another"
+		other = ", or the user has no credential for this mechanism; select another with -X sasl.mechanism=NAME"
 	}
-	return refusef("%s refuses the login of %s with %s: the password is wrong, or there is no such user%s", seed, c.security.User, mechanism, other)
+	return refusef("%s rejected the authentication of %s with %s: wrong password or unknown user%s", seed, c.security.User, mechanism, other)
 }
 
 // prober asks one thing after the other on a connection.
@@ -236,7 +236,7 @@ type prober struct {
 }
 
 // errOther is the error of an answer that is not Kafka's.
-var errOther = errors.New("not Kafka's protocol")
+var errOther = errors.New("not the Kafka protocol")
 
 // ask sends a request and reads the answer, into to if it is not nil.
 func (p *prober) ask(req kmsg.Request, to interface{ ReadFrom(b []byte) error }) error {

@@ -21,12 +21,12 @@ func (c *Client) handshakeError(ctx context.Context, seed string, err error) err
 		if len(c.security.Logins) > 0 {
 			instead = "SASL_PLAINTEXT"
 		}
-		return refusef("%s speaks no TLS: name the port that does with -b, or give -X security.protocol=%s", seed, instead)
+		return refusef("%s does not use TLS; specify a TLS port with -b, or set -X security.protocol=%s", seed, instead)
 	}
 	if aboutOurs(err) {
 		return c.certificateRefused(seed)
 	}
-	return fmt.Errorf("no TLS connection to %s: %w", seed, Cause(err))
+	return fmt.Errorf("the TLS handshake with %s failed: %w", seed, Cause(err))
 }
 
 // certificateError says what is wrong with the certificate of a node, nil if nothing is.
@@ -40,20 +40,20 @@ func certificateError(at string, err error) error {
 		if unknown.Cert != nil {
 			issuer = fmt.Sprintf(" (%s)", unknown.Cert.Issuer)
 		}
-		return fmt.Errorf("the certificate of %s is from an authority that is not trusted here%s: name the authority's with -X ssl.ca.location=FILE", at, issuer)
+		return fmt.Errorf("the certificate of %s was issued by an untrusted CA%s; specify the CA certificate with -X ssl.ca.location=FILE", at, issuer)
 	case errors.As(err, &name):
 		names := name.Certificate.DNSNames
 		for _, ip := range name.Certificate.IPAddresses {
 			names = append(names, ip.String())
 		}
 		if len(names) == 0 {
-			return fmt.Errorf("the certificate of %s names no host: the node needs one with subject alternative names", at)
+			return fmt.Errorf("the certificate of %s contains no host name; reissue it with subject alternative names", at)
 		}
-		return fmt.Errorf("the certificate of %s is not for %s, but for %s: connect by one of these names, or have it issued for this one too", at, name.Host, strings.Join(names, ", "))
+		return fmt.Errorf("the certificate of %s is not valid for %s, only for %s; connect with one of those names, or reissue the certificate", at, name.Host, strings.Join(names, ", "))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("the certificate of %s is out of date: it is valid from %s to %s", at, invalid.Cert.NotBefore.Format("2006-01-02"), invalid.Cert.NotAfter.Format("2006-01-02"))
+		return fmt.Errorf("the certificate of %s has expired or is not yet valid: its validity period is %s to %s", at, invalid.Cert.NotBefore.Format("2006-01-02"), invalid.Cert.NotAfter.Format("2006-01-02"))
 	case errors.As(err, &invalid):
-		return fmt.Errorf("the certificate of %s cannot be used: %w", at, invalid)
+		return fmt.Errorf("the certificate of %s is invalid: %w", at, invalid)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func aboutOurs(err error) bool {
 
 func (c *Client) certificateRefused(seed string) error {
 	if len(c.security.TLS.Certificates) > 0 {
-		return refusef("%s refuses the certificate of this client: it needs one that is in date, of an authority that the node trusts", seed)
+		return refusef("%s rejected the client certificate; it must be unexpired and issued by a CA that the node trusts", seed)
 	}
-	return refusef("%s wants a certificate: name yours with -X ssl.keystore.location=FILE, or with -X ssl.certificate.location=FILE and -X ssl.key.location=FILE", seed)
+	return refusef("%s requires a client certificate; set -X ssl.keystore.location=FILE, or -X ssl.certificate.location=FILE and -X ssl.key.location=FILE", seed)
 }

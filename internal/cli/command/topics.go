@@ -26,9 +26,9 @@ func (c *Client) FindTopics(ctx context.Context, names []string) (kadm.TopicDeta
 // NoTopic returns the error for a topic that is not among those of the cluster. Lists leave out what the user may not see.
 func (c *Client) NoTopic(ctx context.Context, name string, topics kadm.TopicDetails) error {
 	if _, err := c.Admin.ListTopics(ctx, name); errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return fmt.Errorf("topic %s cannot be seen: %s", name, c.KafkaErrorText(err, ""))
+		return fmt.Errorf("cannot describe topic %s: %s", name, c.KafkaErrorText(err, ""))
 	}
-	return NotFoundf("there is no topic %q%s", name, Suggest(name, topics.Names()))
+	return NotFoundf("topic %q does not exist%s", name, Suggest(name, topics.Names()))
 }
 
 // CheckPartitions refuses partitions that a topic does not have.
@@ -36,7 +36,7 @@ func CheckPartitions(topics kadm.TopicDetails, names []string, partitions []int3
 	for _, name := range names {
 		for _, p := range partitions {
 			if _, ok := topics[name].Partitions[p]; !ok {
-				return NotFoundf("topic %s has no partition %d: it has %s", name, p, Plural(len(topics[name].Partitions), "partition"))
+				return NotFoundf("topic %s has no partition %d; it has %s", name, p, Plural(len(topics[name].Partitions), "partition"))
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// Package demo is the command that shows a cluster of three nodes which loses its Raft leader.
+// Package demo implements the command that runs a local three-node cluster and kills its Raft leader under load.
 package demo
 
 import (
@@ -34,10 +34,10 @@ func Command(g *command.Globals) *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show a cluster of three nodes that loses one of them, PASS or FAIL",
-		Long: "Starts three nodes as processes of their own in a temporary directory, writes records with acks=all and reads them\n" +
-			"with a consumer group. Kills the Raft leader with kill -9 in the middle, while everything goes on, and starts it again.\n" +
-			"Then it reads every acknowledged record back by its content. The last line is PASS or FAIL, the exit code 0 or 1.",
+		Short: "Run a failover demo on a local three-node cluster",
+		Long: "Starts three node processes in a temporary directory, writes records with acks=all, and reads them with a\n" +
+			"consumer group. Under load, it kills the Raft leader with kill -9 and restarts it. It then verifies every\n" +
+			"acknowledged record. The last line is PASS or FAIL, and the exit code is 0 or 1.",
 		Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			settings, err := g.Settings(cmd)
@@ -45,17 +45,17 @@ func Command(g *command.Globals) *cobra.Command {
 				return err
 			}
 			if len(settings) > 0 {
-				return command.Usagef("demo gives its nodes ports and directories by itself: leave out %s", settings[0].Flag)
+				return command.Usagef("demo selects its own ports and directories; omit %s", settings[0].Flag)
 			}
 			self, err := os.Executable()
 			if err != nil {
-				return fmt.Errorf("cannot find the own binary, which is to run the nodes: %w", err)
+				return fmt.Errorf("cannot locate this executable to start the nodes: %w", err)
 			}
 			d := &scenario{env: g.Env, binary: self, out: g.Out, began: time.Now()}
 			return d.run(cmd.Context(), keep)
 		},
 	}
-	cmd.Flags().BoolVar(&keep, "keep", false, "leave the cluster running at the end, until Ctrl-C")
+	cmd.Flags().BoolVar(&keep, "keep", false, "keep the cluster running until Ctrl-C")
 	return cmd
 }
 
@@ -79,7 +79,7 @@ type scenario struct {
 // run shows everything, cleans up and judges.
 func (d *scenario) run(ctx context.Context, keep bool) (err error) {
 	if d.dir, err = os.MkdirTemp("", "chronik-demo-"); err != nil {
-		return fmt.Errorf("cannot make a temporary directory: %w; TMPDIR names another place for it", err)
+		return fmt.Errorf("cannot create a temporary directory: %w; set TMPDIR to another location", err)
 	}
 	// Without a reader of the output (demo | head) the demo ends, and cleans up: asking for SIGPIPE
 	// makes a write fail where it would end the process.
@@ -88,7 +88,7 @@ func (d *scenario) run(ctx context.Context, keep bool) (err error) {
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
 	defer signal.Stop(broken)
-	limited, cancel := context.WithTimeoutCause(ctx, timeLimit, fmt.Errorf("it took longer than %v", timeLimit))
+	limited, cancel := context.WithTimeoutCause(ctx, timeLimit, fmt.Errorf("timed out after %v", timeLimit))
 	defer cancel()
 	err = d.steps(limited)
 	if err == nil && keep {
@@ -101,14 +101,14 @@ func (d *scenario) run(ctx context.Context, keep bool) (err error) {
 	switch {
 	case ctx.Err() != nil && !(keep && err == nil):
 		_ = os.RemoveAll(d.dir)
-		return errors.New("interrupted; the nodes are stopped and their data is removed")
+		return errors.New("interrupted; stopped the nodes and removed their data")
 	case err != nil:
 		if cause := context.Cause(limited); cause != nil && errors.Is(err, limited.Err()) {
 			err = cause
 		}
 		d.text("")
 		d.text("FAIL after %s: %v", d.elapsed(), err)
-		d.text("data and logs of the nodes are left in %s", d.dir)
+		d.text("the data and logs of the nodes remain in %s", d.dir)
 		return command.ErrReported
 	}
 	_ = os.RemoveAll(d.dir)
@@ -185,7 +185,7 @@ func (d *scenario) start(ctx context.Context) error {
 	d.nodes = newNodes(d.binary, d.dir, ports, d.env.Environ)
 	d.say("three nodes of chronik-server %s in %s", d.env.Version, d.dir)
 	if !usual {
-		d.say("some of the usual ports are taken: others are used")
+		d.say("some default ports are in use; using other ports")
 	}
 	began := time.Now()
 	for _, n := range d.nodes {
@@ -238,7 +238,7 @@ func (d *scenario) prepare(ctx context.Context) error {
 
 // watch lets writer and readers run until both have got going.
 func (d *scenario) watch(ctx context.Context) error {
-	d.say("a writer (acks=all, idempotent) and a consumer group of two are at work")
+	d.say("started a producer (acks=all, idempotent) and a consumer group with two members")
 	for {
 		acked, read := d.load.counts()
 		if acked >= 8000 && read >= 4000 {
@@ -288,7 +288,7 @@ func (d *scenario) quorum(ctx context.Context, not int32) (leader, term int32, e
 			}
 		}
 		if err := d.wait(ctx, 5*time.Millisecond); err != nil {
-			return 0, 0, fmt.Errorf("no node names a Raft leader: %w", err)
+			return 0, 0, fmt.Errorf("no node reports a Raft leader: %w", err)
 		}
 	}
 }
@@ -310,7 +310,7 @@ func (d *scenario) killLeader(ctx context.Context) (*node, error) {
 		return nil, err
 	}
 	if nextTerm <= term {
-		return nil, fmt.Errorf("node %d leads in term %d, which is not above the dead leader's %d", next, nextTerm, term)
+		return nil, fmt.Errorf("node %d leads in term %d, which is not greater than the killed leader's term %d", next, nextTerm, term)
 	}
 	elected := time.Since(killed)
 	d.took("new Raft leader after", elected)
@@ -320,7 +320,7 @@ func (d *scenario) killLeader(ctx context.Context) (*node, error) {
 	}
 	created := time.Since(killed)
 	d.took("first topic created after", created)
-	d.say("a topic was created under it, %d ms after the kill", created.Milliseconds())
+	d.say("created a topic through the new leader, %d ms after the kill", created.Milliseconds())
 	return dead, d.without(ctx, before, commits)
 }
 
@@ -353,7 +353,7 @@ func (d *scenario) createTopic(ctx context.Context, name string) error {
 			refused = err
 		}
 		if err := d.wait(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("cannot create a topic under the new leader (%s): %w", command.KafkaErrorText(refused, ""), err)
+			return fmt.Errorf("cannot create a topic through the new leader (%s): %w", command.KafkaErrorText(refused, ""), err)
 		}
 	}
 }
@@ -362,18 +362,18 @@ func (d *scenario) createTopic(ctx context.Context, name string) error {
 func (d *scenario) without(ctx context.Context, before [partitions]int, commits int64) error {
 	for !d.load.progressed(before) {
 		if err := d.wait(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("not all partitions take records without the dead node: %w", err)
+			return fmt.Errorf("some partitions accept no writes without the killed node: %w", err)
 		}
 	}
 	pause := d.load.longestPause()
 	d.took("longest time without an acknowledged write to a partition", pause)
-	d.say("all %d partitions go on without it; the longest pause of one was %d ms", partitions, pause.Milliseconds())
+	d.say("all %d partitions accept writes again; the longest pause was %d ms", partitions, pause.Milliseconds())
 	for !d.load.readOn(before) || d.load.commits.Load() == commits {
 		if err := d.wait(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("the consumer group does not go on without the dead node: %w", err)
+			return fmt.Errorf("the consumer group stalled without the killed node: %w", err)
 		}
 	}
-	d.say("the consumer group reads and commits on")
+	d.say("the consumer group continues to read and commit")
 	return nil
 }
 
@@ -392,7 +392,7 @@ func (d *scenario) inSync(ctx context.Context) error {
 			}
 		}
 		if err := d.wait(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("the node does not return to the in-sync replicas: %w", err)
+			return fmt.Errorf("the node did not rejoin the ISR: %w", err)
 		}
 	}
 }
@@ -423,12 +423,12 @@ func (d *scenario) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.say("writer stopped: %d records acknowledged", acked)
+	d.say("producer stopped: %d records acknowledged", acked)
 	found, err := readBack(ctx, d.cl, d.addrs(), d.load)
 	if err != nil {
 		return err
 	}
-	d.say("all %d are there, each once, in order, byte for byte (%d records read)", acked, found)
+	d.say("verified all %d: no loss, duplicates, reordering or corruption (%d records read)", acked, found)
 	for {
 		missing := d.load.unreadByGroup()
 		if missing == 0 {
@@ -441,7 +441,7 @@ func (d *scenario) check(ctx context.Context) error {
 	if err := d.load.commit(ctx); err != nil {
 		return err
 	}
-	d.say("the consumer group has read all of them too, and committed")
+	d.say("the consumer group has read and committed all of them")
 	return nil
 }
 
@@ -462,7 +462,7 @@ func (d *scenario) invite(ctx context.Context) {
 	d.text("  %s consume %s -n 5 -b %s", self, topicName, bootstrap)
 	d.text("  %s produce greetings hello world -b %s", self, bootstrap)
 	d.text("")
-	d.text("Ctrl-C stops it and removes its data.")
+	d.text("Ctrl-C stops the cluster and removes its data.")
 	<-ctx.Done()
 }
 
@@ -482,7 +482,7 @@ func (d *scenario) stop(clean bool) error {
 		n.kill()
 	}
 	if clean && failed == nil {
-		d.took("all three stopped in order after", time.Since(began))
+		d.took("all three shut down cleanly after", time.Since(began))
 	}
 	return failed
 }

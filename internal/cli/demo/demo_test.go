@@ -38,7 +38,7 @@ func TestFailsWithANode(t *testing.T) {
 	if err := d.run(t.Context(), false); !errors.Is(err, command.ErrReported) {
 		t.Errorf("it returns %v", err)
 	}
-	for _, want := range []string{"FAIL after ", "node 1 ended by itself (exit status 1)", "data and logs of the nodes are left in " + d.dir} {
+	for _, want := range []string{"FAIL after ", "node 1 exited unexpectedly (exit status 1)", "the data and logs of the nodes remain in " + d.dir} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in:\n%s", want, &out)
 		}

@@ -146,7 +146,7 @@ func (l *load) write(ctx context.Context, p int32) {
 				case err == nil:
 					part.ack(n)
 				case !errors.Is(err, kgo.ErrClientClosed):
-					l.fail(fmt.Errorf("record %d of partition %d was refused: %s", n, p, command.KafkaErrorText(err, "")))
+					l.fail(fmt.Errorf("record %d of partition %d was rejected: %s", n, p, command.KafkaErrorText(err, "")))
 				}
 				<-part.window
 			})
@@ -181,7 +181,7 @@ func (l *load) readGroup(ctx context.Context, r *kgo.Client) {
 		fetches.EachRecord(func(rec *kgo.Record) {
 			n, err := recordNumber(rec)
 			if err != nil {
-				l.fail(fmt.Errorf("the group has read what nobody wrote: %w", err))
+				l.fail(fmt.Errorf("the group read a record that was never produced: %w", err))
 				return
 			}
 			part := &l.parts[rec.Partition]
@@ -297,7 +297,7 @@ func (l *load) finish(ctx context.Context) (int, error) {
 	l.stopWriting()
 	l.writing.Wait()
 	if err := l.writer.Flush(ctx); err != nil {
-		return 0, fmt.Errorf("records on their way are not acknowledged: %w", err)
+		return 0, fmt.Errorf("in-flight records were not acknowledged: %w", err)
 	}
 	acked, _ := l.counts()
 	return acked, l.failure()
@@ -317,7 +317,7 @@ func (l *load) commit(ctx context.Context) error {
 		err = committed.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("the group's offsets cannot be read: %s", command.KafkaErrorText(err, ""))
+		return fmt.Errorf("cannot fetch the group's offsets: %s", command.KafkaErrorText(err, ""))
 	}
 	for i := range l.parts {
 		o, ok := committed.Lookup(topicName, int32(i))
@@ -335,7 +335,7 @@ func readBack(ctx context.Context, cl *kgo.Client, addrs []string, l *load) (int
 		err = ends.Error()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("the ends of the partitions cannot be read: %s", command.KafkaErrorText(err, ""))
+		return 0, fmt.Errorf("cannot list the end offsets: %s", command.KafkaErrorText(err, ""))
 	}
 	t := records.NewProgress(ends)
 	from := map[int32]kgo.Offset{}
@@ -361,10 +361,10 @@ func readBack(ctx context.Context, cl *kgo.Client, addrs []string, l *load) (int
 			t.Advance(r.Topic, r.Partition, r.Offset)
 			n, err := recordNumber(r)
 			if err != nil {
-				return 0, fmt.Errorf("the log holds what nobody wrote: %w", err)
+				return 0, fmt.Errorf("the log contains a record that was never produced: %w", err)
 			}
 			if n != next[r.Partition] {
-				return 0, fmt.Errorf("partition %d holds record %d at offset %d, where record %d belongs: one is lost, doubled or out of order", r.Partition, n, r.Offset, next[r.Partition])
+				return 0, fmt.Errorf("partition %d holds record %d at offset %d, instead of record %d: a record is lost, duplicated or out of order", r.Partition, n, r.Offset, next[r.Partition])
 			}
 			next[r.Partition]++
 			found++

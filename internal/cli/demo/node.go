@@ -48,7 +48,7 @@ func choosePorts() (ports []int, usual bool, err error) {
 		}
 	}
 	if len(ports) < len(want) {
-		return nil, false, errors.New("there are too few free ports on 127.0.0.1")
+		return nil, false, errors.New("not enough free ports on 127.0.0.1")
 	}
 	return ports, false, nil
 }
@@ -120,7 +120,7 @@ func (n *node) start() error {
 		n.mu.Lock()
 		n.cmd = nil
 		if !n.wanted {
-			n.err = fmt.Errorf("node %d ended by itself (%v)", n.id, cmd.ProcessState)
+			n.err = fmt.Errorf("node %d exited unexpectedly (%v)", n.id, cmd.ProcessState)
 		}
 		n.mu.Unlock()
 		close(ended)
@@ -139,7 +139,7 @@ func (n *node) pid() int {
 
 func (n *node) running() bool { return n.pid() != 0 }
 
-// failure returns an error with the last output of the process if that has ended by itself.
+// failure returns an error with the last output of the process if that has exited unexpectedly.
 func (n *node) failure() error {
 	n.mu.Lock()
 	err := n.err
@@ -162,7 +162,7 @@ func (n *node) tail() string {
 
 // waitReady waits until the node can serve.
 func (n *node) waitReady(ctx context.Context) error {
-	reason := "it does not answer"
+	reason := "no response"
 	for {
 		ask, cancel := context.WithTimeout(ctx, time.Second)
 		report, err := command.AdminPort{Addr: n.admin}.Health(ask, "readyz")

@@ -35,7 +35,7 @@ func claim(fsys vfs.FS, dir string) (io.Closer, error) {
 	}
 	lock, err := datadir.Lock(fsys, dir)
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("%s is in use: stop the node whose data this is, and try again", dir)
+		return nil, fmt.Errorf("%s is in use: stop the node and try again", dir)
 	}
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Package offline is the commands that read and repair the files of a node without its help.
+// Package offline implements the commands that inspect and repair the files of a stopped node.
 package offline
 
 import (
@@ -52,11 +52,11 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 	d := &dump{fs: vfs.OS{}, patience: time.Second}
 	cmd := &cobra.Command{
 		Use:   "dump-log PATH...",
-		Short: "Print what stands in the files of a log",
-		Long: "Prints the batches in segment files (*.log), or in all of a partition's directory, and checks every one of them.\n" +
-			"--offsets shows the records of __consumer_offsets as what they mean; --raft reads the metadata log and its snapshots,\n" +
-			"for which the node must be stopped. --verify prints no batches but one line a segment, and holds offsets and indexes against\n" +
-			"them too. The exit code is 1 if something cannot be read, or is not as it should be.",
+		Short: "Print and verify the contents of log files",
+		Long: "Prints and checks the batches in segment files (*.log) or in a partition directory. --offsets decodes the\n" +
+			"records of __consumer_offsets. --raft reads the metadata log and its snapshots; stop the node first. --verify\n" +
+			"prints one line per segment instead of the batches, and also checks offsets and indexes.\n\n" +
+			"The exit code is 1 if any data is unreadable or corrupt.",
 		Example: "  chronik-server dump-log chronik-data/node-1/orders-0 --records\n" +
 			"  chronik-server dump-log chronik-data/node-1/__consumer_offsets-7 --offsets\n" +
 			"  chronik-server dump-log chronik-data/node-1/orders-0 --verify\n" +
@@ -65,18 +65,18 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	command.FormatVar(flags, &d.format)
-	flags.BoolVar(&d.records, "records", false, "the records in the batches too; with --raft, those in entries and snapshots")
-	flags.BoolVar(&d.offsets, "offsets", false, "the records as those of __consumer_offsets")
-	flags.BoolVar(&verify, "verify", false, "check segments and their indexes, and print one line for each")
-	flags.BoolVar(&raft, "raft", false, "the metadata log in a data directory or its __raft_metadata-0")
-	flags.Uint64Var(&from, "from", 0, "begin at this offset or index `n`")
+	flags.BoolVar(&d.records, "records", false, "also print the records of each batch, or with --raft of each entry and snapshot")
+	flags.BoolVar(&d.offsets, "offsets", false, "decode the records of __consumer_offsets")
+	flags.BoolVar(&verify, "verify", false, "verify segments and their indexes, and print one line per segment")
+	flags.BoolVar(&raft, "raft", false, "read the metadata log in a data directory or its __raft_metadata-0")
+	flags.Uint64Var(&from, "from", 0, "start at offset or Raft index `n`")
 	cmd.RunE = func(cmd *cobra.Command, paths []string) error {
 		d.out, d.stopped = g.Out, cmd.Context().Done()
 		if raft && d.offsets {
-			return command.Usagef("--raft and --offsets exclude each other: the metadata log holds no committed offsets")
+			return command.Usagef("--raft and --offsets are mutually exclusive: the metadata log contains no committed offsets")
 		}
 		if verify && (raft || d.records || d.offsets || from > 0) {
-			return command.Usagef("--verify reads whole segments and prints none of their records: leave out --raft, --records, --offsets and --from")
+			return command.Usagef("--verify cannot be combined with --raft, --records, --offsets or --from")
 		}
 		if verify {
 			d.one = func(path string, _ int64) error { return d.verify(path) }
@@ -95,7 +95,7 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 			}
 		}
 		if d.bad > 0 {
-			return fmt.Errorf("%s cannot be read, as shown above", command.Plural(d.bad, "place"))
+			return fmt.Errorf("found %s; see the output above", command.Plural(d.bad, "problem"))
 		}
 		return nil
 	}
@@ -237,7 +237,7 @@ func (d *dump) path(path string, from int64) error {
 		return d.show(item{kind: "empty", fields: []field{{"dir", path}}}) // nothing was ever written to it
 	}
 	if len(segments) == 0 {
-		return fmt.Errorf("there is no segment (*.log) in %s: name a partition's directory, as chronik-data/node-1/orders-0; --raft reads the metadata log", path)
+		return fmt.Errorf("no segment (*.log) in %s; specify a partition directory, such as chronik-data/node-1/orders-0, or use --raft for the metadata log", path)
 	}
 	for i, s := range segments {
 		if next := i + 1; next < len(segments) && baseOffset(segments[next]) <= from {
@@ -343,7 +343,7 @@ func (r *segmentReader) torn(at int64) error {
 	if grows(r.f, r.size, r.patience) {
 		return io.EOF
 	}
-	return fmt.Errorf("the file ends within a batch, %s after its begin: it was cut off, and is repaired at the next start", command.Plural(r.size-at, "byte"))
+	return fmt.Errorf("the file ends %s into a batch; the next start truncates this partial write", command.Plural(r.size-at, "byte"))
 }
 
 // grows waits for a file to become larger than it was; false if it does not within patience.

@@ -134,11 +134,11 @@ func TestDumpDamage(t *testing.T) {
 	bad[len(bad)-1] ^= 1
 	write(t, flipped, bad, two)
 	for path, want := range map[string]string{
-		torn:    "problem at=" + torn + ":" + itoa(len(one)) + ` error="the file ends within a batch, ` + itoa(len(two)-1) + ` bytes after its begin`,
+		torn:    "problem at=" + torn + ":" + itoa(len(one)) + ` error="the file ends ` + itoa(len(two)-1) + ` bytes into a batch`,
 		flipped: "problem at=" + flipped + ":0 error=",
 	} {
 		code, out, log := run("dump-log", path)
-		if code != command.ExitFailed || !strings.Contains(out, want) || !strings.Contains(log, "1 place cannot be read, as shown above") {
+		if code != command.ExitFailed || !strings.Contains(out, want) || !strings.Contains(log, "found 1 problem; see the output above") {
 			t.Errorf("exit code %d, %s%s; want %s", code, out, log, want)
 		}
 	}
@@ -149,7 +149,7 @@ func TestDumpDamage(t *testing.T) {
 	write(t, filepath.Join("new-0", "partition.metadata"))
 	golden(t, 0, "empty dir=new-0\n", "dump-log", "new-0")
 	write(t, filepath.Join("empty-0", "leader-epoch-checkpoint"))
-	for path, want := range map[string]string{"nowhere": "cannot read nowhere", "empty-0": "there is no segment (*.log) in empty-0"} {
+	for path, want := range map[string]string{"nowhere": "cannot read nowhere", "empty-0": "no segment (*.log) in empty-0"} {
 		if code, _, log := run("dump-log", path); code != command.ExitFailed || !strings.Contains(log, want) {
 			t.Errorf("%s: exit code %d, %s", path, code, log)
 		}
@@ -233,7 +233,7 @@ func TestDumpMetadataLog(t *testing.T) {
 	}
 	if !testing.Short() { // bolt waits a second for its lock
 		code, _, log := run("dump-log", "node-1", "--raft")
-		if code != command.ExitFailed || !strings.Contains(log, "stop the node whose data this is") {
+		if code != command.ExitFailed || !strings.Contains(log, "stop the node and try again") {
 			t.Errorf("while the node runs: exit code %d, %s", code, log)
 		}
 	}
@@ -282,22 +282,22 @@ func TestDumpVerify(t *testing.T) {
 		data [][]byte
 		want string
 	}{
-		"position":   {"00000000000000000000.index", [][]byte{entry(2, 7)}, "no batch begins at 7, where offset 2 should be"},
-		"offset":     {"00000000000000000000.index", [][]byte{entry(1, uint32(len(one)))}, "begins with offset 2, behind 1"},
-		"order":      {"00000000000000000000.index", [][]byte{entry(2, uint32(len(one)), 2, uint32(len(one)))}, "offset 2 at " + itoa(len(one)) + " follows offset 2"},
-		"torn":       {"00000000000000000000.index", [][]byte{entry(2, uint32(len(one))), {1}}, "9 bytes are no whole number of entries of 8"},
-		"time":       {"00000000000000000000.timeindex", [][]byte{entry(0, 5, 1)}, "is said to be the youngest up to offset 1, but there is one of 2025-11-24T16:00:00.001Z"},
+		"position":   {"00000000000000000000.index", [][]byte{entry(2, 7)}, "no batch starts at position 7, where the index places offset 2"},
+		"offset":     {"00000000000000000000.index", [][]byte{entry(1, uint32(len(one)))}, "starts at offset 2, after the indexed offset 1"},
+		"order":      {"00000000000000000000.index", [][]byte{entry(2, uint32(len(one)), 2, uint32(len(one)))}, "offset 2 at position " + itoa(len(one)) + " follows offset 2"},
+		"torn":       {"00000000000000000000.index", [][]byte{entry(2, uint32(len(one))), {1}}, "the size of 9 bytes is not a multiple of the entry size 8"},
+		"time":       {"00000000000000000000.timeindex", [][]byte{entry(0, 5, 1)}, "as the latest timestamp up to offset 1, but the log contains 2025-11-24T16:00:00.001Z"},
 		"time order": {"00000000000000000000.timeindex", [][]byte{entry(uint32(ts2>>32), uint32(ts2&0xffffffff), 2, 0, 5, 2)}, "follows 2025-11-24T16:00:00.002Z at offset 2"},
-		"segments":   {"00000000000000000002.log", [][]byte{two}, "it is named after offset 2, but the segment before it ends with 2"},
+		"segments":   {"00000000000000000002.log", [][]byte{two}, "the base offset in the file name is 2, but the previous segment ends at offset 2"},
 		"flipped":    {"00000000000000000000.log", [][]byte{one[:len(one)-1], {one[len(one)-1] ^ 1}}, "problem at="},
-		"backwards":  {"00000000000000000000.log", [][]byte{one, one}, "the batch begins with offset 0, but what stands before it ends with 1"},
+		"backwards":  {"00000000000000000000.log", [][]byte{one, one}, "the batch starts at offset 0, but the preceding data ends at offset 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "orders-0")
 			write(t, filepath.Join(dir, "00000000000000000000.log"), one, two)
 			write(t, filepath.Join(dir, c.file), c.data...)
 			code, out, log := run("dump-log", dir, "--verify")
-			if code != command.ExitFailed || !strings.Contains(out, c.want) || !strings.Contains(out, "state=damaged") || !strings.Contains(log, "cannot be read, as shown above") {
+			if code != command.ExitFailed || !strings.Contains(out, c.want) || !strings.Contains(out, "state=damaged") || !strings.Contains(log, "see the output above") {
 				t.Errorf("exit code %d, %s%s; want %s", code, out, log, c.want)
 			}
 		})

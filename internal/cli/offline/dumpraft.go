@@ -29,7 +29,7 @@ func (d *dump) raft(path string, from uint64) error {
 	}
 	r, err := raftstore.OpenReader(d.fs, dir)
 	if errors.Is(err, raftstore.ErrLocked) {
-		return fmt.Errorf("%w: stop the node whose data this is, and try again", err)
+		return fmt.Errorf("%w: stop the node and try again", err)
 	}
 	if err != nil {
 		return err

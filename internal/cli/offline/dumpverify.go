@@ -89,7 +89,7 @@ func (d *dump) verifyBatches(path string, r segmentReader) error {
 	if base := baseOffset(path); base > v.next {
 		v.next = base
 	} else if base >= 0 && base < v.next {
-		if err := d.problem(path, fmt.Errorf("it is named after offset %d, but the segment before it ends with %d", base, v.next-1)); err != nil {
+		if err := d.problem(path, fmt.Errorf("the base offset in the file name is %d, but the previous segment ends at offset %d", base, v.next-1)); err != nil {
 			return err
 		}
 	}
@@ -109,7 +109,7 @@ func (d *dump) verifyBatches(path string, r segmentReader) error {
 			err = b.Walk(dumpLimit, nil) // a batch is only whole if its records are
 		}
 		if err == nil && b.BaseOffset() < v.next {
-			err = fmt.Errorf("the batch begins with offset %d, but what stands before it ends with %d", b.BaseOffset(), v.next-1)
+			err = fmt.Errorf("the batch starts at offset %d, but the preceding data ends at offset %d", b.BaseOffset(), v.next-1)
 		}
 		if err != nil {
 			if err := d.problem(where, err); err != nil {
@@ -157,7 +157,7 @@ func (d *dump) readIndex(path string, entry int) (indexFile, error) {
 // verifyIndex holds every entry of an index against the batches.
 func (d *dump) verifyIndex(x indexFile, check func(entry []byte) error) error {
 	if len(x.data)%x.entry != 0 {
-		if err := d.problem(x.path, fmt.Errorf("%s are no whole number of entries of %d", command.Plural(len(x.data), "byte"), x.entry)); err != nil {
+		if err := d.problem(x.path, fmt.Errorf("the size of %s is not a multiple of the entry size %d", command.Plural(len(x.data), "byte"), x.entry)); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (v *verification) offsetEntry(base int64) func([]byte) error {
 		offset := base + int64(binary.BigEndian.Uint32(entry))
 		at := int64(binary.BigEndian.Uint32(entry[4:]))
 		if offset <= lastOffset || at <= lastAt {
-			return fmt.Errorf("offset %d at %d follows offset %d at %d", offset, at, lastOffset, lastAt)
+			return fmt.Errorf("offset %d at position %d follows offset %d at position %d", offset, at, lastOffset, lastAt)
 		}
 		lastOffset, lastAt = offset, at
 		for i < len(v.batches) && v.batches[i].at < at {
@@ -187,9 +187,9 @@ func (v *verification) offsetEntry(base int64) func([]byte) error {
 		}
 		switch {
 		case i == len(v.batches) || v.batches[i].at != at:
-			return fmt.Errorf("no batch begins at %d, where offset %d should be", at, offset)
+			return fmt.Errorf("no batch starts at position %d, where the index places offset %d", at, offset)
 		case offset < v.batches[i].base:
-			return fmt.Errorf("the batch at %d begins with offset %d, behind %d", at, v.batches[i].base, offset)
+			return fmt.Errorf("the batch at position %d starts at offset %d, after the indexed offset %d", at, v.batches[i].base, offset)
 		}
 		return nil
 	}
@@ -211,7 +211,7 @@ func (v *verification) timeEntry(base int64) func([]byte) error {
 			i++
 		}
 		if youngest > at {
-			return fmt.Errorf("%s is said to be the youngest up to offset %d, but there is one of %s", timeText(at), offset, timeText(youngest))
+			return fmt.Errorf("the index has %s as the latest timestamp up to offset %d, but the log contains %s", timeText(at), offset, timeText(youngest))
 		}
 		return nil
 	}

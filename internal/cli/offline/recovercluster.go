@@ -25,23 +25,24 @@ func RecoverClusterCommand(g *command.Globals) *cobra.Command {
 	d := &dump{}
 	cmd := &cobra.Command{
 		Use:   "recover-cluster DATA-DIR",
-		Short: "Let one node go on alone when a majority of the voters is lost for good",
-		Long: "Makes a stopped node the only voter of its cluster, so that it serves what it has when it is started again. It is for one case:\n" +
-			"the disks of a majority of the voters are lost for good. All other nodes then come back on empty data directories, with\n" +
-			"--replace-disk. None may ever be started on the disk that it had. No other node may run meanwhile: one that answers is an error,\n" +
-			"and so is one whose name cannot be looked up.\n\n" +
-			"If several nodes are left, stop them all, and compare them with --dry-run. Recover the one with the highest lastTerm, of equals the one\n" +
-			"with the highest lastIndex: it has the newest metadata. inSync counts the partitions of which the node has every record that was\n" +
-			"acknowledged to acks=all, behind those of which it may lack some, absent those of which it has none.",
+		Short: "Recover from permanent loss of the quorum",
+		Long: "Makes a stopped node the only voter of its cluster, so that it serves its data after a restart. Use it only if\n" +
+			"the disks of a majority of the voters are permanently lost. All other nodes must then rejoin with empty data\n" +
+			"directories and --replace-disk; never start one with its old disk. The command fails if another node responds or\n" +
+			"its host name cannot be resolved.\n\n" +
+			"If several nodes survive, stop them all and compare them with --dry-run. Recover the node with the newest\n" +
+			"metadata: the highest lastTerm, and then the highest lastIndex. inSync counts the partitions for which the node\n" +
+			"has every record acknowledged with acks=all, behind those for which it may lack some, and absent those for which\n" +
+			"it has no replica.",
 		Example: "  chronik-server recover-cluster chronik-data/node-1 --dry-run\n" +
 			"  chronik-server recover-cluster chronik-data/node-1",
 		Args:              command.RangeArgs(1, 1, "a data directory"),
 		ValidArgsFunction: completeDirectory,
 	}
 	command.FormatVar(cmd.Flags(), &d.format)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what the node has, and change nothing")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&force, "force", false, "go on although something answers at the Raft address of another node, or its name cannot be looked up")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the state of the node without changing it")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&force, "force", false, "continue even if the Raft address of another node responds or cannot be resolved")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d.out = g.Out
 		ask := g.Confirm
@@ -92,19 +93,19 @@ func recoverCluster(
 		return "", err
 	}
 	if s.Alone() {
-		return fmt.Sprintf("node %d is the only voter already: there is nothing to recover, start it", s.Node), nil
+		return fmt.Sprintf("node %d is already the only voter and needs no recovery; start it", s.Node), nil
 	}
 	if nodes := search(ctx, s); len(nodes) > 0 {
-		return "", fmt.Errorf("%s: a cluster that still has a majority would end when it meets this node. If the disks are lost, stop these nodes first; "+
-			"if none of them runs, give --force", strings.Join(nodes, ", "))
+		return "", fmt.Errorf("%s: nodes that still have a quorum would exit on contact with this node. If the disks are lost, stop those nodes first; "+
+			"if none of them is running, use --force", strings.Join(nodes, ", "))
 	}
 	if err := ask(ctx, question(s, c)); err != nil {
 		return "", err
 	}
 	if err := s.Recover(); err != nil {
-		return "", fmt.Errorf("node %d is not recovered: repeat this command before you start it: %w", s.Node, err)
+		return "", fmt.Errorf("the recovery of node %d is incomplete; repeat this command before you start the node: %w", s.Node, err)
 	}
-	return fmt.Sprintf("node %d is the only voter now: start it, and then the others on empty data directories, with --replace-disk", s.Node), nil
+	return fmt.Sprintf("node %d is now the only voter; start it, then start the other nodes with empty data directories and --replace-disk", s.Node), nil
 }
 
 const (
@@ -131,9 +132,9 @@ func running(ctx context.Context, s *cluster.Survivor, names resolver) []string 
 		all.Go(func() {
 			switch runs, err := answers(ctx, b.RaftAddr, names); {
 			case err != nil:
-				found[i] = fmt.Sprintf("node %d may run at %s, which cannot be looked up (%v)", node, b.RaftAddr, err)
+				found[i] = fmt.Sprintf("node %d may be running at %s, which cannot be resolved (%v)", node, b.RaftAddr, err)
 			case runs:
-				found[i] = fmt.Sprintf("node %d runs at %s", node, b.RaftAddr)
+				found[i] = fmt.Sprintf("node %d is running at %s", node, b.RaftAddr)
 			}
 		})
 	}
@@ -191,13 +192,13 @@ func copiesOf(s *cluster.Survivor) (c copies) {
 func question(s *cluster.Survivor, c copies) string {
 	list := func(ids []int32) string { return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ") }
 	var b strings.Builder
-	fmt.Fprintf(&b, "This is only for the case that a majority of the voters is lost for good, of the nodes %s: those that are well end when they meet this one.\n", list(s.Voters))
-	fmt.Fprintf(&b, "Node %d will decide alone about the cluster. Changes of the metadata that only others had are lost", s.Node)
+	fmt.Fprintf(&b, "Continue only if a majority of the voters %s is permanently lost. Healthy nodes exit on contact with the recovered node.\n", list(s.Voters))
+	fmt.Fprintf(&b, "Node %d will be the only voter. Metadata changes that only other nodes had will be lost", s.Node)
 	if n := c.behind + c.absent; n > 0 {
-		fmt.Fprintf(&b, ", and so are records of %s of which this node has an older copy or none", command.Plural(n, "partition"))
+		fmt.Fprintf(&b, ", as will records of %s for which this node has an outdated replica or none", command.Plural(n, "partition"))
 	}
-	fmt.Fprintf(&b, ".\nNever start these nodes again on the disks that they had: %s. They come back on empty ones, with --replace-disk.\n", list(s.Others))
-	b.WriteString("If another node is left that has a higher lastTerm, or the same one and a higher lastIndex, recover that one instead.\n")
+	fmt.Fprintf(&b, ".\nNever restart these nodes with their old disks: %s. They must rejoin with empty disks and --replace-disk.\n", list(s.Others))
+	b.WriteString("If another surviving node has a higher lastTerm, or the same lastTerm and a higher lastIndex, recover that node instead.\n")
 	fmt.Fprintf(&b, "Recover the cluster on node %d?", s.Node)
 	return b.String()
 }

@@ -81,7 +81,7 @@ func TestRecoverCluster(t *testing.T) {
 	}
 	golden(t, 0, "1\n", "recover-cluster", ".", "--dry-run", "--format", "name")
 
-	if code, out, log := run("recover-cluster", ".", "--yes"); code != 0 || out != before || !strings.Contains(log, "node 1 is the only voter now: start it") {
+	if code, out, log := run("recover-cluster", ".", "--yes"); code != 0 || out != before || !strings.Contains(log, "node 1 is now the only voter; start it") {
 		t.Errorf("exit code %d, %s%s", code, out, log)
 	}
 	meta, err := datadir.LoadMeta(vfs.OS{}, ".")
@@ -89,7 +89,7 @@ func TestRecoverCluster(t *testing.T) {
 		t.Fatalf("%+v, %v", meta, err)
 	}
 	code, after, log := run("recover-cluster", ".", "--yes")
-	if want := fmt.Sprintf(`node id=1 cluster=abc generation=%d voters=[1] lastTerm=8 lastIndex=4 lastChange=`, meta.Generation); code != 0 || !strings.HasPrefix(after, want) || !strings.Contains(log, "only voter already") {
+	if want := fmt.Sprintf(`node id=1 cluster=abc generation=%d voters=[1] lastTerm=8 lastIndex=4 lastChange=`, meta.Generation); code != 0 || !strings.HasPrefix(after, want) || !strings.Contains(log, "already the only voter") {
 		t.Errorf("once more: exit code %d, %s%s", code, after, log)
 	}
 
@@ -118,7 +118,7 @@ func TestRecoverClusterBesideOthers(t *testing.T) {
 	leftNode(t, addresses...)
 	ports[0].Close()
 	code, _, log := run("recover-cluster", ".", "--yes")
-	if code == 0 || !strings.Contains(log, "node 3 runs at "+addresses[1]) || strings.Contains(log, "node 2 runs") || !strings.Contains(log, "--force") {
+	if code == 0 || !strings.Contains(log, "node 3 is running at "+addresses[1]) || strings.Contains(log, "node 2 is running") || !strings.Contains(log, "--force") {
 		t.Errorf("exit code %d, %s", code, log)
 	}
 	if meta, err := datadir.LoadMeta(vfs.OS{}, "."); err != nil || meta.Generation != 0 {
@@ -143,7 +143,7 @@ func (n names) LookupNetIP(ctx context.Context, _, host string) ([]netip.Addr, e
 // A node that nobody can ask about may run. One whose name does not exist does not.
 func TestRecoverClusterWithoutAnAnswer(t *testing.T) {
 	leftNode(t, "node-2.example.com:5001", "node-3.example.com:5001")
-	for silent, want := range map[string]string{"": "", "node-3.example.com": "node 3 may run at node-3.example.com:5001, which cannot be looked up (lookup node-3.example.com: i/o timeout): "} {
+	for silent, want := range map[string]string{"": "", "node-3.example.com": "node 3 may be running at node-3.example.com:5001, which cannot be resolved (lookup node-3.example.com: i/o timeout): "} {
 		synctest.Test(t, func(t *testing.T) {
 			search := func(ctx context.Context, s *cluster.Survivor) []string { return running(ctx, s, names{silent}) }
 			asked := errors.New("asked")
@@ -168,7 +168,7 @@ func TestRecoverClusterAsks(t *testing.T) {
 	if !errors.Is(err, refuse) {
 		t.Errorf("a refusal: %v", err)
 	}
-	for _, text := range []string{"of the nodes 1, 2, 3:", "Node 1 will decide alone", "records of 2 partitions", "the disks that they had: 2, 3.", "--replace-disk", "higher lastTerm", "Recover the cluster on node 1?"} {
+	for _, text := range []string{"of the voters 1, 2, 3 ", "Node 1 will be the only voter", "records of 2 partitions", "their old disks: 2, 3.", "--replace-disk", "higher lastTerm", "Recover the cluster on node 1?"} {
 		if !strings.Contains(asked, text) {
 			t.Errorf("the question does not say %q: %s", text, asked)
 		}

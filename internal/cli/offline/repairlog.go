@@ -18,18 +18,19 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 	d := &dump{}
 	cmd := &cobra.Command{
 		Use:   "repair-log DATA-DIR [TOPIC-PARTITION...]",
-		Short: "Show what a damaged log would lose, and cut it off",
-		Long: "Finds the logs that a stopped node has offline because they are damaged, and prints for each up to which offset it is intact,\n" +
-			"what is behind that, and why. Nothing is changed without --accept: then that part is cut off, so that the next start opens\n" +
-			"the log, and kept in files *.cut beside it, which you may delete. New records get the offsets of those cut off: reset groups\n" +
-			"that had read them. Files that a backup has are better restored.",
+		Short: "Inspect and truncate corrupt logs",
+		Long: "Finds the logs of a stopped node that are offline because they are corrupt. For each log it prints the offset up\n" +
+			"to which it is intact, what follows that offset, and the cause. If you have a backup of the files, restore it\n" +
+			"instead.\n\n" +
+			"With --accept it truncates each log so that the next start can open it, and saves the removed data in *.cut\n" +
+			"files, which you may delete. New records reuse the removed offsets, so reset the groups that had consumed them.",
 		Example: "  chronik-server repair-log chronik-data/node-1\n" +
 			"  chronik-server repair-log chronik-data/node-1 orders-0 --accept",
 		Args: command.RangeArgs(1, 0, "a data directory"),
 	}
 	cmd.ValidArgsFunction = completeDirectory
 	command.FormatVar(cmd.Flags(), &d.format)
-	cmd.Flags().BoolVar(&accept, "accept", false, "cut off what is printed, of the partitions named or of all")
+	cmd.Flags().BoolVar(&accept, "accept", false, "truncate the listed logs, or only those of the named partitions")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		d.out = g.Out
 		return repairLogs(d, vfs.OS{}, args[0], args[1:], accept)
@@ -50,7 +51,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(found, func(x *storage.Damage) bool { return x.ID.String() == name }) {
-			return command.NotFoundf("%s is not among the damaged logs of %s", name, dir)
+			return command.NotFoundf("%s is not among the corrupt logs of %s", name, dir)
 		}
 	}
 	shown := 0
@@ -63,7 +64,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 		if accept {
 			kind = "repaired"
 			if err := x.Repair(fsys, dir); err != nil {
-				return fmt.Errorf("%s cannot be repaired: %w", x.ID, err)
+				return fmt.Errorf("cannot repair %s: %w", x.ID, err)
 			}
 		}
 		if err := d.show(item{kind: kind, name: x.ID.String(), fields: []field{
@@ -81,9 +82,9 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	switch {
 	case d.format != "" && d.format != "table":
 	case shown == 0:
-		_, err = fmt.Fprintf(d.out, "no log of %s is known to be damaged\n", dir)
+		_, err = fmt.Fprintf(d.out, "no log of %s is known to be corrupt\n", dir)
 	case !accept:
-		_, err = fmt.Fprintln(d.out, "nothing was changed; with --accept the records from intactUpTo on are cut off, and kept in files *.cut beside the log")
+		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept truncates each log at intactUpTo and saves the removed data in *.cut files")
 	}
 	return err
 }

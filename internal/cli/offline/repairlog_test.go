@@ -51,7 +51,7 @@ func TestRepairLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	orders(t, ".", 3)
-	golden(t, 0, "no log of . is known to be damaged\n", "repair-log", ".")
+	golden(t, 0, "no log of . is known to be corrupt\n", "repair-log", ".")
 
 	path := filepath.Join("orders-0", "00000000000000000000.log")
 	p, err := os.ReadFile(path)
@@ -79,7 +79,7 @@ func TestRepairLog(t *testing.T) {
 	if end, err := orders(t, ".", 0); end != 2 || err != nil {
 		t.Errorf("after the repair the log ends at %d, %v", end, err)
 	}
-	if code, _, log := run("repair-log", ".", "orders-0"); code != command.ExitUnhealthy || !strings.Contains(log, "not among the damaged") {
+	if code, _, log := run("repair-log", ".", "orders-0"); code != command.ExitUnhealthy || !strings.Contains(log, "not among the corrupt") {
 		t.Errorf("a log that is well: exit code %d, %s", code, log)
 	}
 	lock, err := datadir.Lock(vfs.OS{}, ".")

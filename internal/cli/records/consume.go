@@ -60,30 +60,30 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 	var s consuming
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC...",
-		Short: "Read the records of topics",
-		Long: "Reads topics from the start to where they end now, and stops there; --follow waits for what comes after.\n" +
-			"With a group (-g) it reads on from what the group has committed, and commits what it has printed.\n" +
+		Short: "Read records from topics",
+		Long: "Reads topics from the start to their current end offsets and exits; --follow waits for new records.\n" +
+			"With a group (-g) it resumes at the committed offsets and commits the records that it has printed.\n" +
 			kcatHelp + layoutHelp,
 		Example: "  chronik-server consume orders\n" +
 			"  chronik-server consume orders -g billing --follow\n" +
 			"  chronik-server consume orders --offset @-1h -f '%p %o %k=%s %h\\n'\n" +
 			"  chronik-server consume orders --offset @2026-01-02 --until @2026-01-03 -K '\\t'\n" +
 			"  chronik-server consume orders -p 0 --offset -10 --format json",
-		Args: command.RangeArgs(1, 0, "the name of a topic"),
+		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
 	c := &client{command.NewClient(g, cmd)}
 	flags := cmd.Flags()
 	s.offset, s.layout, s.delimiter = "start", `%s\n`, `\n`
 	command.TextVar(flags, &s.group, "group", "g", "group", "read as a member of this consumer group")
-	command.TextVar(flags, &s.offset, "offset", "", "where", "where to begin: start, end, N, -N (the last N), @TIME (milliseconds, a date or -1h)")
-	command.TextVar(flags, &s.until, "until", "", "where", "where to stop: before offset N, before what is not older than @TIME, or at end, which is the default")
-	flags.Int64VarP(&s.number, "number", "n", 0, "stop after that many records; 0: no limit")
+	command.TextVar(flags, &s.offset, "offset", "", "position", "start position: start, end, N, -N (the last N), @TIME (milliseconds, a date or -1h)")
+	command.TextVar(flags, &s.until, "until", "", "position", "stop before offset N, before the first record at or after @TIME, or at end (the default)")
+	flags.Int64VarP(&s.number, "number", "n", 0, "stop after this many records; 0 is unlimited")
 	command.PartitionsVar(flags, &s.partitions)
-	command.TextVar(flags, &s.layout, "layout", "f", "form", "form of a record in the output")
-	command.TextVar(flags, &s.separator, "key-separator", "K", "text", "print the key too, and this between it and the value")
-	command.TextVar(flags, &s.delimiter, "delimiter", "D", "text", "print this after each record")
-	nullVar(flags, &s.null, "NULL", "print this for a key or a value that is null, -Z alone NULL; without it nothing is printed")
-	command.ChoiceVar(flags, &s.encoding, "encoding", "", "how keys and values are printed", encodings...)
+	command.TextVar(flags, &s.layout, "layout", "f", "layout", "output layout of a record")
+	command.TextVar(flags, &s.separator, "key-separator", "K", "text", "print the key, followed by this separator and the value")
+	command.TextVar(flags, &s.delimiter, "delimiter", "D", "text", "print this delimiter after each record")
+	nullVar(flags, &s.null, "NULL", "print this text for a null key or value; -Z alone prints NULL, and the default is nothing")
+	command.ChoiceVar(flags, &s.encoding, "encoding", "", "output encoding of keys and values", encodings...)
 	flags.BoolVar(&s.follow, "follow", false, "wait for new records instead of stopping at the end")
 	s.kcatVars(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
@@ -115,7 +115,7 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 	}
 	if s.offset == "stored" {
 		if s.group == "" {
-			return nil, command.Usagef("--offset stored is what a group has committed: give the group with -g, or another place")
+			return nil, command.Usagef("--offset stored needs a group; add -g, or specify another position")
 		}
 		s.offset = "start" // where nothing is stored
 	}
@@ -123,7 +123,7 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	if s.exit && s.follow {
-		return nil, command.Usagef("-e stops at the end, and --follow waits there: leave out one of them")
+		return nil, command.Usagef("-e and --follow are mutually exclusive")
 	}
 	s.to = command.OffsetSpec{Kind: command.AtEnd}
 	if s.until != "" {
@@ -131,7 +131,7 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 			return nil, err
 		}
 		if s.follow && s.to.Kind != command.AtOffset {
-			return nil, command.Usagef("--follow waits for records that are not there yet, so it goes with --until N alone: leave out one of them")
+			return nil, command.Usagef("--follow can only be combined with --until N, an absolute offset")
 		}
 	}
 	if s.number < 0 {
@@ -152,7 +152,7 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		return opts, nil
 	}
 	if len(s.partitions) > 0 {
-		return nil, command.Usagef("--partitions and --group exclude each other: a group's members share the partitions among themselves")
+		return nil, command.Usagef("--partitions and --group are mutually exclusive: the group assigns the partitions")
 	}
 	return append(opts,
 		kgo.ConsumerGroup(s.group), kgo.DisableAutoCommit(),
@@ -179,7 +179,7 @@ func (s *consuming) form(cmd *cobra.Command) (appendRecord, error) {
 		return form, nil
 	}
 	if given("layout") {
-		return nil, command.Usagef("-f and -K or -D both describe the output: leave out one of them")
+		return nil, command.Usagef("-f cannot be combined with -K or -D")
 	}
 	separator, err := unescape("-K", s.separator)
 	if err != nil {
@@ -237,15 +237,15 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 		return err
 	}
 	ends, err := c.Admin.ListEndOffsets(lookup, s.topics...)
-	if err = c.AllowPartial(err, "tell where its partitions end"); err != nil {
-		return fmt.Errorf("cannot learn where %s ends: %s", strings.Join(s.topics, ", "), c.KafkaErrorText(err, ""))
+	if err = c.AllowPartial(err, "report its end offsets"); err != nil {
+		return fmt.Errorf("cannot list the end offsets of %s: %s", strings.Join(s.topics, ", "), c.KafkaErrorText(err, ""))
 	}
 	if s.begin, err = c.startOffsets(lookup, s, topics, ends); err != nil {
 		return err
 	}
 	defer func() {
 		if n := len(s.unserved); err == nil && n > 0 {
-			err = fmt.Errorf("%s not read, because nobody serves them; 'chronik-server cluster status' tells more", command.Plural(n, "partition"))
+			err = fmt.Errorf("%s not read because no leader is available; check 'chronik-server cluster status'", command.Plural(n, "partition"))
 		}
 	}()
 	if ends, err = c.bounds(lookup, s, ends); err != nil {
@@ -278,7 +278,7 @@ func (c *client) bounds(ctx context.Context, s *consuming, ends kadm.ListedOffse
 	if s.to.Kind == command.AtTime {
 		var err error
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, s.to.N, s.topics...)
-		if err = c.AllowPartial(err, "look up the time"); err != nil {
+		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
 			return nil, err
 		}
 	}
@@ -345,16 +345,16 @@ func (c *client) poll(ctx context.Context, s *consuming) error {
 		case ctx.Err() != nil && s.follow:
 			return nil // a person ended it: that is no failure
 		case ctx.Err() != nil:
-			return errors.New("interrupted before the end")
+			return errors.New("interrupted before completion")
 		case outside > limit && !(s.follow && s.rejoining):
-			return fmt.Errorf("group %s gave this member nothing within %v; 'chronik-server group describe %s' tells who else is in it",
+			return fmt.Errorf("group %s assigned no partitions to this member within %v; 'chronik-server group describe %s' shows the other members",
 				s.group, outside.Round(time.Second), s.group)
 		}
 		if until := c.ThrottledUntil(); until.After(progress) {
 			progress = until
 		}
 		if !s.follow && s.remaining != 0 && !s.progress.AtEnd() && time.Since(progress) > limit {
-			return fmt.Errorf("nothing came for %v, before the end of %s; 'chronik-server cluster status' tells whether it can be read",
+			return fmt.Errorf("received no records for %v before reaching the end of %s; check 'chronik-server cluster status'",
 				time.Since(progress).Round(time.Second), s.progress.Waiting())
 		}
 	}
@@ -385,7 +385,7 @@ func (c *client) rejoins(s *consuming, err error) bool {
 		return false
 	}
 	if !s.rejoining {
-		c.Notef("chronik-server: lost touch with group %s: %s; joining it again, what was not committed is printed again", s.group, c.KafkaErrorText(err, ""))
+		c.Notef("chronik-server: lost membership in group %s: %s; rejoining, so uncommitted records are printed again", s.group, c.KafkaErrorText(err, ""))
 	}
 	s.rejoining = true
 	return true
@@ -437,14 +437,14 @@ func (c *client) commit(ctx context.Context, group string, offsets map[string]ma
 // startOffsets returns where each partition is begun without a group.
 func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) (map[string]map[int32]int64, error) {
 	starts, err := c.Admin.ListStartOffsets(ctx, s.topics...)
-	if err = c.AllowPartial(err, "tell where its partitions begin"); err != nil {
+	if err = c.AllowPartial(err, "report its start offsets"); err != nil {
 		return nil, err
 	}
 	s.start = starts
 	var timed kadm.ListedOffsets
 	if s.from.Kind == command.AtTime {
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, s.from.N, s.topics...)
-		if err = c.AllowPartial(err, "look up the time"); err != nil {
+		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
 			return nil, err
 		}
 	}
@@ -453,7 +453,7 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 	for _, topic := range s.topics {
 		for _, p := range s.partitions {
 			if _, ok := topics[topic].Partitions[p]; !ok {
-				return nil, command.NotFoundf("topic %s has no partition %d: it has %s", topic, p, command.Plural(len(topics[topic].Partitions), "partition"))
+				return nil, command.NotFoundf("topic %s has no partition %d; it has %s", topic, p, command.Plural(len(topics[topic].Partitions), "partition"))
 			}
 		}
 		begin[topic] = map[int32]int64{}

@@ -96,7 +96,7 @@ func (d *Delivery) Watch(ctx context.Context, done <-chan struct{}, giveUp func(
 func (d *Delivery) Failure(c *command.Client, topic string, err error, size int) error {
 	switch {
 	case d.gaveUp.Load():
-		return fmt.Errorf("cannot write to %s: no acknowledgement within %v; 'chronik-server cluster status' tells whether a node is missing", topic, d.timeout)
+		return fmt.Errorf("cannot write to %s: no acknowledgment within %v; check 'chronik-server cluster status'", topic, d.timeout)
 	case err != nil:
 		return writeError(c, topic, err, size)
 	}

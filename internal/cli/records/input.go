@@ -50,7 +50,7 @@ type limited struct {
 
 func (l *limited) Read(p []byte) (int, error) {
 	if l.read > l.most {
-		return 0, fmt.Errorf("the record goes on after %d bytes, and no request takes one of more than %d", l.read, requestBytes)
+		return 0, fmt.Errorf("the record is longer than %d bytes, and a request is limited to %d", l.read, requestBytes)
 	}
 	n, err := l.in.Read(p)
 	l.read += n
@@ -147,9 +147,9 @@ func (i recordInput) lineByLine(lines *bufio.Reader, r *kgo.RecordReader) nextRe
 				continue
 			}
 			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				err = errors.New("it lacks a part")
+				err = errors.New("a field is missing")
 			}
-			return nil, fmt.Errorf("line %d does not fit the layout %s: %w", n, i.layout, err)
+			return nil, fmt.Errorf("line %d does not match the layout %s: %w", n, i.layout, err)
 		}
 	}
 }
@@ -225,7 +225,7 @@ func (i recordInput) readInputs(env *command.Env, paths []string) (nextRecord, e
 					}
 					file, in = f, f
 				} else if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-					fmt.Fprintln(env.Err, "type a record a line; Ctrl-D ends")
+					fmt.Fprintln(env.Err, "enter one record per line; finish with Ctrl-D")
 				}
 				next, _ = i.reader(in)
 			}

@@ -65,7 +65,7 @@ func TestARecordEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := next(); err == nil || !strings.Contains(err.Error(), "line 1: the record goes on after 2") {
+	if _, err := next(); err == nil || !strings.Contains(err.Error(), "line 1: the record is longer than 2") {
 		t.Errorf("an endless line: %v", err)
 	}
 }
@@ -146,16 +146,16 @@ func TestProduceLeavesBytesAsTheyAre(t *testing.T) {
 
 func TestErrorsInJSONNameTheLine(t *testing.T) {
 	for in, want := range map[string]string{
-		`{"key":"k","payload":"v"}`:   `there is no field "payload": kcat's payload is value; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers`,
-		`{"key":7}`:                   "key is of the type number, and must be text",
-		`{"headers":[{"key":false}]}`: "headers.key is of the type bool, and must be text",
-		`null`:                        `it is of the type null: write an object, as {"key":"k","value":"v"}`,
-		`["a"]`:                       `it is of the type array: write an object, as {"key":"k","value":"v"}`,
+		`{"key":"k","payload":"v"}`:   `unknown field "payload": use value for kcat's payload; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers`,
+		`{"key":7}`:                   "key is a JSON number, but must be a string",
+		`{"headers":[{"key":false}]}`: "headers.key is a JSON bool, but must be a string",
+		`null`:                        `got a JSON null; expected an object, such as {"key":"k","value":"v"}`,
+		`["a"]`:                       `got a JSON array; expected an object, such as {"key":"k","value":"v"}`,
 		`{"key":"k",}`:                "invalid character '}' looking for beginning of object key string",
-		`{"timestamp":"yesterday"}`:   `"yesterday" is no timestamp: write "2026-01-02T03:04:05Z", or milliseconds`,
-		`{"valueBase64":"?"}`:         "a value is not base64",
-		"{\"value\":\"\xc4pfel\"}":    "it is not UTF-8: save the file so, or give the bytes as valueBase64",
-		`{"key":`:                     "the input ends within a record",
+		`{"timestamp":"yesterday"}`:   `invalid timestamp "yesterday"; expected "2026-01-02T03:04:05Z" or milliseconds`,
+		`{"valueBase64":"?"}`:         "a value is not valid base64",
+		"{\"value\":\"\xc4pfel\"}":    "the input is not valid UTF-8; convert it, or use valueBase64 for binary data",
+		`{"key":`:                     "the input ends in the middle of a record",
 	} {
 		records, err := readAll(t, recordInput{json: true}, "{\"value\":\n\"first\"}\n\n"+in+"\n")
 		if err == nil || err.Error() != "line 4: "+want {
@@ -204,8 +204,8 @@ func TestLayoutsOfALine(t *testing.T) {
 	}{
 		"k1 a\n\nk2 b\n\n":  {[]string{"k1=a", "k2=b"}, ""},
 		"k1 a\r\n\r\nk2 b":  {[]string{"k1=a", "k2=b"}, ""},
-		"k1 a\nfoo\nk2 b\n": {[]string{"k1=a"}, `line 2 does not fit the layout %k %s\n: it lacks a part`},
-		"k1 a\n\n\nfoo":     {[]string{"k1=a"}, `line 4 does not fit the layout %k %s\n: it lacks a part`},
+		"k1 a\nfoo\nk2 b\n": {[]string{"k1=a"}, `line 2 does not match the layout %k %s\n: a field is missing`},
+		"k1 a\n\n\nfoo":     {[]string{"k1=a"}, `line 4 does not match the layout %k %s\n: a field is missing`},
 		"k1 a b\n c\nk3 \n": {[]string{"k1=a b", "=c", "k3="}, ""},
 	} {
 		got, err := readAll(t, recordInput{layout: `%k %s\n`}, in)

@@ -76,7 +76,7 @@ func (t *timestamp) UnmarshalJSON(b []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is no timestamp: write \"2026-01-02T03:04:05Z\", or milliseconds", b)
+	return fmt.Errorf("invalid timestamp %s; expected \"2026-01-02T03:04:05Z\" or milliseconds", b)
 }
 
 // jsonRecords reads records as consume --format json writes them, one after the other.
@@ -104,7 +104,7 @@ func (r *jsonRecords) next() (*kgo.Record, error) {
 		err = &json.UnmarshalTypeError{Value: "null", Type: reflect.TypeFor[recordJSON]()}
 	}
 	if err == nil && !utf8.Valid(r.text.until(r.d.InputOffset())) {
-		err = errors.New("it is not UTF-8: save the file so, or give the bytes as valueBase64")
+		err = errors.New("the input is not valid UTF-8; convert it, or use valueBase64 for binary data")
 	}
 	if err != nil {
 		var syntax *json.SyntaxError
@@ -136,26 +136,26 @@ func jsonReason(err error) error {
 	text := err.Error()
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("the input ends within a record")
+		return errors.New("the input ends in the middle of a record")
 	case errors.As(err, &base):
-		return errors.New("a value is not base64")
+		return errors.New("a value is not valid base64")
 	case errors.As(err, &wrong) && wrong.Field == "":
-		return fmt.Errorf(`it is of the type %s: write an object, as {"key":"k","value":"v"}`, wrong.Value)
+		return fmt.Errorf(`got a JSON %s; expected an object, such as {"key":"k","value":"v"}`, wrong.Value)
 	case errors.As(err, &wrong):
-		want := map[reflect.Kind]string{reflect.String: "text", reflect.Slice: "a list", reflect.Struct: "an object"}[wrong.Type.Kind()]
+		want := map[reflect.Kind]string{reflect.String: "a string", reflect.Slice: "an array", reflect.Struct: "an object"}[wrong.Type.Kind()]
 		if want == "" {
 			want = "a number"
 		}
-		return fmt.Errorf("%s is of the type %s, and must be %s", wrong.Field, wrong.Value, want)
+		return fmt.Errorf("%s is a JSON %s, but must be %s", wrong.Field, wrong.Value, want)
 	}
 	if _, name, ok := strings.Cut(text, "unknown field "); ok {
-		return fmt.Errorf("there is no field %s%s; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers", name, kcatFields[strings.Trim(name, `"`)])
+		return fmt.Errorf("unknown field %s%s; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers", name, kcatFields[strings.Trim(name, `"`)])
 	}
 	return errors.New(strings.TrimPrefix(text, "json: "))
 }
 
 // kcatFields has the names for fields that kcat -J calls otherwise.
-var kcatFields = map[string]string{"payload": ": kcat's payload is value", "ts": ": kcat's ts is timestamp", "tstype": ": leave it out"}
+var kcatFields = map[string]string{"payload": ": use value for kcat's payload", "ts": ": use timestamp for kcat's ts", "tstype": ": omit it"}
 
 // textBehind is a reader that keeps the text that was read, until it is dropped, and counts its lines.
 type textBehind struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // kcatHelp lists the flags of kcat that consume accepts, for its help.
-const kcatHelp = "kcat's -o is understood as --offset, with s@TIME and e@TIME too, its -c as -n; its -e and -q say what is so anyway.\n\n"
+const kcatHelp = "As in kcat, -o sets the offset (including s@TIME and e@TIME) and -c the count. -e and -q are accepted and have no effect.\n\n"
 
 // nullVar adds -Z. As in kcat it may have no argument; -Z=text gives another text for null.
 func nullVar(flags *pflag.FlagSet, value *string, alone, usage string) {
@@ -25,9 +25,9 @@ const noText = "(empty)"
 // kcatVars adds flags of kcat to consume that mean the same here, or that consume always does. The help does not list them.
 func (s *consuming) kcatVars(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVarP(&s.exit, "exit-at-end", "e", false, "stop at the end, as without it")
-	flags.BoolP("quiet", "q", false, "print nothing but records, as without it")
-	flags.Int64VarP(&s.number, "count", "c", 0, "the same as --number")
+	flags.BoolVarP(&s.exit, "exit-at-end", "e", false, "stop at the end (the default)")
+	flags.BoolP("quiet", "q", false, "print only records (the default)")
+	flags.Int64VarP(&s.number, "count", "c", 0, "alias of --number")
 	for _, name := range []string{"exit-at-end", "quiet", "count"} {
 		_ = flags.MarkHidden(name)
 	}
@@ -50,7 +50,7 @@ func (s *consuming) kcatOffset(cmd *cobra.Command, options *[]string) error {
 			flag, value, where = "until", &s.until, "@"+at
 		}
 		if given[flag] {
-			return command.Usagef("-o %s: --%s is given already: leave out one of them", text, flag)
+			return command.Usagef("-o %s: conflicts with --%s", text, flag)
 		}
 		given[flag], *value = true, where
 	}
@@ -59,18 +59,18 @@ func (s *consuming) kcatOffset(cmd *cobra.Command, options *[]string) error {
 
 // kcatCounterparts has the counterparts of kcat's flags that do not exist here.
 var kcatCounterparts = map[string]string{
-	"C": "write 'chronik-server consume TOPIC'",
-	"F": "write --command-config FILE",
-	"G": "write 'chronik-server consume TOPIC -g GROUP --follow'",
-	"J": "write --format json",
-	"L": "write 'chronik-server topic describe' or 'chronik-server cluster status'",
-	"P": "write 'chronik-server produce TOPIC'",
-	"Q": "write 'chronik-server topic offsets TOPIC --at TIME'",
-	"l": "write -i FILE",
-	"m": "write --timeout 10s",
-	"s": "write -f '%s{hex}', or --encoding",
-	"t": "write the topic as the first argument",
-	"u": "leave it out: records are printed as they come",
+	"C": "use 'chronik-server consume TOPIC'",
+	"F": "use --command-config FILE",
+	"G": "use 'chronik-server consume TOPIC -g GROUP --follow'",
+	"J": "use --format json",
+	"L": "use 'chronik-server topic describe' or 'chronik-server cluster status'",
+	"P": "use 'chronik-server produce TOPIC'",
+	"Q": "use 'chronik-server topic offsets TOPIC --at TIME'",
+	"l": "use -i FILE",
+	"m": "use --timeout 10s",
+	"s": "use -f '%s{hex}', or --encoding",
+	"t": "pass the topic as the first argument",
+	"u": "omit it: output is unbuffered",
 }
 
 // KcatCounterpart returns the counterpart of a flag that a command does not have, "" if it is not one of kcat's.

@@ -14,10 +14,11 @@ import (
 )
 
 // layoutHelp describes -f of consume: the verbs of kcat's -f, and those in braces of kgo.NewRecordFormatter.
-const layoutHelp = "A layout (-f) prints other forms than the value and a line feed, with what kcat has for it: %t topic, %p partition, %o offset,\n" +
-	"%k key, %s value, %K and %S their lengths (-1 for null), %R the value's length as 4 bytes, %T timestamp in milliseconds,\n" +
-	"%h headers as name=value,...; and also %v for %s, %H number of headers, %h{%k: %v } headers one by one, %e leader epoch,\n" +
-	"%T{strftime[%F %T]} times, %s{hex} %k{base64} encoded bytes, %% \\n \\r \\t \\xNN characters."
+const layoutHelp = "By default each value is printed on its own line. A layout (-f) accepts kcat's tokens: %t topic, %p partition,\n" +
+	"%o offset, %k key, %s value, %K and %S their lengths (-1 for null), %R the value's length as 4 bytes, %T\n" +
+	"timestamp in milliseconds, %h headers as name=value,... It also accepts %v for %s, %H number of headers,\n" +
+	"%h{%k: %v } each header, %e leader epoch, %T{strftime[%F %T]} formatted time, %s{hex} and %k{base64} encoded\n" +
+	"bytes, and the escapes %% \\n \\r \\t \\xNN."
 
 // appendRecord writes a part of a record, or all of it.
 type appendRecord func(b []byte, r *kgo.Record) []byte
@@ -54,7 +55,7 @@ func (s shape) parse(text []byte) ([]byte, error) {
 		p, err = base64.StdEncoding.AppendDecode([]byte{}, text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%.40q is not %s", text, s.encoding)
+		return nil, fmt.Errorf("%.40q is not valid %s", text, s.encoding)
 	}
 	return p, nil
 }
@@ -206,7 +207,7 @@ func unescape(flag, text string) (string, error) {
 	}
 	s, err := strconv.Unquote(`"` + strings.ReplaceAll(text, `"`, `\"`) + `"`)
 	if err != nil {
-		return "", command.Usagef(`%s %s: is not a text with escapes: write \n, \t, \\ or \xNN`, flag, text)
+		return "", command.Usagef(`%s %s: invalid escape sequence; use \n, \t, \\ or \xNN`, flag, text)
 	}
 	return s, nil
 }

@@ -45,39 +45,40 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 	var p producing
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [VALUE...]",
-		Short: "Write records to a topic: the arguments, or the lines of files or of standard input",
-		Long: "Writes records to a topic: one for each argument after the topic, or, without any, one for each line of the inputs.\n" +
-			"It ends when the cluster has acknowledged all of them, and says where they are.\n\n" +
-			"Lines are text, whatever system saved it: a byte order mark and the carriage returns of Windows are no part of a record, and\n" +
-			"UTF-16 with such a mark becomes UTF-8. -D '\\n' keeps carriage returns. What must pass byte for byte goes through --whole, a layout\n" +
-			"with lengths (%V), or --encoding. In an input without line feeds, a carriage return ends a line.\n\n" +
-			"A layout (-f) reads other forms than lines: %k key, %s value, %p partition (unless -p is given), %T timestamp, %H number of headers,\n" +
-			"which stands before %h{%k=%v } headers, %K and %V the lengths of key and value, %t a topic, which is passed over, \\n \\t \\xNN characters.",
+		Short: "Write records to a topic from arguments, files or standard input",
+		Long: "Writes one record for each argument after the topic. Without such arguments it writes one record for each input\n" +
+			"line. It exits when the cluster has acknowledged all records, and prints their offsets.\n\n" +
+			"Input lines are treated as text: a byte order mark and Windows carriage returns are removed, and UTF-16 with a\n" +
+			"byte order mark is converted to UTF-8. -D '\\n' keeps carriage returns. For binary data, use --whole,\n" +
+			"--encoding, or a layout with lengths (%V). In an input without line feeds, a carriage return ends a line.\n\n" +
+			"A layout (-f) describes other input formats: %k key, %s value, %p partition (unless -p is set), %T timestamp, %H\n" +
+			"number of headers (must precede the headers), %h{%k=%v } headers, %K and %V the lengths of key and value, %t\n" +
+			"topic (ignored), and the escapes \\n \\t \\xNN.",
 		Example: "  chronik-server produce orders hello world\n" +
 			"  printf 'k1:one\\nk2:two\\n' | chronik-server produce orders -K :\n" +
 			"  chronik-server produce orders -z zstd --input lines.txt\n" +
 			"  chronik-server produce orders -k k1 --tombstone\n" +
 			"  chronik-server consume orders --format json | chronik-server produce copy --json",
-		Args: command.RangeArgs(1, 0, "the name of a topic"),
+		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
 	c := &client{command.NewClient(g, cmd)}
 	flags := cmd.Flags()
-	command.TextVar(flags, &p.key, "key", "k", "key", "key of the records that have none of their own")
+	command.TextVar(flags, &p.key, "key", "k", "key", "key for records that have none")
 	p.delimiter = `\n`
-	command.TextVar(flags, &p.separator, "key-separator", "K", "text", "what stands between key and value in a line; one without it has no key")
-	command.TextVar(flags, &p.delimiter, "delimiter", "D", "text", "what ends a record in the input")
-	command.TextVar(flags, &p.layout, "layout", "f", "form", `form of the input, as "%k %s\n"`)
-	flags.BoolVar(&p.json, "json", false, "the input is JSON, as consume --format json prints it")
-	flags.BoolVar(&p.whole, "whole", false, "each input is one record")
-	flags.StringArrayVarP(&p.inputs, "input", "i", nil, "read this `file`, - is standard input; may be given again")
-	nullVar(flags, &p.null, noText, "a key or value that is exactly this text is null, with -Z alone an empty one; -Z=NULL reads what consume -Z prints")
-	flags.BoolVar(&p.tombstone, "tombstone", false, "write one record without a value, which deletes the key in a compacted topic")
-	command.ChoiceVar(flags, &p.encoding, "encoding", "", "how keys and values are written in the input", encodings...)
-	flags.StringArrayVarP(&p.headers, "header", "H", nil, "header of all records, as `key=value`; may be given again")
-	flags.Int32VarP(&p.partition, "partition", "p", -1, "`number` of the partition of all records; -1: by key, or spread")
-	command.ChoiceVar(flags, &p.codec, "compression", "z", "compression of the records", "none", "gzip", "snappy", "lz4", "zstd")
-	command.ChoiceVar(flags, &p.acks, "acks", "", "whose acknowledgement to wait for", "all", "1", "0")
-	flags.BoolVarP(&p.quiet, "quiet", "q", false, "do not say where the records are")
+	command.TextVar(flags, &p.separator, "key-separator", "K", "text", "separator between key and value; a line without it has no key")
+	command.TextVar(flags, &p.delimiter, "delimiter", "D", "text", "record delimiter in the input")
+	command.TextVar(flags, &p.layout, "layout", "f", "layout", `input layout, such as "%k %s\n"`)
+	flags.BoolVar(&p.json, "json", false, "read JSON records, as printed by consume --format json")
+	flags.BoolVar(&p.whole, "whole", false, "write each input as a single record")
+	flags.StringArrayVarP(&p.inputs, "input", "i", nil, "read this `file`; - is standard input; repeatable")
+	nullVar(flags, &p.null, noText, "treat a key or value equal to this text as null; -Z alone matches empty text, and -Z=NULL the output of consume -Z")
+	flags.BoolVar(&p.tombstone, "tombstone", false, "write one tombstone, which deletes the key from a compacted topic")
+	command.ChoiceVar(flags, &p.encoding, "encoding", "", "input encoding of keys and values", encodings...)
+	flags.StringArrayVarP(&p.headers, "header", "H", nil, "header for all records, as `key=value`; repeatable")
+	flags.Int32VarP(&p.partition, "partition", "p", -1, "partition `number` for all records; -1 partitions by key, or spreads records without a key")
+	command.ChoiceVar(flags, &p.codec, "compression", "z", "compression codec", "none", "gzip", "snappy", "lz4", "zstd")
+	command.ChoiceVar(flags, &p.acks, "acks", "", "acknowledgments to wait for", "all", "1", "0")
+	flags.BoolVarP(&p.quiet, "quiet", "q", false, "do not print the offsets")
 	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		p.hasKey = cmd.Flags().Changed("key")
@@ -175,7 +176,7 @@ func (p *producing) options(timeout time.Duration) ([]kgo.Opt, error) {
 	if p.partition >= 0 || p.placed() {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	} else if p.partition != -1 {
-		return nil, command.Usagef("--partition %d: must be a partition's number, or -1", p.partition)
+		return nil, command.Usagef("--partition %d: must be a partition number or -1", p.partition)
 	}
 	return opts, nil
 }
@@ -185,7 +186,7 @@ func (p *producing) recordHeaders() ([]kgo.RecordHeader, error) {
 	for _, h := range p.headers {
 		key, value, ok := strings.Cut(h, "=")
 		if !ok {
-			return nil, command.Usagef("-H %s: write key=value, as in -H source=shop", h)
+			return nil, command.Usagef("-H %s: expected key=value, such as -H source=shop", h)
 		}
 		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}
@@ -204,17 +205,17 @@ func (p *producing) source(cmd *cobra.Command, env *command.Env, values []string
 	encoded := cmd.Flags().Changed("null") || cmd.Flags().Changed("encoding")
 	switch {
 	case len(forms) > 1:
-		return nil, command.Usagef("%s exclude each other: give one of them", strings.Join(forms, " and "))
+		return nil, command.Usagef("%s are mutually exclusive", strings.Join(forms, " and "))
 	case len(forms) == 1 && lines:
-		return nil, command.Usagef("-K and -D describe lines, and %s is another form of the input: leave out one of them", forms[0])
+		return nil, command.Usagef("-K and -D cannot be combined with %s", forms[0])
 	case (p.layout != "" || p.json) && encoded:
-		return nil, command.Usagef("%s has its own forms of null and bytes: leave out -Z and --encoding", forms[0])
+		return nil, command.Usagef("%s cannot be combined with -Z or --encoding", forms[0])
 	case len(values) > 0 && (len(forms) > 0 || lines || len(p.inputs) > 0):
-		return nil, command.Usagef("values are given as arguments, and flags that describe another input: leave out one of them")
+		return nil, command.Usagef("values in arguments cannot be combined with flags that describe another input")
 	case p.tombstone && !p.hasKey:
-		return nil, command.Usagef("--tombstone needs the key it deletes: give -k")
+		return nil, command.Usagef("--tombstone needs a key; set it with -k")
 	case p.tombstone && len(p.inputs) > 0:
-		return nil, command.Usagef("--tombstone writes one record without a value, and --input names values: leave out one of them")
+		return nil, command.Usagef("--tombstone and --input are mutually exclusive")
 	case p.tombstone:
 		return each(1, func(int) (*kgo.Record, error) { return &kgo.Record{}, nil }), nil
 	case len(values) > 0:
@@ -229,7 +230,7 @@ func (p *producing) source(cmd *cobra.Command, env *command.Env, values []string
 	}
 	p.exact = cmd.Flags().Changed("delimiter")
 	if p.delimiter == "" {
-		return nil, command.Usagef("-D: is empty: give what ends a record, or --whole for an input that is one record")
+		return nil, command.Usagef("-D is empty; specify a delimiter, or use --whole to write each input as one record")
 	}
 	return p.readInputs(env, p.inputs)
 }
@@ -354,13 +355,13 @@ func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *se
 		}
 	}
 	if doubts > 0 {
-		c.Notef("chronik-server: %s behind those that are acknowledged may be in the topic, or not", command.Plural(doubts, "record"))
+		c.Notef("chronik-server: %s after the acknowledged ones may or may not have been written", command.Plural(doubts, "record"))
 	}
 	switch {
 	case c.Context().Err() != nil:
-		return errors.New("interrupted; what is acknowledged is written")
+		return errors.New("interrupted; the acknowledged records were written")
 	case errors.Is(failed, kerr.UnknownTopicOrPartition):
-		return command.NotFoundf("there is no topic %q, and the cluster makes none by itself: 'chronik-server topic create %s' does", topic, topic)
+		return command.NotFoundf("topic %q does not exist, and the cluster does not create it automatically; run 'chronik-server topic create %s'", topic, topic)
 	}
 	if err := d.Failure(c.Client, topic, failed, size); err != nil {
 		return err
@@ -373,9 +374,9 @@ func writeError(c *command.Client, topic string, err error, size int) error {
 	var ke *kerr.Error
 	if errors.Is(err, kerr.MessageTooLarge) {
 		if size > requestBytes-requestRest {
-			return fmt.Errorf("cannot write to %s: a record of %d bytes does not fit a request, which has %d at most: write it in parts", topic, size, requestBytes)
+			return fmt.Errorf("cannot write to %s: a record of %d bytes exceeds the request limit of %d bytes; split it", topic, size, requestBytes)
 		}
-		return fmt.Errorf("cannot write to %s: a batch with a record of %d bytes is larger than the topic takes (%s); 'chronik-server config get max.message.bytes --topic %s' shows the limit, 'chronik-server topic alter %s -c max.message.bytes=N' moves it",
+		return fmt.Errorf("cannot write to %s: a batch with a record of %d bytes exceeds the topic's size limit (%s); 'chronik-server config get max.message.bytes --topic %s' shows the limit, and 'chronik-server topic alter %s -c max.message.bytes=N' changes it",
 			topic, size, kerr.MessageTooLarge.Message, topic, topic)
 	}
 	if errors.As(err, &ke) {

@@ -54,7 +54,7 @@ func TestProduceTellsTheBrokersError(t *testing.T) {
 			if code != command.ExitFailed || !strings.Contains(log.String(), want.Message) {
 				t.Errorf("exit code %d: %s%s", code, &out, &log)
 			}
-			if want == kerr.KafkaStorageError && !strings.Contains(log.String(), "'chronik-server cluster disk' tell more") {
+			if want == kerr.KafkaStorageError && !strings.Contains(log.String(), "check its log and 'chronik-server cluster disk'") {
 				t.Errorf("it does not say what to do: %s", &log)
 			}
 		})
@@ -102,7 +102,7 @@ func TestProduceEndsWithoutABroker(t *testing.T) {
 			} else {
 				lines.Close()
 			}
-			if got := <-code; got != command.ExitFailed || !strings.Contains(log.String(), "behind those that are acknowledged may be in the topic") {
+			if got := <-code; got != command.ExitFailed || !strings.Contains(log.String(), "after the acknowledged ones may or may not have been written") {
 				t.Errorf("exit code %d: %s%s", got, &out, &log)
 			}
 			lines.Close() // the reader of an input ends with it

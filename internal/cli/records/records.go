@@ -1,4 +1,5 @@
-// Package records is the commands that write and read records, with the forms that records have in files, on a terminal, and on kcat's command line.
+// Package records implements the produce and consume commands, their input and output formats, and the flags that
+// they share with kcat.
 package records
 
 import "github.com/chronik-stream/chronik/internal/cli/command"
