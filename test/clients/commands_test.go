@@ -47,7 +47,7 @@ super.users=User:ANONYMOUS
 		{line: "topic list -X sasl.mechanism=SCRAM-SHA-512", as: "alice", want: "no topics"},
 		{line: "topic list", as: "bob", code: 1, want: closed + " rejected the authentication of bob with SCRAM-SHA-256"},
 		{line: "topic list -X sasl.mechanism=PLAIN -X security.protocol=SASL_PLAINTEXT", as: "alice", code: 1, want: closed + " does not enable the SASL mechanism PLAIN; set -X sasl.mechanism=SCRAM-SHA-256 or SCRAM-SHA-512"},
-		{line: "topic list -X security.protocol=SSL", code: 1, want: " speaks no TLS"},
+		{line: "topic list -X security.protocol=SSL", code: 1, want: " does not use TLS"},
 		{line: "topic list -X user=alice -X pass=secret", code: 1, want: " does not use SASL"},
 		{line: "topic list -b " + closed, code: 1, want: closed + " requires authentication"},
 		{line: "topic describe orders", as: "alice", code: 1, want: "acl create --allow alice --operation describe --topic NAME"},

@@ -22,11 +22,11 @@ import (
 // advice is what a refusal names that the level of the cluster causes.
 const advice = "'chronik-server cluster upgrade'"
 
-// TestBeforeTheUpgrade runs this version on a data directory of earlierCommit. Until the cluster has the newest features, users and ACLs are refused with
+// TestBeforeTheUpgrade runs this version on a data directory of 0.1.0. Until the cluster has the newest features, users and ACLs are refused with
 // the advice to get them, and every start names the properties that were ignored and count now: those of the node, of the cluster and of topics.
 func TestBeforeTheUpgrade(t *testing.T) {
 	dir := t.TempDir()
-	if err := unpack(filepath.Join("testdata", "one-killed.tar.gz"), dir); err != nil {
+	if err := unpack(filepath.Join("testdata", v010.version, "one-killed.tar.gz"), dir); err != nil {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -102,7 +102,7 @@ func addUserAndACL(ctx context.Context, t *testing.T, adm *kadm.Client) []string
 	return []string{users["alice"].ErrMessage, acls[0].ErrMessage}
 }
 
-// setIgnoredProperties sets what earlierCommit let clients set to no effect.
+// setIgnoredProperties sets what 0.1.0 let clients set to no effect.
 func setIgnoredProperties(ctx context.Context, t *testing.T, adm *kadm.Client) {
 	t.Helper()
 	brokers, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "leader.replication.throttled.rate", Value: kadm.StringPtr("1000")}})

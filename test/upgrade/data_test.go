@@ -23,32 +23,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-// go test ./test/upgrade -run TestEarlierData -update
-var update = flag.Bool("update", false, "have the earlier version write its data directories anew")
+// go test ./test/upgrade -run TestEarlierData/VERSION -update
+var update = flag.Bool("update", false, "regenerate the data directories with the binary of their release")
 
 // timeMark begins the line of a view that says when it was.
 const timeMark = "at "
 
-// TestEarlierData opens data directories that earlierCommit has left behind: everything that its clients saw is there. Then the cluster is written to,
-// gets the newest features and, with three nodes, three replicas of everything, and each node dies once.
+// fixture is a set of data directories that a release has written.
+type fixture struct {
+	release
+	name     string
+	nodes    int
+	replicas int16
+	secured  bool // it has users and ACLs
+}
+
+// TestEarlierData opens data directories of earlier releases and checks that clients see what they saw then. The
+// cluster then takes writes, gets the newest features and, with three nodes, three replicas, and each node dies once.
 func TestEarlierData(t *testing.T) {
-	for _, d := range []struct {
-		name  string
-		nodes int
-	}{
-		{"one-killed", 1},
-		{"three-stopped", 3},
+	for _, d := range []fixture{
+		{v010, "one-killed", 1, 1, false},
+		{v010, "three-stopped", 3, 1, false},
+		{v020, "one-killed", 1, 1, false},
+		{v020, "three-replicated", 3, 3, true},
 	} {
-		t.Run(d.name, func(t *testing.T) {
-			archive, saw := filepath.Join("testdata", d.name+".tar.gz"), filepath.Join("testdata", d.name+".txt")
+		t.Run(d.version+"/"+d.name, func(t *testing.T) {
+			base := filepath.Join("testdata", d.version, d.name)
+			archive, saw := base+".tar.gz", base+".txt"
 			if *update {
-				writeEarlierData(t, d.nodes, archive, saw)
+				writeEarlierData(t, d, archive, saw)
 			}
 			text, err := os.ReadFile(saw)
 			if err != nil {
@@ -59,14 +69,14 @@ func TestEarlierData(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Test(t, func(t *testing.T) {
-				openEarlierData(t, d.nodes, dir, strings.Split(strings.TrimSpace(string(text)), "\n"))
+				openEarlierData(t, d, dir, strings.Split(strings.TrimSpace(string(text)), "\n"))
 			})
 		})
 	}
 }
 
 // openEarlierData runs this version on data directories, on the day on which they were written: nothing in them has expired.
-func openEarlierData(t *testing.T, nodes int, dir string, saw []string) {
+func openEarlierData(t *testing.T, d fixture, dir string, saw []string) {
 	wrote, err := time.Parse(time.RFC3339, strings.TrimPrefix(saw[0], timeMark))
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +84,12 @@ func openEarlierData(t *testing.T, nodes int, dir string, saw []string) {
 	time.Sleep(time.Until(wrote))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
-	c := testcluster.New(t, testcluster.Options{Nodes: nodes, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond})
+	options := testcluster.Options{Nodes: d.nodes, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond}
+	common := []kgo.Opt{kgo.WithDecompressor(decompressor{})}
+	if d.secured {
+		options.Properties, common = securedProperties, append(common, asAdmin)
+	}
+	c := testcluster.New(t, options)
 	defer c.Close()
 	for i, n := range c.Nodes {
 		if err := n.Load(filepath.Join(dir, fmt.Sprintf("node-%d", i+1))); err != nil {
@@ -89,7 +104,7 @@ func openEarlierData(t *testing.T, nodes int, dir string, saw []string) {
 		}
 	}
 	new := func(opts ...kgo.Opt) *kgo.Client {
-		return c.Client("client", append([]kgo.Opt{kgo.WithDecompressor(decompressor{})}, opts...)...)
+		return c.Client("client", slices.Concat(common, opts)...)
 	}
 	look := func() []string {
 		t.Helper()
@@ -108,6 +123,10 @@ func openEarlierData(t *testing.T, nodes int, dir string, saw []string) {
 	k := new()
 	defer k.Close()
 	adm := kadm.NewClient(k)
+	awaitInSync(ctx, t, adm, int(d.replicas))
+	if d.secured {
+		checkAccess(ctx, t, func(opts ...kgo.Opt) *kgo.Client { return c.Client("client", opts...) })
+	}
 	checkSequences(ctx, t, k)
 	for topic, partitions := range map[string]int32{orders: 3, prices: 1} {
 		for p := range partitions {
@@ -134,7 +153,7 @@ func openEarlierData(t *testing.T, nodes int, dir string, saw []string) {
 		t.Fatal(err, users.Error())
 	}
 	replicas := 1
-	if nodes == 3 {
+	if d.nodes == 3 {
 		replicas = 3
 		replicate(ctx, t, adm)
 		awaitInSync(ctx, t, adm, replicas)
@@ -266,17 +285,20 @@ func awaitInSync(ctx context.Context, t *testing.T, adm *kadm.Client, replicas i
 	}
 }
 
-// writeEarlierData has earlierCommit fill data directories, and writes down what its clients see. One node is killed then, three are stopped.
-func writeEarlierData(t *testing.T, nodes int, archive, saw string) {
+// writeEarlierData has a release fill data directories, and writes down what its clients see. One node is killed then, three are stopped.
+func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*proctest.Patience)
 	defer cancel()
 	args := []string{"-o", "offsets.topic.num.partitions=3", "-o", "log.cleaner.backoff.ms=100", "-o", "log.retention.check.interval.ms=100"}
-	if nodes > 1 { // the metadata lie in a snapshot and in the log after it
+	if d.nodes > 1 { // the metadata lie in a snapshot and in the log after it
 		args = append(args, "-o", "raft.snapshot.threshold=10", "-o", "raft.snapshot.interval.ms=100", "-o", "raft.trailing.logs=5")
 	}
+	if d.secured {
+		args = append(args, "-o", "authorizer.class.name="+config.StandardAuthorizer, "-o", "super.users=User:ANONYMOUS")
+	}
 	dir := t.TempDir()
-	cl := proctest.Run(t, proctest.Config{Bin: earlierBinary(t), Dir: dir, Nodes: nodes, Args: args})
+	cl := proctest.Run(t, proctest.Config{Bin: d.binary(t), Dir: dir, Nodes: d.nodes, Args: args})
 	new := func(opts ...kgo.Opt) *kgo.Client {
 		k, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cl.Bootstrap()...)}, opts...)...)
 		if err != nil {
@@ -284,14 +306,14 @@ func writeEarlierData(t *testing.T, nodes int, archive, saw string) {
 		}
 		return k
 	}
-	member := fill(ctx, t, new)
+	member := fill(ctx, t, new, d)
 	defer member.Close()
 	lines, err := view(ctx, new)
 	if err != nil {
 		t.Fatal(err)
 	}
 	lines = slices.Insert(lines, 0, timeMark+time.Now().UTC().Format(time.RFC3339))
-	if nodes == 1 {
+	if d.nodes == 1 {
 		cl.Kill()
 	} else {
 		for _, n := range cl.Nodes {
@@ -308,7 +330,7 @@ func writeEarlierData(t *testing.T, nodes int, archive, saw string) {
 	}
 }
 
-// pack writes the files of the nodes into an archive, but for locks and logs.
+// pack writes the files of the nodes into an archive, without locks, node logs and the megabytes of zeros in "reserve".
 func pack(dir, archive string) error {
 	f, err := os.Create(archive)
 	if err != nil {
@@ -317,7 +339,7 @@ func pack(dir, archive string) error {
 	z, _ := gzip.NewWriterLevel(f, gzip.BestCompression)
 	w := tar.NewWriter(z)
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || filepath.Dir(path) == dir || d.Name() == ".lock" || d.Name() == ".pid" {
+		if err != nil || d.IsDir() || filepath.Dir(path) == dir || slices.Contains([]string{".lock", ".pid", "reserve"}, d.Name()) {
 			return err
 		}
 		content, err := os.ReadFile(path)

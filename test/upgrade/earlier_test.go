@@ -1,4 +1,4 @@
-// Package upgrade takes nodes and data directories of an earlier version over to this one, and checks that nothing is lost on the way.
+// Package upgrade upgrades nodes and data directories of earlier releases to this version, and checks that nothing is lost.
 package upgrade
 
 import (
@@ -10,23 +10,28 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-// earlierCommit is the version from which clusters are upgraded.
-const earlierCommit = "7361e5c"
+// release is a version from which clusters are upgraded.
+type release struct{ version, commit string }
 
-// earlierBinary returns a chronik-server of earlierCommit, which is built from the history of this clone once.
-func earlierBinary(t *testing.T) string {
+var (
+	v010 = release{"0.1.0", "7361e5c"} // no replication, users or ACLs
+	v020 = release{"0.2.0", "9e9b268"}
+)
+
+// binary returns the release's chronik-server, which is built once from the history of this clone.
+func (r release) binary(t *testing.T) string {
 	t.Helper()
 	top, err := proctest.Top()
 	if err != nil {
 		t.Fatal(err)
 	}
-	bin := filepath.Join(top, "bin", "chronik-server-"+earlierCommit)
+	bin := filepath.Join(top, "bin", "chronik-server-"+r.commit)
 	if _, err := os.Stat(bin); err == nil {
 		return bin
 	}
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "source.tar")
-	run(t, top, "git", "archive", "-o", archive, earlierCommit) // a shallow clone lacks it: git fetch --unshallow
+	run(t, top, "git", "archive", "-o", archive, r.commit) // a shallow clone lacks it: git fetch --unshallow
 	run(t, dir, "tar", "-xf", archive)
 	run(t, dir, "go", "build", "-trimpath", "-o", bin+".new", "./cmd/chronik-server")
 	if err := os.Rename(bin+".new", bin); err != nil {

@@ -26,7 +26,7 @@ const (
 
 // fill gives a cluster everything that must outlive an upgrade. It returns when nothing changes any more, with a member of a group that must be
 // closed after the nodes are down.
-func fill(ctx context.Context, t *testing.T, new clients) *kgo.Client {
+func fill(ctx context.Context, t *testing.T, new clients, d fixture) *kgo.Client {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -41,7 +41,7 @@ func fill(ctx context.Context, t *testing.T, new clients) *kgo.Client {
 	create := func(topic string, partitions int32, config map[string]*string) {
 		t.Helper()
 		config["retention.ms"] = value("-1")
-		_, err := adm.CreateTopic(ctx, partitions, 1, config, topic)
+		_, err := adm.CreateTopic(ctx, partitions, d.replicas, config, topic)
 		check(err)
 	}
 	create(orders, 3, map[string]*string{"segment.ms": value("20000")})
@@ -113,6 +113,9 @@ func fill(ctx context.Context, t *testing.T, new clients) *kgo.Client {
 	}
 	_, err = adm.DeleteGroup(ctx, "gone")
 	check(err)
+	if d.secured {
+		fillAccess(ctx, t, adm)
+	}
 	awaitCompaction(ctx, t, new)
 	return joinBilling(ctx, t, new)
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// TestPropertiesOfTheEarlierVersion compares the properties that are said to have gained an effect with the reference that earlierCommit prints.
+// TestPropertiesOfTheEarlierVersion compares the properties that are said to have gained an effect with the reference that 0.1.0 prints.
 func TestPropertiesOfTheEarlierVersion(t *testing.T) {
-	reference, err := exec.Command(earlierBinary(t), "config", "reference").Output()
+	reference, err := exec.Command(v010.binary(t), "config", "reference").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

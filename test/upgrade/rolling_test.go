@@ -25,36 +25,13 @@ type rolling struct {
 	adm             *kadm.Client
 }
 
-// TestRollingUpgrade does under load what an operator does, mistakes included: three nodes of earlierCommit are upgraded one by one, one of them returns for a
-// while, then the cluster gets the newest features and three replicas of everything, and each node dies once. Nothing that was acknowledged is
-// lost, doubled or reordered.
-func TestRollingUpgrade(t *testing.T) {
-	latest, err := proctest.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &rolling{t: t, earlier: earlierBinary(t), latest: latest}
-	var cancel context.CancelFunc
-	r.ctx, cancel = context.WithTimeout(context.Background(), 15*time.Minute)
-	defer cancel()
-	r.Cluster = proctest.Run(t, proctest.Config{Bin: r.earlier, Nodes: 3})
-	k := r.client(nil)
-	defer k.Close()
-	r.adm = kadm.NewClient(k)
-	if _, err := r.adm.CreateTopic(r.ctx, probed, 1, nil, probes); err != nil {
-		t.Fatal(err)
-	}
+// TestRollingUpgradeFrom010 does what an operator does, mistakes included. Three nodes are upgraded one by one, and one
+// is rolled back for a while. The cluster then gets the newest features and three replicas, and each node dies once.
+func TestRollingUpgradeFrom010(t *testing.T) {
+	underLoad(t, v010, history.Kind{Replicas: 1, Moves: true}, upgradeFrom010)
+}
 
-	w := &history.Workload{Run: "upgrade", Pace: 2 * time.Millisecond, TopicPace: 500 * time.Millisecond, Tails: 1, Members: 2, Kinds: []history.Kind{{Moves: true}}, Clients: r.client}
-	loading, stop := context.WithCancel(r.ctx)
-	defer stop()
-	loaded := make(chan struct{})
-	go func() {
-		defer close(loaded)
-		w.Load(loading)
-	}()
-	r.probe("at first")
-
+func upgradeFrom010(r *rolling) {
 	r.restart(r.Nodes[0], r.latest)
 	r.refused("cluster", "upgrade")
 	r.advised("topic", "alter", "--all", "--replication-factor", "3")
@@ -71,13 +48,67 @@ func TestRollingUpgrade(t *testing.T) {
 
 	r.done("topic", "alter", "--all", "--replication-factor", "3")
 	r.done("partition", "list", "--exit-when-done", "--timeout", "5m")
-	awaitInSync(r.ctx, t, r.adm, 1)
-	for _, n := range r.Nodes {
-		n.Kill9()
-		r.probe("without node " + n.Addr())
-		r.start(n)
-		awaitInSync(r.ctx, t, r.adm, 1)
+	awaitInSync(r.ctx, r.t, r.adm, 1)
+	r.killInTurn()
+}
+
+// TestRollingUpgradeFrom020 upgrades a replicated cluster with users, rolls all of it back, and upgrades it again. In
+// a cluster of mixed versions each node dies once, so that both versions lead and follow.
+func TestRollingUpgradeFrom020(t *testing.T) {
+	underLoad(t, v020, history.Kind{Replicas: 3}, func(r *rolling) {
+		roll := func(bin string, nodes ...*proctest.Node) {
+			for _, n := range nodes {
+				r.restart(n, bin)
+				awaitInSync(r.ctx, t, r.adm, 3)
+				r.probe("after the restart of " + n.Addr())
+			}
+		}
+		r.done("user", "create", "alice")
+		roll(r.latest, r.Nodes[0])
+		r.killInTurn()
+		roll(r.latest, r.Nodes[1])
+		r.done("cluster", "status", "--exit-when-healthy", "--timeout", "1m")
+		r.killInTurn()
+		roll(r.latest, r.Nodes[2])
+		r.done("user", "create", "bob")
+		roll(r.earlier, r.Nodes...)
+		r.done("user", "passwd", "bob")
+		roll(r.latest, r.Nodes...)
+		r.done("cluster", "upgrade")
+		r.done("user", "passwd", "alice")
+		r.killInTurn()
+	})
+}
+
+// underLoad starts three nodes of a release and runs steps while clients use topics of the given kind. It checks that
+// no acknowledged record is lost, duplicated or reordered.
+func underLoad(t *testing.T, from release, kind history.Kind, steps func(*rolling)) {
+	latest, err := proctest.Binary()
+	if err != nil {
+		t.Fatal(err)
 	}
+	r := &rolling{t: t, earlier: from.binary(t), latest: latest}
+	var cancel context.CancelFunc
+	r.ctx, cancel = context.WithTimeout(context.Background(), 8*time.Minute)
+	defer cancel()
+	r.Cluster = proctest.Run(t, proctest.Config{Bin: r.earlier, Nodes: 3})
+	k := r.client(nil)
+	defer k.Close()
+	r.adm = kadm.NewClient(k)
+	if _, err := r.adm.CreateTopic(r.ctx, probed, kind.Replicas, nil, probes); err != nil {
+		t.Fatal(err)
+	}
+
+	w := &history.Workload{Run: "upgrade", Pace: 2 * time.Millisecond, TopicPace: 500 * time.Millisecond, Tails: 1, Members: 2, Kinds: []history.Kind{kind}, Clients: r.client}
+	loading, stop := context.WithCancel(r.ctx)
+	defer stop()
+	loaded := make(chan struct{})
+	go func() {
+		defer close(loaded)
+		w.Load(loading)
+	}()
+	r.probe("at first")
+	steps(r)
 
 	stop()
 	<-loaded
@@ -91,6 +122,17 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	if s.Acked == 0 || s.Commits == 0 || s.Starts == 0 {
 		t.Error("the load has done too little to show anything")
+	}
+}
+
+// killInTurn kills and restarts each node. The other two must accept writes meanwhile.
+func (r *rolling) killInTurn() {
+	r.t.Helper()
+	for _, n := range r.Nodes {
+		n.Kill9()
+		r.probe("without node " + n.Addr())
+		r.start(n)
+		awaitInSync(r.ctx, r.t, r.adm, 1)
 	}
 }
 

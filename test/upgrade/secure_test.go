@@ -16,13 +16,13 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-// TestEarlierNodesBesideTLS: nodes of earlierCommit, whose Raft ports are plaintext, are replaced one by one by nodes that have TLS and do not insist on it.
+// TestEarlierNodesBesideTLS: nodes of 0.1.0, whose Raft ports are plaintext, are replaced one by one by nodes that have TLS and do not insist on it.
 func TestEarlierNodesBesideTLS(t *testing.T) {
 	latest, err := proctest.Binary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rolling{t: t, earlier: earlierBinary(t), latest: latest}
+	r := &rolling{t: t, earlier: v010.binary(t), latest: latest}
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
