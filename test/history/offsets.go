@@ -160,7 +160,7 @@ func (w *Workload) offsetClient(k *kgo.Client, node int32) *offsetClient {
 
 func (w *Workload) offsetPace() time.Duration { return max(w.Pace, 10*time.Millisecond) }
 
-// commitAndPoll commits until ctx ends, and starts a poller for each broker that has been the coordinator.
+// commitAndPoll commits until ctx ends, and starts a poller for each broker that it learns of.
 func (w *Workload) commitAndPoll(ctx context.Context) {
 	k := w.Clients(nil)
 	defer k.Close()
@@ -174,13 +174,17 @@ func (w *Workload) commitAndPoll(ctx context.Context) {
 		if err != nil || found.ErrorCode != 0 {
 			continue
 		}
-		if node := found.NodeID; !polled[node] {
-			polled[node] = true
-			pollers.Go(func() { w.poll(ctx, node) })
+		brokers, _ := kadm.NewClient(k).ListBrokers(ctx) // after an error, the next round adds the others
+		for _, node := range append(brokers.NodeIDs(), found.NodeID) {
+			if !polled[node] {
+				polled[node] = true
+				pollers.Go(func() { w.poll(ctx, node) })
+			}
 		}
 		for c := w.offsetClient(k, found.NodeID); w.commitOnce(ctx, c) == nil; {
 			w.pause(ctx, w.offsetPace())
 		}
+		w.pause(ctx, 10*w.offsetPace()) // the next commit would hide an offset that has gone back
 	}
 }
 

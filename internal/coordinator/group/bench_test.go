@@ -65,10 +65,12 @@ func BenchmarkCommit(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		for _, r := range m.Commit(now, req, func(CommitAnswer) {}).Records {
+			r.Position = coordinator.Inherited + 1
 			if err := m.Apply(r); err != nil {
 				b.Fatal(err)
 			}
 		}
+		m.Committed(coordinator.Inherited + 1)
 	}
 }
 

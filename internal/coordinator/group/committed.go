@@ -45,6 +45,9 @@ func (m *Machine) remember(key Key, r coordinator.Record) {
 		tp := TopicPartition{key.Topic, key.Partition}
 		before, existed := g.offsets[tp]
 		before.TopicPartition = tp
+		if u.offsets == nil { // a member usually commits several partitions at once
+			u.offsets = make([]previousOffset, 0, min(len(g.offsets), 16))
+		}
 		u.offsets = append(u.offsets, previousOffset{before, existed})
 	}
 }
