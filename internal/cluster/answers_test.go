@@ -43,8 +43,8 @@ func TestADeposedLeaderAnswersNothing(t *testing.T) {
 		if err := next.c.member.current.Load().rpc.Campaign(t.Context(), raftrpc.CauseDead, nil); err != nil {
 			t.Fatal(err)
 		}
-		w.within(100*time.Millisecond, "another controller", next.c.queue.isOpen)
-		if _, err := topicID(next.c.decideLocally(t.Context(), createTopic("t"))); err != nil {
+		w.within(100*time.Millisecond, "another controller", func() bool { return next.c.ctl.Image() != nil })
+		if _, err := topicID(next.c.ctl.Decide(t.Context(), createTopic("t"))); err != nil {
 			t.Fatal(err)
 		}
 		if leader.c.member.current.Load().raft.State() != raft.Leader {
@@ -57,7 +57,7 @@ func TestADeposedLeaderAnswersNothing(t *testing.T) {
 		}()
 		go func() { // it would say that there is no such topic
 			remove := &clusterv1.DeleteTopics{Topics: []*clusterv1.DeleteTopics_Topic{{Name: "t"}}}
-			_, err := leader.c.decideLocally(context.Background(), &clusterv1.Command{Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: remove}})
+			_, err := leader.c.ctl.Decide(context.Background(), &clusterv1.Command{Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: remove}})
 			answered <- err
 		}()
 		for range 2 {

@@ -41,14 +41,15 @@ func TestALargeCommandAmongUrgentOnes(t *testing.T) {
 		for k := range 600 {
 			large.Topics = append(large.Topics, &clusterv1.CreateTopics_Topic{Name: fmt.Sprint(k, strings.Repeat("x", 240)), NumPartitions: 1, ReplicationFactor: 1})
 		}
-		before := leader.c.ctl.image().Index()
-		a, err := leader.c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: large}})
+		before := leader.c.ctl.Image().Index()
+		a, err := leader.c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: large}})
 		if err != nil || a.GetCode() != 0 {
 			t.Fatalf("%v, %v", a, err)
 		}
 		if entries := a.GetIndex() - before; entries > 4 {
 			t.Errorf("decided for the entry after %d others", entries-1)
 		}
+		const clientBytes = 128 << 10 // that commands of clients may share in one entry
 		var entry raft.Log
 		if err := leader.c.member.stores.Log.GetLog(a.GetIndex(), &entry); err != nil || len(entry.Data) <= clientBytes {
 			t.Errorf("an entry of %d bytes, %v: the test shows nothing", len(entry.Data), err)
@@ -58,7 +59,7 @@ func TestALargeCommandAmongUrgentOnes(t *testing.T) {
 
 // alterISR has the leader of a partition remove a replica from the in-sync set, or take it in again.
 func (n *node) alterISR(ctx context.Context, topic metadata.ID, index int32) error {
-	img := n.c.ctl.image()
+	img := n.c.ctl.Image()
 	p := img.Partition(topic, index)
 	change := &clusterv1.AlterPartition_Partition{TopicId: topic[:], Index: index, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
 	for _, id := range p.Replicas {
@@ -66,7 +67,7 @@ func (n *node) alterISR(ctx context.Context, topic metadata.ID, index int32) err
 			change.Isr = append(change.Isr, &clusterv1.AlterPartition_Member{BrokerId: id, BrokerEpoch: img.Broker(id).Epoch})
 		}
 	}
-	a, err := n.c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartition{AlterPartition: &clusterv1.AlterPartition{
+	a, err := n.c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartition{AlterPartition: &clusterv1.AlterPartition{
 		BrokerId: p.Leader, BrokerEpoch: img.Broker(p.Leader).Epoch, Partitions: []*clusterv1.AlterPartition_Partition{change},
 	}}})
 	if err != nil {

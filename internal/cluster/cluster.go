@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
@@ -42,9 +43,7 @@ type Cluster struct {
 	server *rpc.Server // nil before Listen, and without a Raft port
 
 	images    *images
-	queue     *queue
-	sessions  *sessions
-	ctl       *loop
+	ctl       *loop.Loop
 	member    *member
 	leader    *leaderView
 	lifecycle *lifecycle
@@ -86,7 +85,7 @@ func New(o Options) (*Cluster, error) {
 	}
 	c := &Cluster{
 		o: o, log: o.Logger, m: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
-		began: time.Now(), images: newImages(), queue: newQueue(), leader: newLeaderView(), seq: newSequences(),
+		began: time.Now(), images: newImages(), leader: newLeaderView(), seq: newSequences(),
 		relocated: make(chan struct{}, 1), admission: make(admission, 1), leaving: map[int32]time.Time{}, formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
 		transportMetrics: raftrpc.NewMetrics(o.Registerer), storeMetrics: raftstore.NewMetrics(o.Registerer),
 	}
@@ -100,24 +99,12 @@ func New(o Options) (*Cluster, error) {
 	c.book.SetNewcomers(o.NewNodes)
 	c.callMetrics = rpc.NewMetrics(o.Registerer)
 	c.peers = rpc.NewPeers(rpc.PeersOptions{Network: o.Network, Book: c.book, Logger: o.Logger, Metrics: c.callMetrics, Security: o.Security, OnGone: c.onGone})
-	c.sessions = newSessions(&c.o, c.m, c.queue, c.images, c.peers)
-	c.sessions.ownImageDiffers = func(index uint64, other int32) {
-		select {
-		case c.ownDivergence <- ownDivergence{index, other}:
-		default:
-		}
-	}
-	c.ctl = newLoop(&c.o, c.m, c.queue, c.sessions, c.identity)
-	c.ctl.logEnds.ask = c.askLogEnds
-	c.ctl.met = func(node int32, incarnation metadata.ID) bool {
-		return node == o.NodeID && incarnation == o.Incarnation || c.peers.Met(node, incarnation)
-	}
+	c.ctl = c.newLoop()
 	c.lifecycle = newLifecycle(c)
 	c.member = &member{
-		o: &c.o, log: c.log, m: c.m, ctl: c.ctl, leader: c.leader, newFSM: c.newFSM, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignAtOnce: c.campaignAtOnce,
+		o: &c.o, log: c.log, m: c.m, ctl: c.ctl, leader: c.leader, images: c.images, checkImage: c.checkClusterID, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignAtOnce: c.campaignAtOnce,
 		heard: c.peers.Heard, probe: c.probe, restarts: make(chan restart, 1), late: lateWrites{token: make(chan struct{}, 1)},
 	}
-	c.images.onImage = c.brokersChanged
 	if o.Identity.ClusterID != "" {
 		c.setIdentity(o.Identity)
 	}
@@ -206,7 +193,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	// that publishes, so both have a context of their own and end last.
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var outer sync.WaitGroup
-	outer.Go(func() { c.images.run(last) })
+	outer.Go(func() { c.images.run(last, c.brokersChanged) })
 	if c.server != nil {
 		outer.Go(func() {
 			if err := c.server.Run(last); err != nil {
@@ -321,13 +308,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 
 	// parts send commands and heartbeats to the controller, so they end before core.
 	var core, parts sync.WaitGroup
-	core.Go(func() { c.ctl.run(coreCtx) })
-	core.Go(func() { c.sessions.watch(coreCtx) })
-	core.Go(func() { c.ctl.logEnds.run(coreCtx) })
-	core.Go(func() { c.ctl.watchLeaders(coreCtx) })
-	core.Go(func() { c.ctl.watchAbsent(coreCtx) })
-	core.Go(func() { c.ctl.watchInternal(coreCtx, c.Image) })
-	core.Go(func() { c.ctl.watchLeaderless(coreCtx) })
+	core.Go(func() { c.ctl.Run(coreCtx) })
 	raftEnded := make(chan error, 1)
 	core.Go(func() {
 		err := c.member.run(raftCtx)
@@ -367,17 +348,14 @@ func (c *Cluster) watchOwnDivergence(ctx context.Context) {
 	}
 }
 
-// newFSM makes the FSM of a raft instance.
-func (c *Cluster) newFSM() *fsm {
-	f := newFSM(c.images, c.m, c.fail)
-	f.check = func(img *metadata.Image) error {
-		if own, theirs := c.ClusterID(), img.ClusterID(); theirs != "" && theirs != own && !slices.Contains(c.identity().ForkedFrom, theirs) {
-			return fatalf(ReasonNotMember, "the metadata log is that of the cluster %s, and meta.properties of this directory says %s: "+
-				"files of two nodes were mixed; restore the directory as a whole", theirs, own)
-		}
-		return nil
+// checkClusterID returns an error if an image is that of another cluster than the data directory.
+func (c *Cluster) checkClusterID(img *metadata.Image) error {
+	id := c.identity()
+	if theirs := img.ClusterID(); theirs != "" && theirs != id.ClusterID && !slices.Contains(id.ForkedFrom, theirs) {
+		return fatalf(ReasonNotMember, "the metadata log is that of the cluster %s, and meta.properties of this directory says %s: "+
+			"files of two nodes were mixed; restore the directory as a whole", theirs, id.ClusterID)
 	}
-	return f
+	return nil
 }
 
 // setMembers takes the members and their directories from the Raft configuration of a
@@ -431,7 +409,7 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 	}
 	// Log only what has happened since this node became the controller. A start replays
 	// the metadata log, and the changes in it were logged when they happened.
-	if first := c.ctl.imageAtStart(); first != nil && img.Index() > first.Index() {
+	if first := c.ctl.ImageAtStart(); first != nil && img.Index() > first.Index() {
 		if from.Index() < first.Index() {
 			from = first
 		}

@@ -142,34 +142,6 @@ func TestRestartInPlaceAfterAConflict(t *testing.T) {
 	})
 }
 
-// A full controller queue refuses the commands of clients, and no others.
-func TestOverloadedController(t *testing.T) {
-	skipShort(t)
-	threeBrokers(t, func(t *testing.T, w *world, leader *node) {
-		c := leader.c
-		full := make([]*job, queueBounds[classClient])
-		c.queue.mu.Lock()
-		for n := range full {
-			full[n] = &job{cmd: createTopic(fmt.Sprint("queued-", n)), class: classClient, done: make(chan struct{})}
-		}
-		c.queue.waiting[classClient] = append(c.queue.waiting[classClient], full...)
-		c.queue.mu.Unlock()
-		a, err := w.followers(leader)[0].c.Submit(context.Background(), createTopic("refused"))
-		if err != nil || int16(a.GetCode()) != metadata.CodeRequestTimedOut {
-			t.Errorf("%v, %v, want a refusal with REQUEST_TIMED_OUT", a, err)
-		}
-		a, err = leader.c.Submit(context.Background(), &clusterv1.Command{Kind: &clusterv1.Command_AllocateProducerIds{
-			AllocateProducerIds: &clusterv1.AllocateProducerIds{BrokerId: leader.id, BrokerEpoch: leader.c.lifecycle.epoch.Load()},
-		}})
-		if err != nil || a.GetAllocateProducerIds().GetCount() == 0 {
-			t.Errorf("producer ids: %v, %v", a, err)
-		}
-		for _, j := range full {
-			<-j.done
-		}
-	})
-}
-
 // The controller refuses its own internal commands when they come over the network.
 func TestInternalCommandsDoNotComeOverTheNetwork(t *testing.T) {
 	skipShort(t)
@@ -177,7 +149,8 @@ func TestInternalCommandsDoNotComeOverTheNetwork(t *testing.T) {
 		n := w.followers(leader)[0]
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if a, err := n.c.Submit(ctx, fence(leader.id)); err != nil || int16(a.GetCode()) != metadata.CodeUnsupportedVersion {
+		fence := &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{FenceBroker: &clusterv1.FenceBroker{BrokerId: leader.id}}}
+		if a, err := n.c.Submit(ctx, fence); err != nil || int16(a.GetCode()) != metadata.CodeUnsupportedVersion {
 			t.Errorf("a node asks to fence another: %v, %v", a, err)
 		}
 		if _, fenced := n.shows(leader.id); fenced {

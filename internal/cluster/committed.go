@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -32,7 +33,7 @@ func (m *member) loadCommitted() {
 
 // keepCommitted notes up to where the log of an instance is committed, until ctx ends.
 func (m *member) keepCommitted(ctx context.Context, inst *instance) {
-	for pause(ctx, noteCommitted) == nil {
+	for clock.Sleep(ctx, noteCommitted) == nil {
 		index := inst.raft.AppliedIndex()
 		if index <= m.committed.Load() {
 			continue

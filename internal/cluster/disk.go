@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
@@ -161,7 +162,7 @@ type fasterVoters struct {
 func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterVoters {
 	others := map[int32]raft.ServerAddress{}
 	voters := 0
-	for _, s := range inst.raft.GetConfiguration().Configuration().Servers {
+	for _, s := range inst.configuration().Servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
@@ -186,7 +187,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 					answers <- fasterVoters{address, time.Since(start)}
 					return
 				}
-				_ = pause(ctx, probeRetry)
+				_ = clock.Sleep(ctx, probeRetry)
 			}
 		})
 	}

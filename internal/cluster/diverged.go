@@ -12,45 +12,30 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Images of equal index must be equal, because all nodes replay the same entries. Each
 // heartbeat carries the broker's index and digest, and the controller compares them with its
-// own image of that index. A node that differs from the majority has a bug or bad memory. It
+// own image of that index (package loop). A node that differs from the majority has a bug or bad memory. It
 // stops, because it would act on a state that the cluster does not have.
 
-// agreement is what the last comparison of a broker's image showed.
-type agreement int
-
-const (
-	unknown agreement = iota // not compared yet, for example because this node has no image of that index
-	same
-	differs
-)
-
-// divergedError answers a heartbeat of a broker whose image differs from the majority's.
-type divergedError struct{ index uint64 }
-
-func (e *divergedError) Error() string {
-	return fmt.Sprintf("the metadata image of index %d differs from the majority's", e.index)
-}
-
-// GRPCStatus carries the index to the broker.
-func (e *divergedError) GRPCStatus() *status.Status {
+// divergedStatus carries the index of a loop.DivergedError to the broker.
+func divergedStatus(e *loop.DivergedError) error {
 	s := status.New(codes.DataLoss, e.Error())
-	if d, err := s.WithDetails(&clusterv1.ShardDigestsRequest{Index: e.index}); err == nil {
-		return d
+	if d, err := s.WithDetails(&clusterv1.ShardDigestsRequest{Index: e.Index}); err == nil {
+		s = d
 	}
-	return s
+	return s.Err()
 }
 
-// asDiverged returns the index that a divergedError carried, over the network or not.
+// asDiverged returns the index that a loop.DivergedError carried, over the network or not.
 func asDiverged(err error) (index uint64, ok bool) {
-	var own *divergedError
+	var own *loop.DivergedError
 	if errors.As(err, &own) {
-		return own.index, true
+		return own.Index, true
 	}
 	s, isStatus := status.FromError(err)
 	if !isStatus || s.Code() != codes.DataLoss {
@@ -62,70 +47,6 @@ func asDiverged(err error) (index uint64, ok bool) {
 		}
 	}
 	return 0, false
-}
-
-// compare compares a broker's digest with that of this node's image of the same index. It
-// returns a *divergedError if the broker differs from the majority, and calls
-// ownImageDiffers if this node does. The caller holds mu.
-func (s *sessions) compare(x *session, b *clusterv1.Beat) error {
-	if x.broker == s.o.NodeID {
-		return nil
-	}
-	d, ok := s.images.digestAt(b.GetImageIndex())
-	switch {
-	case !ok:
-		return nil
-	case d.sum == b.GetDigest():
-		x.agrees = same
-		s.mismatch = s.mismatch && s.anyDiffers()
-		return nil
-	}
-	if x.agrees != differs {
-		s.m.mismatches.Inc()
-		s.log.Error("The metadata images of two nodes differ at the same index", "node", s.o.NodeID, "other", x.broker,
-			"index", d.index, "digest", fmt.Sprintf("%016x", d.sum), "other_digest", fmt.Sprintf("%016x", b.GetDigest()))
-	}
-	if !s.mismatch {
-		// Earlier results are older than the mismatch, so every broker is compared again at
-		// its next heartbeat.
-		s.mismatch = true
-		for _, y := range s.byBroker {
-			y.agrees = unknown
-		}
-	}
-	x.agrees = differs
-	// This node agrees with itself. A broker that is silent or was not compared does not count.
-	live, agree, differ := 1, 1, 0
-	for id, y := range s.byBroker {
-		if id == s.o.NodeID || y.heard.IsZero() {
-			continue
-		}
-		live++
-		switch y.agrees {
-		case same:
-			agree++
-		case differs:
-			differ++
-		case unknown:
-		}
-	}
-	allCompared := agree+differ == len(s.lead.inst.fsm.image.Load().Brokers())
-	switch {
-	case 2*differ > live:
-		s.ownImageDiffers(d.index, x.broker)
-	case 2*agree > live, allCompared: // in a tie of all brokers, the controller's image counts: decisions were made on it
-		return &divergedError{d.index}
-	}
-	return nil
-}
-
-func (s *sessions) anyDiffers() bool {
-	for _, x := range s.byBroker {
-		if x.agrees == differs {
-			return true
-		}
-	}
-	return false
 }
 
 // ownDivergence is a controller's finding that its own image differs from the majority's.

@@ -1,11 +1,11 @@
 // Package cluster drives __raft_metadata, the replicated log of everything small
 // that the nodes must agree on, over hashicorp/raft. It makes this node a member
-// of its cluster, runs the controller while this node leads, and keeps this node
-// registered as a broker.
+// of its cluster, keeps this node registered as a broker, and gives the controller
+// (package controller/loop) the log to write to while this node leads.
 //
 // # A metadata change
 //
-//	Submit (any node) -> leader's queue -> loop: Decide -> raft.Apply -> FSM of
+//	Submit (any node) -> leader's loop -> raft.Apply -> FSM of
 //	every node -> images -> subscribers; Submit returns when its own node's
 //	subscribers have seen the entry.
 //
@@ -19,37 +19,37 @@
 //     decided. The FSM drops an entry that stands in another term (fsm.go).
 //   - An answer, also a refusal, rests on committed state: the controller gives it
 //     when the entry it was decided with is applied, or when a majority has confirmed
-//     that this node still leads (loop.go).
+//     that this node still leads (package loop, raftlog.go).
 //   - The image that a node shows never goes back, though raft's FSM may (images.go).
 //   - A log that ends before an installed snapshot is discarded as a whole, as the
 //     Raft paper asks: its tail may never have been committed (logview.go).
 //   - The controller fences a node whose process has ended, that is silent, whose disk has
 //     failed, or that says it is leaving, and never because the controller itself was paused
-//     or the machine is busy (sessions.go, succession.go, timeouts.go).
+//     or the machine is busy (package loop, succession.go, timeouts.go).
 //   - A node that other leaders may have replaced knows it within a second (touch.go).
 //   - A node whose image differs from the majority's at the same index stops (diverged.go).
 //   - A node that was given up when its cluster was recovered serves nobody, even if its
 //     disk is found again (survivor.go, generation.go).
 //   - A vote belongs to a data directory for ever: the founders are pairs of node id
 //     and directory id, and a wiped disk gets another directory id (bootstrap.go).
+//   - A process on a copy of a data directory does not displace the live node, and a copy
+//     of a cluster does not call its original (duplicate.go, location.go, fork.go).
+//   - A node that was removed cannot register again (leave.go).
 //
 // # State and its owners
 //
-//	Cluster.id      immutable behind an atomic pointer; set once
-//	images.current  immutable behind an atomic pointer; set by the publisher
-//	images          own mutex: the latest image, the delta since the last delivery, digests
-//	fsm             raft's FSM goroutine; its image behind an atomic pointer
-//	loop            the controller's goroutine; leadership and readers under a mutex
-//	queue           own mutex: waiting commands, by class
-//	sessions        own mutex: heartbeats of one term; forgotten with it
-//	sequences       own mutex: numbers of this incarnation's commands
-//	leaderView      own mutex: the leader, with a context that ends when it changes
-//	member          its goroutine: stores, and the running raft instance
-//	lifecycle       its goroutine: the session; what it asks for is behind atomics
-//	foreignPeers    own mutex: peers that turned out to belong to another cluster
+//	Cluster.id        immutable behind an atomic pointer; set once
+//	images.current    immutable behind an atomic pointer; set by the publisher
+//	images            own mutex: the latest image, the delta since the last delivery, digests
+//	fsm               raft's FSM goroutine; its image behind an atomic pointer
+//	Cluster.location  immutable behind an atomic pointer
+//	sequences         own mutex: numbers of this incarnation's commands
+//	leaderView        own mutex: the leader, with a context that ends when it changes
+//	member            its goroutine: stores, and the running raft instance
+//	lifecycle         its goroutine: the session; what it asks for is behind atomics
+//	foreignPeers      own mutex: peers that turned out to belong to another cluster
 //
-// No mutex is held across a wait. Two are held together only in the order loop,
-// sessions, and then queue or images.
+// No mutex is held across a wait. The loop may hold its own while it takes that of images.
 //
 // # Order of a stop
 //

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"google.golang.org/grpc/status"
+
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 )
 
 // Reason says why a node cannot go on as a member of its cluster.
@@ -74,22 +76,15 @@ func fatalf(r Reason, format string, args ...any) error {
 // The errors of Submit, Register and Quorum, besides those of the context.
 var (
 	// ErrStopped: the node is stopping and takes no further commands.
-	ErrStopped = errors.New("cluster: the node is stopping")
+	ErrStopped = loop.ErrStopped
 	// ErrTimedOut: no controller answered within the caller's deadline. The
 	// command may have been applied, or may still be.
 	ErrTimedOut = errors.New("cluster: no answer from the controller in time")
-	// ErrOverloaded: the controller's queue is full; the command was not proposed.
-	ErrOverloaded = errors.New("cluster: the controller's queue is full")
 )
 
-// Errors inside the package. After each of them the command is sent again with the same RequestId.
-var (
-	// errNotController: this node does not lead; the command was not proposed.
-	errNotController = errors.New("cluster: not the controller")
-	// errUnknownOutcome: leadership was lost while the entry was in flight. The next leader may
-	// still commit the entry.
-	errUnknownOutcome = errors.New("cluster: leadership lost while the entry was in flight")
-)
+// errUnknownOutcome: leadership was lost while the entry was in flight. The next leader may still commit the entry.
+// As after loop.ErrNotController, the command is sent again with the same RequestId.
+var errUnknownOutcome = errors.New("cluster: leadership lost while the entry was in flight")
 
 // errorText is the text of an error of a call to another node, without the text that gRPC adds.
 func errorText(err error) string {

@@ -25,7 +25,7 @@ func TestANodeExitsAtAFeatureLevelOfALaterRelease(t *testing.T) {
 		"snapshot": func(f *fsm) { _ = f.Restore(io.NopCloser(&snapshot)) },
 	} {
 		var fatal error
-		f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { fatal = err })
+		f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { fatal = err }, nil)
 		load(f)
 		if fatal == nil || !strings.Contains(fatal.Error(), "chronik.later.version=1") || f.image.Load().Index() != 0 {
 			t.Errorf("%s: the image is at index %d; fatal error: %v", source, f.image.Load().Index(), fatal)

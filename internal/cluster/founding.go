@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -95,7 +96,7 @@ func (c *Cluster) poll(ctx context.Context, id int32, results chan<- pollResult)
 			return
 		}
 		results <- pollResult{id, h, err}
-		_ = pause(ctx, pollEvery)
+		_ = clock.Sleep(ctx, pollEvery)
 	}
 }
 
@@ -147,7 +148,7 @@ func (c *Cluster) resumeFounding() error {
 // lowest id in a cluster without a term, as soon as a majority has founded. So the first
 // election is neither late nor split.
 func (c *Cluster) campaignAtOnce(inst *instance) {
-	conf := inst.raft.GetConfiguration().Configuration()
+	conf := inst.configuration()
 	untouched := func() bool {
 		leader, _ := inst.raft.LeaderWithID()
 		return leader == "" && inst.raft.State() == raft.Follower
@@ -196,7 +197,7 @@ func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool 
 		if ready == voters || !enough.IsZero() && time.Since(enough) >= min(lateVoterWait, c.o.Timing.Heartbeat/2) {
 			return true
 		}
-		_ = pause(inst.ctx, pollEvery)
+		_ = clock.Sleep(inst.ctx, pollEvery)
 	}
 	return false
 }

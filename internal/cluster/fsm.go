@@ -48,8 +48,8 @@ type fsm struct {
 	onRestore func()
 }
 
-func newFSM(i *images, m *metrics, fatal func(error)) *fsm {
-	f := &fsm{images: i, m: m, fatal: fatal}
+func newFSM(i *images, m *metrics, fatal func(error), check func(*metadata.Image) error) *fsm {
+	f := &fsm{images: i, m: m, fatal: fatal, check: check}
 	f.image.Store(metadata.Empty())
 	return f
 }

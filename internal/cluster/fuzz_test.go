@@ -94,7 +94,7 @@ type fuzzFSM struct {
 
 func newFuzzFSM() *fuzzFSM {
 	n := &fuzzFSM{}
-	n.fsm = newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { n.ended = append(n.ended, err) })
+	n.fsm = newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { n.ended = append(n.ended, err) }, nil)
 	return n
 }
 

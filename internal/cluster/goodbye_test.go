@@ -30,11 +30,11 @@ func TestGoodbyeWhileBeingUnfenced(t *testing.T) {
 			BrokerId: n.id, BrokerEpoch: r.GetBrokerEpoch(), Incarnation: req.GetIncarnation(), ImageIndex: img.Index(), Digest: img.Digest(),
 			Want: clusterv1.Want_WANT_UNFENCE, Storage: clusterv1.Storage_STORAGE_OK,
 		}
-		if _, err := leader.c.sessions.beat(beat); err != nil {
+		if _, err := leader.c.ctl.Beat(beat); err != nil {
 			t.Fatal(err)
 		}
 		beat.Want, beat.Goodbye = clusterv1.Want_WANT_SHUTDOWN, true
-		if _, err := leader.c.sessions.beat(beat); err != nil {
+		if _, err := leader.c.ctl.Beat(beat); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)

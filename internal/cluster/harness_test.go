@@ -235,17 +235,11 @@ func (w *world) within(d time.Duration, what string, ok func() bool) time.Durati
 // leader returns the node whose controller is active.
 func (w *world) leader() *node {
 	for _, n := range w.nodes {
-		if n.c != nil && n.c.ctl.current() != nil && n.c.queue.isOpen() {
+		if n.c != nil && n.c.ctl.Image() != nil {
 			return n
 		}
 	}
 	return nil
-}
-
-func (q *queue) isOpen() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.accepting
 }
 
 // awaitLeader waits for an active controller among nodes that reach each other.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -144,6 +145,6 @@ func (c *Cluster) introduce(ctx context.Context) {
 				c.noteHello(h)
 			}
 		}
-		_ = pause(ctx, introduceEvery)
+		_ = clock.Sleep(ctx, introduceEvery)
 	}
 }

@@ -26,9 +26,8 @@ const digestRing = 1024
 // delivered. While a subscriber is slow, the deltas of new images are merged, not queued.
 type images struct {
 	current     atomic.Pointer[metadata.Image]
-	delivered   atomic.Uint64                   // index of the last image that subscribers were called with
-	onImage     func(from, img *metadata.Image) // called before the subscribers, and from the first image on
-	subscribers []metadata.Subscriber           // fixed before run
+	delivered   atomic.Uint64         // index of the last image that subscribers were called with
+	subscribers []metadata.Subscriber // fixed before run
 
 	mu     sync.Mutex
 	latest *metadata.Image
@@ -107,9 +106,9 @@ func (i *images) startDelivery() {
 	signal(i.wake)
 }
 
-// run is the publisher: it calls onImage and the subscribers, in the order of indexes. It ends
-// with ctx, as the last goroutine of the package.
-func (i *images) run(ctx context.Context) {
+// run is the publisher: it calls onImage, from the first image on, and then the subscribers, in the order of
+// indexes. It ends with ctx, as the last goroutine of the package.
+func (i *images) run(ctx context.Context, onImage func(from, img *metadata.Image)) {
 	first := true // no subscriber was called yet
 	last := metadata.Empty()
 	for {
@@ -122,10 +121,8 @@ func (i *images) run(ctx context.Context) {
 		img, delta, from, delivering := i.latest, i.delta, i.lastTaken, i.delivering
 		i.lastTaken, i.delta = img, &metadata.Delta{}
 		i.mu.Unlock()
-		if i.onImage != nil {
-			i.onImage(last, img)
-			last = img
-		}
+		onImage(last, img)
+		last = img
 		if delivering && (first || img != from) {
 			if first {
 				from, delta, first = metadata.Empty(), nil, false

@@ -82,7 +82,7 @@ func (c *Cluster) seek(ctx context.Context, address string, met chan<- meeting) 
 		case met <- meeting{address, h, err}:
 		case <-ctx.Done():
 		}
-		_ = pause(ctx, clock.Backoff(time.Since(began), joinRetry, longestJoinRetry))
+		_ = clock.Sleep(ctx, clock.Backoff(time.Since(began), joinRetry, longestJoinRetry))
 	}
 }
 

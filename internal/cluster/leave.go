@@ -10,7 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -66,9 +68,9 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 		return nil, err
 	}
 	defer c.admission.leave()
-	img := c.ctl.image()
+	img := c.ctl.Image()
 	if img == nil {
-		return nil, errNotController
+		return nil, loop.ErrNotController
 	}
 	if img.Replicates() && c.answersSoon(ctx, node) {
 		if a, err := c.takeVote(ctx, img, node); a != nil || err != nil {
@@ -79,7 +81,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 		}
 	}
 	unregister := func(validate bool) (*clusterv1.Answer, error) {
-		return c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_UnregisterBroker{
+		return c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_UnregisterBroker{
 			UnregisterBroker: &clusterv1.UnregisterBroker{BrokerId: node, ValidateOnly: validate},
 		}})
 	}
@@ -90,7 +92,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 		return a, err
 	}
 	if s != nil {
-		err := c.ctl.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.RemoveServer(s.ID, 0, timeout) })
+		err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.RemoveServer(s.ID, 0, timeout) })
 		if err != nil {
 			return nil, err
 		}
@@ -111,15 +113,15 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 // fenceRemoved fences a broker that is no member any more. It may have returned between the check that it is dead
 // and its removal; since the removal it can neither register nor be unfenced.
 func (c *Cluster) fenceRemoved(ctx context.Context, node int32) error {
-	img := c.ctl.image()
+	img := c.ctl.Image()
 	if img == nil {
-		return errNotController
+		return loop.ErrNotController
 	}
 	b := img.Broker(node)
 	if b == nil || b.Fenced {
 		return nil
 	}
-	_, err := c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
+	_, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
 		FenceBroker: &clusterv1.FenceBroker{BrokerId: node, BrokerEpoch: b.Epoch},
 	}})
 	return err
@@ -153,11 +155,11 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		return refusal("node %d has the only replica of %d partitions: move them first, with 'chronik-server partition move --all --from %d'", node, single, node), nil
 	}
 	if len(voters) == 1 {
-		heir := c.heir(img, conf)
+		heir := c.heir(conf)
 		if heir == nil {
 			return refusal("node %d alone decides about the metadata, and no other node is ready to: add one, and wait until it serves", node), nil
 		}
-		err := c.ctl.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
+		err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
 			return r.AddVoter(heir.ID, heir.Address, 0, timeout)
 		})
 		if err != nil {
@@ -166,10 +168,10 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 	}
 	if node == c.o.NodeID {
 		c.member.handOver() // the next leader goes on
-		return nil, errNotController
+		return nil, loop.ErrNotController
 	}
 	s := serverOf(conf, node)
-	err := c.ctl.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.DemoteVoter(s.ID, 0, timeout) })
+	err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.DemoteVoter(s.ID, 0, timeout) })
 	if err != nil {
 		return nil, err
 	}
@@ -181,12 +183,11 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 }
 
 // heir returns a server without a vote that is well, nil if there is none.
-func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Server {
-	well := map[int32]time.Time{}
-	c.sessions.noteWell(img, well, time.Now())
+func (c *Cluster) heir(conf raft.Configuration) *raft.Server {
+	healthy := c.healthy()
 	for i := range conf.Servers {
 		s := &conf.Servers[i]
-		if id, err := raftrpc.ParseServerID(s.ID); err == nil && s.Suffrage != raft.Voter && !well[id].IsZero() {
+		if id, err := raftrpc.ParseServerID(s.ID); err == nil && s.Suffrage != raft.Voter && slices.Contains(healthy, id) {
 			return s
 		}
 	}
@@ -197,7 +198,7 @@ func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Serve
 func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
 	alive := func() bool { return node == c.o.NodeID || c.answers(node) }
 	for end := time.Now().Add(time.Second); time.Now().Before(end) && !alive(); {
-		if pause(ctx, standPoll) != nil {
+		if clock.Sleep(ctx, standPoll) != nil {
 			break
 		}
 	}
@@ -207,7 +208,7 @@ func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
 // removed reports whether the sender of a Hello is no member of this cluster any more, or only with another data directory, which it returns. Nobody but the
 // Raft leader knows the newest members.
 func (c *Cluster) removed(h *clusterv1.Hello) (removed bool, replacedBy []byte) {
-	if c.ctl.image() == nil || h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER || h.GetClusterId() != c.ClusterID() {
+	if c.ctl.Image() == nil || h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER || h.GetClusterId() != c.ClusterID() {
 		return false, nil
 	}
 	s := serverOf(c.configuration(), h.GetNodeId())

@@ -38,7 +38,7 @@ func TestARemovedNodeStaysOut(t *testing.T) {
 			if f := n.fatal(); !f.Mistake() || !strings.Contains(f.Error(), "was removed from the cluster") {
 				t.Errorf("%v ahead: it exits with %v", headStart, f)
 			}
-			if b := leader.c.ctl.image().Broker(4); b != nil {
+			if b := leader.c.ctl.Image().Broker(4); b != nil {
 				t.Fatalf("%v ahead: it is registered again: %+v", headStart, b)
 			}
 			n.crash()

@@ -296,7 +296,7 @@ func (l *lifecycle) goodbye(ctx context.Context) {
 		Digest: l.c.images.current.Load().Digest(),
 	}
 	if leader == l.c.o.NodeID {
-		_, _ = l.c.sessions.beat(b)
+		_, _ = l.c.ctl.Beat(b)
 		return
 	}
 	stream, err := clusterv1.NewClusterClient(l.c.conn(leader)).Session(ctx)

@@ -130,7 +130,7 @@ func TestLastChangeBehindAnInstalledSnapshot(t *testing.T) {
 	}
 	defer stores.Close()
 	m := &member{stores: stores}
-	inst := &instance{fsm: newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { t.Error(err) })}
+	inst := &instance{fsm: newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { t.Error(err) }, nil)}
 	for _, x := range []struct{ stored, image, want uint64 }{{0, 0, 0}, {5, 0, 5}, {6, 4, 6}, {7, 20, 20}, {21, 20, 21}} {
 		if x.stored > 0 {
 			if err := stores.Log.StoreLog(entry(t, x.stored, 1, 1, producerIDs(1))); err != nil {

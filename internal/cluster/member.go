@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
@@ -30,8 +32,10 @@ type member struct {
 	m         *metrics
 	transport *raftrpc.Transport
 	stores    *raftstore.Stores
-	ctl       *loop
-	newFSM    func() *fsm
+	ctl       *loop.Loop
+	images    *images
+	// checkImage is called with each new image; an error is final.
+	checkImage func(*metadata.Image) error
 	// serverID returns this node's name in the Raft configuration.
 	serverID func() raft.ServerID
 	fatal    func(error)
@@ -70,6 +74,9 @@ type instance struct {
 	raft *raft.Raft
 	rpc  *raftrpc.Instance
 	fsm  *fsm
+
+	node    int32         // this one
+	timeout time.Duration // how long raft may take to accept a request
 
 	notify      chan bool             // raft blocks on it, so it is buffered, and drained by watch
 	observed    chan raft.Observation // a hint that the leader may have changed
@@ -162,7 +169,8 @@ func (m *member) reset(ctx context.Context) (bool, error) {
 // start makes a raft instance over the stores.
 func (m *member) start() (*instance, error) {
 	inst := &instance{
-		fsm: m.newFSM(), notify: make(chan bool, 8), observed: make(chan raft.Observation, 64),
+		node: m.o.NodeID, timeout: m.o.Timing.DiskStall,
+		fsm: newFSM(m.images, m.m, m.fatal, m.checkImage), notify: make(chan bool, 8), observed: make(chan raft.Observation, 64),
 		snapshotDue: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	inst.ctx, inst.stop = context.WithCancel(context.Background())
@@ -203,7 +211,7 @@ func (m *member) start() (*instance, error) {
 	inst.work.Go(func() { m.watchLateWrites(inst) })
 	inst.work.Go(func() { m.snapshots(inst) })
 	inst.work.Go(func() { m.keepCommitted(inst.ctx, inst) })
-	if err := m.setMembers(inst.raft.GetConfiguration().Configuration()); err != nil {
+	if err := m.setMembers(inst.configuration()); err != nil {
 		m.stop(inst)
 		return nil, err
 	}
@@ -235,7 +243,7 @@ func (m *member) config(inst *instance) *raft.Config {
 // that has stopped leaves futures unanswered. Then raft is shut down; it waits for its
 // calls in flight, which the closed transport ends.
 func (m *member) stop(inst *instance) {
-	m.ctl.endTermAndWait(inst)
+	m.ctl.EndAndWait(inst)
 	inst.stop()
 	m.current.Store(nil)
 	f := inst.raft.Shutdown()
@@ -254,8 +262,8 @@ func (m *member) handOver() {
 	if inst == nil {
 		return
 	}
-	if m.transfer(inst); inst.raft.State() == raft.Leader && m.ctl.current() == nil {
-		m.ctl.beginTerm(inst, inst.raft.CurrentTerm())
+	if m.transfer(inst); inst.raft.State() == raft.Leader && !m.ctl.Leads() {
+		m.ctl.Begin(inst, inst.raft.CurrentTerm())
 	}
 }
 
@@ -263,10 +271,10 @@ func (m *member) handOver() {
 func (m *member) transfer(inst *instance) {
 	// After a failure or a stall of the store, raft's main goroutine may have ended.
 	if m.stalled.Load() || m.storeFailed.Load() || inst.raft.State() != raft.Leader ||
-		onlyVoter(inst.raft.GetConfiguration().Configuration(), m.o.NodeID) {
+		onlyVoter(inst.configuration(), m.o.NodeID) {
 		return
 	}
-	m.ctl.endTermAndWait(inst)
+	m.ctl.EndAndWait(inst)
 	// Wait for the loss of leadership and not for the future: raft does not answer a
 	// request that arrives while it writes, if it is stopped afterwards.
 	inst.raft.LeadershipTransfer()
@@ -327,7 +335,7 @@ func (m *member) becameLeader(inst *instance) uint64 {
 	}
 	m.log.Info(fmt.Sprintf("became leader at term %d", term), "node", m.o.NodeID, "term", term)
 	m.m.elected.Inc()
-	m.ctl.beginTerm(inst, term)
+	m.ctl.Begin(inst, term)
 	return term
 }
 
@@ -346,7 +354,7 @@ func (m *member) lostLeadership(inst *instance, term uint64) {
 	default:
 		inst.work.Go(func() { m.regain(inst, term, lost) })
 	}
-	m.ctl.endTerm(inst)
+	m.ctl.End(inst)
 	m.log.Log(context.Background(), level, "leadership lost", "node", m.o.NodeID, "term", term, "term_now", now, "cause", cause)
 }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
@@ -42,41 +44,14 @@ const (
 	enoughVoters = 3
 )
 
-// memberChange is a change of the Raft configuration that waits for the loop.
-type memberChange struct {
-	do   func(r *raft.Raft, timeout time.Duration) raft.IndexFuture
-	done chan error // capacity 1
-}
-
-// changeMembers has raft change its configuration, and returns when the change is committed.
-func (l *loop) changeMembers(ctx context.Context, do func(*raft.Raft, time.Duration) raft.IndexFuture) error {
-	c := memberChange{do, make(chan error, 1)}
-	l.mu.Lock()
-	if l.lead == nil {
-		l.mu.Unlock()
-		return errNotController
+// changeMembers has raft change its configuration between two entries of the controller, and returns when the
+// change is committed.
+func (c *Cluster) changeMembers(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
+	inst := c.member.current.Load()
+	if inst == nil {
+		return loop.ErrNotController
 	}
-	l.changes = append(l.changes, c)
-	l.mu.Unlock()
-	signal(l.changed)
-	select {
-	case err := <-c.done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// takeChange returns a change that waits, nil if none does.
-func (l *loop) takeChange() *memberChange {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.changes) == 0 {
-		return nil
-	}
-	c := l.changes[0]
-	l.changes = l.changes[1:]
-	return &c
+	return c.ctl.Exclusive(ctx, func() error { return inst.await(change(inst.raft, inst.timeout)) })
 }
 
 // serverOf returns the server of a node in a configuration, nil if it has none.
@@ -94,7 +69,7 @@ func (c *Cluster) configuration() raft.Configuration {
 	if inst == nil {
 		return raft.Configuration{}
 	}
-	return inst.raft.GetConfiguration().Configuration()
+	return inst.configuration()
 }
 
 // admission holds a token while somebody reads the members and changes them.
@@ -153,7 +128,7 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 	address := raftrpc.Address(node, dir)
 	known := serverOf(c.configuration(), node)
 	alive := known != nil && known.Address != address && c.answers(node)
-	a, err := c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdmitNode{AdmitNode: &clusterv1.AdmitNode{Request: req, Alive: alive}}})
+	a, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdmitNode{AdmitNode: &clusterv1.AdmitNode{Request: req, Alive: alive}}})
 	if err != nil || a.GetCode() != 0 {
 		return joinRefusal(int16(a.GetCode()), "%s", a.GetMessage()), err
 	}
@@ -171,7 +146,7 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 		if next == nil {
 			break
 		}
-		if err := c.ctl.changeMembers(ctx, next); err != nil {
+		if err := c.changeMembers(ctx, next); err != nil {
 			return nil, err
 		}
 		c.followMembers(c.configuration())
@@ -236,7 +211,7 @@ func (c *Cluster) watchPeers(ctx context.Context) {
 		if !c.noteTouch(ctx) {
 			wait /= 4 // perhaps a leader is being elected
 		}
-		_ = pause(ctx, clock.UntilTick(wait))
+		_ = clock.Sleep(ctx, clock.UntilTick(wait))
 	}
 }
 
@@ -254,14 +229,17 @@ func (c *Cluster) followMembers(conf raft.Configuration) {
 // watchVoters gives votes to nodes that should have one, while this node is the controller, until ctx ends.
 func (c *Cluster) watchVoters(ctx context.Context) {
 	well := map[int32]time.Time{} // since when the nodes that follow are well
-	for pause(ctx, clock.UntilTick(voterCheck)) == nil {
-		img := c.ctl.image()
-		if img == nil {
-			clear(well)
-			continue
+	for clock.Sleep(ctx, clock.UntilTick(voterCheck)) == nil {
+		now, healthy := time.Now(), c.healthy()
+		maps.DeleteFunc(well, func(node int32, _ time.Time) bool { return !slices.Contains(healthy, node) })
+		if len(healthy) == 0 {
+			continue // this node is not the controller
 		}
-		now := time.Now()
-		c.sessions.noteWell(img, well, now)
+		for _, node := range healthy {
+			if well[node].IsZero() {
+				well[node] = now
+			}
+		}
 		if err := c.addVoter(ctx, func(node int32) bool { since, ok := well[node]; return ok && now.Sub(since) >= voterProbation }); err != nil {
 			c.log.Debug("A node did not get a vote", "error", err)
 		}
@@ -278,7 +256,7 @@ func (c *Cluster) addVoter(ctx context.Context, well func(node int32) bool) erro
 	if s == nil {
 		return nil
 	}
-	err := c.ctl.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
+	err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
 		return r.AddVoter(s.ID, s.Address, 0, timeout)
 	})
 	if err == nil {
@@ -314,17 +292,6 @@ func nextVoter(conf raft.Configuration, well func(node int32) bool) *raft.Server
 	return ready[0]
 }
 
-// noteWell notes since when the brokers are well: they serve, and have the metadata log. That a broker has the newest entries is known up to
-// two heartbeats late.
-func (s *sessions) noteWell(img *metadata.Image, since map[int32]time.Time, now time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, b := range img.Brokers() {
-		x := s.byBroker[b.ID]
-		if x == nil || !b.Active() || x.heard.IsZero() || !now.Before(x.ends) || now.Sub(x.caughtUp) > voterProbation+2*s.o.Timing.Beat {
-			delete(since, b.ID)
-		} else if since[b.ID].IsZero() {
-			since[b.ID] = now
-		}
-	}
-}
+// healthy returns the brokers that serve and have the metadata log. That a broker has the newest entries is known
+// up to two heartbeats late.
+func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.o.Timing.Beat) }

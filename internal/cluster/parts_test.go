@@ -14,83 +14,10 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
-
-func fence(id int32) *clusterv1.Command {
-	return &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{FenceBroker: &clusterv1.FenceBroker{BrokerId: id}}}
-}
-
-func named(cmd *clusterv1.Command, sequence uint64) *clusterv1.Command {
-	cmd.RequestId = &clusterv1.RequestId{Node: 1, Incarnation: make([]byte, 16), Sequence: sequence}
-	return cmd
-}
-
-func TestQueue(t *testing.T) {
-	q := newQueue()
-	if _, err := q.put(fence(1)); !errors.Is(err, errNotController) {
-		t.Fatalf("a closed queue took a command: %v", err)
-	}
-	q.open()
-	for n := range queueBounds[classClient] {
-		if _, err := q.put(createTopic(fmt.Sprint(n))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := q.put(createTopic("one more")); !errors.Is(err, ErrOverloaded) {
-		t.Errorf("beyond the bound: %v, want ErrOverloaded", err)
-	}
-	if _, err := q.put(fence(1)); err != nil {
-		t.Errorf("clients' commands kept an urgent one out: %v", err)
-	}
-	first := q.pop(classClient)
-	if name := first.cmd.GetCreateTopics().Topics[0].Name; name != "0" {
-		t.Errorf("the first out is %q", name)
-	}
-	q.pushFront(first)
-	if again := q.pop(classClient); again != first {
-		t.Error("what was put back is not the first out")
-	}
-	second := q.pop(classClient)
-	q.postpone(first)
-	q.pushFront(second)
-	if q.popPostponed() != first || q.popPostponed() != nil || q.pop(classClient) != second {
-		t.Error("what was postponed is not taken once, before all others")
-	}
-	q.finish(second, nil, nil)
-	q.finish(first, nil, nil)
-	for j := q.pop(classClient); j != nil; j = q.pop(classClient) {
-		q.finish(j, nil, nil)
-	}
-	a, err := q.put(named(createTopic("named"), 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if b, err := q.put(named(createTopic("named"), 1)); err != nil || b != a {
-		t.Errorf("a retry made a job of its own: %v", err)
-	}
-	if b, err := q.put(named(fence(3), 2)); err != nil || b == a {
-		t.Errorf("another sequence did not: %v", err)
-	}
-	if q.pop(classClient) != a {
-		t.Error("another job came out")
-	}
-	q.finish(a, &clusterv1.Answer{Index: 7}, nil)
-	if <-a.done; a.ans.GetIndex() != 7 {
-		t.Error("the answer is not there")
-	}
-	held := q.pop(classUrgent)
-	q.close(errNotController)
-	if !q.empty() {
-		t.Error("a refused queue still holds something")
-	}
-	q.pushFront(held)
-	if <-held.done; !errors.Is(held.err, errNotController) {
-		t.Errorf("what was put back into a closed queue ended with %v", held.err)
-	}
-}
 
 func TestSequencesKeepAWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -121,12 +48,12 @@ func TestSequencesKeepAWindow(t *testing.T) {
 
 func TestOutcomes(t *testing.T) {
 	for _, err := range []error{raft.ErrNotLeader, raft.ErrEnqueueTimeout, raft.ErrLeadershipTransferInProgress} {
-		if got := outcome(err); !errors.Is(got, errNotController) || errors.Is(got, errUnknownOutcome) {
+		if got := outcome(err); !errors.Is(got, loop.ErrNotController) || errors.Is(got, errUnknownOutcome) {
 			t.Errorf("%v: %v, want: not proposed", err, got)
 		}
 	}
 	for _, err := range []error{raft.ErrLeadershipLost, raft.ErrRaftShutdown, raft.ErrAbortedByRestore, errors.New("failed to store")} {
-		if got := outcome(err); !errors.Is(got, errUnknownOutcome) || errors.Is(got, errNotController) {
+		if got := outcome(err); !errors.Is(got, errUnknownOutcome) || errors.Is(got, loop.ErrNotController) {
 			t.Errorf("%v: %v, want: not known", err, got)
 		}
 	}
@@ -149,7 +76,7 @@ func producerIDs(next int64) *metadata.Record {
 }
 
 func TestFSMDropsWhatWasDecidedInAnotherTerm(t *testing.T) {
-	f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { t.Error(err) })
+	f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { t.Error(err) }, nil)
 	if a := f.Apply(entry(t, 5, 3, 3, producerIDs(10))).(applied); a.err != nil || a.image.Index() != 5 {
 		t.Fatalf("%+v", a)
 	}
@@ -162,7 +89,7 @@ func TestFSMDropsWhatWasDecidedInAnotherTerm(t *testing.T) {
 
 func TestFSMStopsAtWhatItCannotRead(t *testing.T) {
 	var fatal error
-	f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { fatal = err })
+	f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { fatal = err }, nil)
 	f.Apply(entry(t, 5, 3, 3, producerIDs(10)))
 	for _, tc := range []struct {
 		data   []byte
@@ -195,7 +122,7 @@ func TestImagesNeverGoBack(t *testing.T) {
 		i.subscribers = append(i.subscribers, r)
 		ctx, cancel := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
-		wg.Go(func() { i.run(ctx) })
+		wg.Go(func() { i.run(ctx, func(_, _ *metadata.Image) {}) })
 		defer func() { cancel(); wg.Wait() }()
 
 		topic := func(n byte, name string) *metadata.Record {
@@ -288,33 +215,4 @@ func TestOptions(t *testing.T) {
 			}
 		}
 	})
-}
-
-// A broker's epoch is the index of the entry that registers it, which is not known while the entry
-// is made. Registrations of different brokers can share an entry; other commands after them wait
-// for the next one.
-func TestRegistrationsShareAnEntryWithNobodyElse(t *testing.T) {
-	register := func(id int32) *clusterv1.Command {
-		return &clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{RegisterBroker: &clusterv1.RegisterBroker{
-			Request: &clusterv1.RegisterRequest{NodeId: id},
-		}}}
-	}
-	b := &batch{}
-	add := func(cmd *clusterv1.Command) bool {
-		if !b.admits(cmd) {
-			return false
-		}
-		b.add(&job{cmd: cmd}, []*metadatav1.Record{producerIDs(1)}, 1, &clusterv1.Answer{})
-		return true
-	}
-	for _, tc := range []struct {
-		cmd  *clusterv1.Command
-		want bool
-	}{
-		{fence(1), true}, {register(2), true}, {register(3), true}, {register(2), false}, {fence(2), false}, {createTopic("t"), false},
-	} {
-		if got := add(tc.cmd); got != tc.want {
-			t.Errorf("%v: admitted %v, want %v", tc.cmd, got, tc.want)
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -76,22 +77,25 @@ func (c *Cluster) quorumOnce(ctx context.Context) (QuorumInfo, error) {
 
 // quorumLocally answers on the leader, when a majority has confirmed that this node leads.
 func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
-	if err := c.ctl.read(ctx); err != nil {
+	term, err := c.ctl.Confirm(ctx)
+	if err != nil {
 		return QuorumInfo{}, err
 	}
-	lead := c.ctl.current()
-	if lead == nil {
-		return QuorumInfo{}, errNotController
+	inst := c.member.current.Load()
+	if inst == nil {
+		return QuorumInfo{}, loop.ErrNotController
 	}
-	q := QuorumInfo{Leader: c.o.NodeID, Term: lead.term, HighWatermark: lead.inst.raft.CommitIndex()}
-	image := lead.inst.fsm.image.Load()
-	for _, s := range lead.inst.raft.GetConfiguration().Configuration().Servers {
+	q := QuorumInfo{Leader: c.o.NodeID, Term: term, HighWatermark: inst.raft.CommitIndex()}
+	image := inst.Image()
+	for _, s := range inst.configuration().Servers {
 		node, dir, err := raftrpc.ParseAddress(s.Address)
 		if err != nil {
-			return QuorumInfo{}, errors.Join(errNotController, err)
+			return QuorumInfo{}, errors.Join(loop.ErrNotController, err)
 		}
-		r := c.sessions.replica(node)
-		r.Node, r.Directory = node, dir
+		r := QuorumReplica{Node: node, Directory: dir, LogEnd: -1, LastFetch: -1, LastCaughtUp: -1}
+		if p, ok := c.ctl.Progress(node); ok {
+			r.LogEnd, r.LastFetch, r.LastCaughtUp = int64(p.Index)+1, p.HeardMillis, p.CaughtUpMillis
+		}
 		if r.LogEnd > int64(image.Index()) {
 			// Heartbeats carry the index of the image. Raft's own entries after the last change,
 			// as those of new members, do not change the image, so add them here.
@@ -99,7 +103,7 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 		}
 		if node == c.o.NodeID {
 			now := c.o.Clock.NowMillis()
-			r.LogEnd, r.LastFetch, r.LastCaughtUp = int64(lead.inst.raft.LastIndex())+1, now, now
+			r.LogEnd, r.LastFetch, r.LastCaughtUp = int64(inst.raft.LastIndex())+1, now, now
 			r.Address = c.o.RaftAddr
 		} else if addresses, err := c.book.Addresses(node); err == nil {
 			r.Address = addresses[0]
@@ -114,17 +118,6 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 	slices.SortFunc(q.Voters, byNode)
 	slices.SortFunc(q.Observers, byNode)
 	return q, nil
-}
-
-// replica returns what the heartbeats of a node say about its copy of the log.
-func (s *sessions) replica(node int32) QuorumReplica {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	x := s.byBroker[node]
-	if x == nil || x.heard.IsZero() {
-		return QuorumReplica{LogEnd: -1, LastFetch: -1, LastCaughtUp: -1}
-	}
-	return QuorumReplica{LogEnd: int64(x.index) + 1, LastFetch: x.heardMillis, LastCaughtUp: x.caughtUpMillis}
 }
 
 func (q QuorumInfo) message() *clusterv1.QuorumResponse {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -66,7 +67,7 @@ func (s service) Register(ctx context.Context, req *clusterv1.RegisterRequest) (
 
 // registerLocally lets the controller on this node register a broker.
 func (c *Cluster) registerLocally(ctx context.Context, req *clusterv1.RegisterRequest) (*clusterv1.RegisterResponse, error) {
-	a, err := c.decideLocally(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{
+	a, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{
 		RegisterBroker: &clusterv1.RegisterBroker{Request: req},
 	}})
 	if err != nil {
@@ -103,7 +104,7 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 
 // answerBeat answers a broker's heartbeat, if this node is the controller. It tells how long no majority was heard.
 func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
-	r, err := c.sessions.beat(b)
+	r, err := c.ctl.Beat(b)
 	if err == nil {
 		c.touchAsLeader()
 		r.SilenceMs = uint32(c.sinceTouch().Milliseconds())
@@ -120,7 +121,7 @@ func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1
 	if !takesFromNodes(cmd) {
 		return nil, status.Errorf(codes.InvalidArgument, "node %d takes no command of this kind from another node", s.c.o.NodeID)
 	}
-	a, err := s.c.decideLocally(ctx, cmd)
+	a, err := s.c.ctl.Decide(ctx, cmd)
 	return a, unavailable(err)
 }
 
@@ -191,6 +192,10 @@ func unavailable(err error) error {
 	}
 	if _, ok := status.FromError(err); ok {
 		return err
+	}
+	var diverged *loop.DivergedError
+	if errors.As(err, &diverged) {
+		return divergedStatus(diverged)
 	}
 	if errors.Is(err, errUnknownOutcome) {
 		return status.Error(codes.Aborted, err.Error())

@@ -80,7 +80,7 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 	case 0:
 		return nil, errNoLeader
 	case c.o.NodeID:
-		return c.decideLocally(ctx, cmd)
+		return c.ctl.Decide(ctx, cmd)
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
@@ -98,23 +98,6 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 func (c *Cluster) conn(node int32) grpc.ClientConnInterface {
 	directory, _ := c.book.Directory(node)
 	return c.peers.Conn(node, directory)
-}
-
-// decideLocally puts a command into this node's own queue and waits for its outcome.
-func (c *Cluster) decideLocally(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
-	j, err := c.queue.put(cmd)
-	if errors.Is(err, ErrOverloaded) {
-		return &clusterv1.Answer{Code: int32(metadata.CodeRequestTimedOut), Message: err.Error() + ": try again later"}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case <-j.done:
-		return j.ans, j.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 // catchUp waits until this node's own image holds the effect of an answer, so that the caller

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 )
 
@@ -16,7 +16,7 @@ const standPoll = 5 * time.Millisecond
 
 // onGone is called when the process of a node has ended.
 func (c *Cluster) onGone(node int32, incarnation [16]byte) {
-	c.sessions.gone(node, metadata.ID(incarnation))
+	c.ctl.ProcessEnded(node, incarnation)
 	if inst := c.member.current.Load(); inst != nil {
 		c.member.succeed(inst, node)
 	}
@@ -34,13 +34,13 @@ func (m *member) succeed(inst *instance, gone int32) {
 		_, leader := inst.raft.LeaderWithID()
 		return (leader == "" || raftrpc.IsNode(leader, gone)) && inst.rpc.Ballot(term+1) != raftrpc.Granted
 	}
-	rank := max(slices.Index(otherVoters(inst.raft.GetConfiguration().Configuration(), gone), m.o.NodeID), 0)
+	rank := max(slices.Index(otherVoters(inst.configuration(), gone), m.o.NodeID), 0)
 	for turn := time.Now().Add(time.Duration(rank) * m.electionTimeout(0)); ; {
 		asked := inst.rpc.Ballot(term + 1)
 		if !vacant() || asked == raftrpc.Refused || asked == raftrpc.Unasked && !time.Now().Before(turn) {
 			break
 		}
-		if pause(inst.ctx, standPoll) != nil {
+		if clock.Sleep(inst.ctx, standPoll) != nil {
 			return
 		}
 	}
@@ -62,9 +62,9 @@ func (m *member) lastTerm(inst *instance, node int32) (term uint64, led bool) {
 // regain makes this node a candidate after its lease has ended, if a majority answers again soon. Then the machine has let this process stand still, or
 // the others, and they may wait long for the leader before one of them stands.
 func (m *member) regain(inst *instance, term uint64, lost time.Time) {
-	others := otherVoters(inst.raft.GetConfiguration().Configuration(), m.o.NodeID)
+	others := otherVoters(inst.configuration(), m.o.NodeID)
 	for answering := 0; answering < (len(others)+1)/2; {
-		if time.Since(lost) > m.o.Timing.Election || pause(inst.ctx, standPoll) != nil {
+		if time.Since(lost) > m.o.Timing.Election || clock.Sleep(inst.ctx, standPoll) != nil {
 			return
 		}
 		answering = 0

@@ -151,7 +151,7 @@ func TestALateLeaderLeadsAgain(t *testing.T) {
 			t.Fatalf("node %d leads", leader.id)
 		}
 		w.net.Isolate(hostName(1))
-		w.within(200*time.Millisecond, "its lease ends", func() bool { return leader.c.ctl.current() == nil })
+		w.within(200*time.Millisecond, "its lease ends", func() bool { return !leader.c.ctl.Leads() })
 		w.net.Heal()
 		w.within(100*time.Millisecond, "it leads again", func() bool { return w.leader() == leader })
 		if _, term := leader.c.Leader(); term != before+1 {

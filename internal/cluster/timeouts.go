@@ -8,7 +8,7 @@ import (
 
 // The timeouts of Raft follow what this node and its peers can hold at the moment. A follower waits longer for a leader that was heard late not long ago,
 // as on a busy machine. A candidate waits longer for votes while disks are slow, and while elections end without a leader. The lease of a leader is
-// prolonged by raftrpc, and the sessions of brokers in sessions.go.
+// prolonged by raftrpc, and the sessions of brokers by package loop.
 
 // electionTimeout is how long a candidate waits for votes. It covers three writes at the
 // recent pace of the disk, because the candidate's own vote and those of the voters become

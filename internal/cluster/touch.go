@@ -81,7 +81,7 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 func (c *Cluster) touchAsLeader() bool {
 	inst := c.member.current.Load()
 	leader, _, _ := c.leader.get()
-	if inst == nil || leader != c.o.NodeID || c.ctl.current() == nil && !c.hasImage(c.member.lastChange(inst)) {
+	if inst == nil || leader != c.o.NodeID || !c.ctl.Leads() && !c.hasImage(c.member.lastChange(inst)) {
 		return false
 	}
 	others, needed := majorityWith(inst, c.o.NodeID)
@@ -112,7 +112,7 @@ func (c *Cluster) touchByBeat(b *answeredBeat) bool {
 
 // majorityWith returns the other voters, and how many of them make a majority with this node.
 func majorityWith(inst *instance, node int32) (others []int32, needed int) {
-	others = otherVoters(inst.raft.GetConfiguration().Configuration(), node)
+	others = otherVoters(inst.configuration(), node)
 	return others, (len(others) + 1) / 2
 }
 

@@ -15,18 +15,6 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// pause waits for d, or returns the context's error.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // longestRetry bounds the pause between two tries of a call that keeps failing.
 const longestRetry = 250 * time.Millisecond
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
@@ -91,7 +92,7 @@ func newInstance(t *Transport, o InstanceOptions) *Instance {
 		consumer: make(chan raft.RPC),
 		beats:    beats{every: t.o.Heartbeat / 5},
 		pulses:   pulses{streams: map[int32]*pulse{}},
-		contacts: contacts{interval: 2 * t.o.Heartbeat / 5, away: maxTimeoutFactor * t.o.Heartbeat, last: map[int32]contact{}},
+		contacts: contacts{interval: 2 * t.o.Heartbeat / 5, away: clock.MaxTimeoutFactor * t.o.Heartbeat, last: map[int32]contact{}},
 	}
 	i.ctx, i.close = context.WithCancel(context.Background())
 	i.gate.init()
@@ -325,7 +326,7 @@ func (i *Instance) term() uint64 {
 }
 
 // Lateness is that of the messages between the leader and its followers, as this node hears them.
-func (i *Instance) Lateness() *Lateness { return &i.contacts.late }
+func (i *Instance) Lateness() *clock.Lateness { return &i.contacts.late }
 
 // Answers reports whether a node has answered this leader within the last second.
 func (i *Instance) Answers(node int32) bool {

@@ -34,9 +34,9 @@ var clusterMutants = []mutant{
 	{
 		Name:  "cluster-pause-fences",
 		Bug:   "a controller that stood still fences the brokers that it could not hear",
-		Tests: tests{"internal/cluster": "TestSessionWatch"},
+		Tests: tests{"internal/controller/loop": "TestSessionWatch"},
 		Edits: []edit{{
-			File: "internal/cluster/sessions.go",
+			File: "internal/controller/loop/sessions.go",
 			Old:  `if late > lateTick {`,
 			New:  `if late > lateTick && !MUTATED {`,
 		}},
@@ -44,9 +44,9 @@ var clusterMutants = []mutant{
 	{
 		Name:  "cluster-no-grace",
 		Bug:   "most brokers are fenced at once, though the fault may be with the controller's network",
-		Tests: tests{"internal/cluster": "TestSessionWatch"},
+		Tests: tests{"internal/controller/loop": "TestSessionWatch"},
 		Edits: []edit{{
-			File: "internal/cluster/sessions.go",
+			File: "internal/controller/loop/sessions.go",
 			Old:  `if 2*len(ended) > unfenced && !x.extended {`,
 			New:  `if 2*len(ended) > unfenced && !x.extended && !MUTATED {`,
 		}},
@@ -81,9 +81,9 @@ var clusterMutants = []mutant{
 	{
 		Name:  "cluster-two-registrations-at-once",
 		Bug:   "an entry registers a broker and has another command that needs its epoch",
-		Tests: tests{"internal/cluster": "TestRegistrationsShareAnEntryWithNobodyElse"},
+		Tests: tests{"internal/controller/loop": "TestRegistrationsShareAnEntryWithNobodyElse"},
 		Edits: []edit{{
-			File: "internal/cluster/batch.go",
+			File: "internal/controller/loop/batch.go",
 			Old:  `if len(b.registered) == 0 {`,
 			New:  `if len(b.registered) == 0 || MUTATED {`,
 		}},
@@ -123,9 +123,9 @@ var clusterMutants = []mutant{
 		Bug:   "a node that was removed registers again",
 		Tests: tests{"internal/cluster": "TestARemovedNodeStaysOut"},
 		Edits: []edit{{
-			File: "internal/cluster/batch.go",
-			Old:  `node != 0 && serverOf(b.members, node) == nil {`,
-			New:  `node != 0 && serverOf(b.members, node) == nil && !MUTATED {`,
+			File: "internal/controller/loop/batch.go",
+			Old:  `node != 0 && !lead.log.IsMember(node) {`,
+			New:  `node != 0 && !lead.log.IsMember(node) && !MUTATED {`,
 		}},
 	},
 }

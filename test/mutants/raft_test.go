@@ -6,13 +6,13 @@ var raftMutants = []mutant{
 		Bug:   "timeouts do not follow the lateness of messages",
 		Tests: tests{"internal/cluster": "TestABusyMachineIsNoFailure"},
 		Edits: []edit{{
-			File: "internal/raftrpc/contact.go",
-			Old:  `return min(max(usual, silenceFactor*l.Recent(now)), maxTimeoutFactor*usual)`,
+			File: "internal/platform/clock/lateness.go",
+			Old:  `return min(max(usual, silenceFactor*l.Recent(now)), MaxTimeoutFactor*usual)`,
 			New: `
 				if MUTATED {
 					return usual
 				}
-				return min(max(usual, silenceFactor*l.Recent(now)), maxTimeoutFactor*usual)`,
+				return min(max(usual, silenceFactor*l.Recent(now)), MaxTimeoutFactor*usual)`,
 		}},
 	},
 	{

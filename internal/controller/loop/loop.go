@@ -1,13 +1,10 @@
-package cluster
+package loop
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -27,37 +24,34 @@ const (
 
 // leadership is a term that this node leads.
 type leadership struct {
-	inst *instance
+	log  Log
 	term uint64
 }
 
-// loop is the controller, and the only caller of raft.Apply. While this node leads, it
+// Loop is the controller, and the only writer of the metadata log. While this node leads, it
 // takes the queued commands, decides each of them on the image plus the records decided so
 // far, proposes all records as one entry, and answers the commands when the FSM has applied
 // the entry. Only one entry is in flight, so that every decision is made on the exact
 // state; commands that arrive meanwhile go into the next entry.
 //
 // The goroutine of run owns entryTook, entryEnded, elected and active. The rest of the
-// changing state is under mu: member.watch sets the leadership, readers wait for a proof of it.
-type loop struct {
-	o        *Options
-	log      *slog.Logger
-	m        *metrics
-	queue    *queue
-	sessions *sessions
-	logEnds  *logEnds
-	identity func() Identity
-	// met reports whether a process of a node was heard here, and no later one.
-	met       func(node int32, incarnation metadata.ID) bool
+// changing state is under mu: Begin and End set the leadership, readers wait for a proof of it.
+type Loop struct {
+	o         Options
+	log       *slog.Logger
+	m         *metrics
+	queue     *queue
+	sessions  *sessions
+	logEnds   *logEnds
 	absentees absentees
 
 	changed chan struct{} // one token: lead or readers have changed
 
 	mu         sync.Mutex
 	lead       *leadership
-	inFlight   chan struct{} // not nil while raft works on an entry or a barrier of this loop; closed at its end
-	readers    []chan error  // callers of read
-	changes    []memberChange
+	inFlight   chan struct{} // not nil while the log works on an entry or a barrier of this loop; closed at its end
+	readers    []chan error  // callers of Confirm
+	changes    []change      // of callers of Exclusive
 	stopped    bool
 	startImage *metadata.Image // the image when lead became active, nil before that
 
@@ -69,41 +63,54 @@ type loop struct {
 	active  *leadership // the leadership in which this loop is the active controller
 }
 
-func newLoop(o *Options, m *metrics, q *queue, s *sessions, identity func() Identity) *loop {
-	l := &loop{
-		o: o, log: o.Logger, m: m, queue: q, sessions: s, identity: identity, changed: make(chan struct{}, 1),
-		logEnds: newLogEnds(q, o.Timing.LogEnds), met: func(int32, metadata.ID) bool { return true },
+// New returns a loop that does not lead. It starts nothing.
+func New(o Options) *Loop {
+	l := &Loop{
+		o: o, log: o.Logger, m: newMetrics(o.Registerer), queue: newQueue(), changed: make(chan struct{}, 1),
 		absentees: absentees{epochs: map[int32]int64{}, wake: make(chan struct{}, 1)},
 	}
-	l.logEnds.image = l.image
+	l.sessions = newSessions(&l.o, l.m, l.queue)
+	l.logEnds = newLogEnds(l.queue, o.LogEndsWait, l.Image, l.askLogEnds)
 	return l
 }
 
-// beginTerm notes that this node leads term.
-func (l *loop) beginTerm(inst *instance, term uint64) {
+// Run runs the controller for all terms, until ctx ends. Afterwards commands fail with ErrStopped.
+func (l *Loop) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	for _, task := range []func(context.Context){
+		l.sessions.watch, l.logEnds.run, l.watchAbsent, l.watchLeaders, l.watchInternal, l.watchLeaderless,
+	} {
+		tasks.Go(func() { task(ctx) })
+	}
+	l.run(ctx)
+	tasks.Wait()
+}
+
+// Begin records that this node leads a log in a term. The loop then becomes the active controller.
+func (l *Loop) Begin(log Log, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
 		return
 	}
-	l.lead, l.startImage = &leadership{inst, term}, nil
+	l.lead, l.startImage = &leadership{log, term}, nil
 	signal(l.changed)
 }
 
-// endTerm ends the leadership of an instance, whatever its term. Waiting commands are
+// End ends the leadership of a log, whatever its term. Waiting commands are
 // refused at once, so that their senders can try the next leader.
-func (l *loop) endTerm(inst *instance) {
+func (l *Loop) End(log Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lead != nil && l.lead.inst == inst {
-		l.refuseAll(errNotController)
+	if l.lead != nil && l.lead.log == log {
+		l.refuseAll(ErrNotController)
 		l.lead = nil
 	}
 }
 
 // refuseAll refuses the waiting commands and readers with err, and closes the queue. The
 // caller holds mu.
-func (l *loop) refuseAll(err error) {
+func (l *Loop) refuseAll(err error) {
 	l.queue.close(err)
 	l.sessions.end()
 	for _, r := range l.readers {
@@ -116,11 +123,11 @@ func (l *loop) refuseAll(err error) {
 	l.m.active.Set(0)
 }
 
-// endTermAndWait ends the leadership of an instance that is about to stop, and waits for
+// EndAndWait ends the leadership of a log that is about to stop, and waits for
 // the entry in flight: raft never answers the future of an entry that is committed while
 // raft shuts down.
-func (l *loop) endTermAndWait(inst *instance) {
-	l.endTerm(inst)
+func (l *Loop) EndAndWait(log Log) {
+	l.End(log)
 	l.mu.Lock()
 	inFlight := l.inFlight
 	l.mu.Unlock()
@@ -135,15 +142,18 @@ func (l *loop) endTermAndWait(inst *instance) {
 	}
 }
 
-func (l *loop) current() *leadership {
+// Leads reports whether a leadership has begun and not ended. The controller may not be active yet.
+func (l *Loop) Leads() bool { return l.current() != nil }
+
+func (l *Loop) current() *leadership {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lead
 }
 
-// imageAtStart returns the image with which this node became the controller, nil if it is
+// ImageAtStart returns the image with which this node became the controller, nil if it is
 // not the controller.
-func (l *loop) imageAtStart() *metadata.Image {
+func (l *Loop) ImageAtStart() *metadata.Image {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lead == nil {
@@ -152,18 +162,18 @@ func (l *loop) imageAtStart() *metadata.Image {
 	return l.startImage
 }
 
-// image returns the newest image of the controller, nil if this node is not the controller.
-func (l *loop) image() *metadata.Image {
+// Image returns the newest image of the controller, nil if this node is not the controller.
+func (l *Loop) Image() *metadata.Image {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lead == nil || l.startImage == nil {
 		return nil
 	}
-	return l.lead.inst.fsm.image.Load()
+	return l.lead.log.Image()
 }
 
 // run is the controller's goroutine. It runs for all terms, and ends with ctx, after raft.
-func (l *loop) run(ctx context.Context) {
+func (l *Loop) run(ctx context.Context) {
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -212,7 +222,7 @@ func (l *loop) run(ctx context.Context) {
 // brokers' reports about their logs. No client waits for such a report. On a slow disk a
 // report is delayed by the time of one entry, so that it can share an entry with the next
 // command of a client, which would otherwise have to wait for the report's own entry.
-func (l *loop) reportDelay() time.Duration {
+func (l *Loop) reportDelay() time.Duration {
 	l.mu.Lock()
 	readers := len(l.readers) + len(l.changes)
 	l.mu.Unlock()
@@ -224,9 +234,9 @@ func (l *loop) reportDelay() time.Duration {
 
 // activate makes this loop the active controller of a term. A barrier makes sure that the
 // image holds everything committed before; then an entry announces the new controller.
-func (l *loop) activate(lead *leadership) bool {
+func (l *Loop) activate(lead *leadership) bool {
 	start := time.Now()
-	if err := l.barrier(lead); err != nil {
+	if err := l.await(lead, lead.log.Barrier); err != nil {
 		l.log.Debug("The new leader's barrier did not pass", "term", lead.term, "error", err)
 		return false
 	}
@@ -235,11 +245,11 @@ func (l *loop) activate(lead *leadership) bool {
 		l.log.Info("Elected as Raft leader", "node", l.o.NodeID, "term", lead.term, "barrier", time.Since(start))
 	}
 
-	img := lead.inst.fsm.image.Load()
+	img := lead.log.Image()
 	env := l.env()
 	var records []*metadatav1.Record
-	if id := l.identity(); img.ClusterID() != id.ClusterID { // it has none, or that of the cluster it was forked from
-		form := &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: founderMessages(id.Founders), ForkedFrom: img.ClusterID()}
+	if form := l.o.Host.Formation(); img.ClusterID() != form.GetClusterId() { // it has none, or that of the cluster it was forked from
+		form.ForkedFrom = img.ClusterID()
 		recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
 		if ans.GetCode() != 0 {
 			l.log.Error("The cluster cannot be formed", "error", ans.GetMessage())
@@ -277,9 +287,9 @@ func (l *loop) activate(lead *leadership) bool {
 
 // step proposes one entry, or has the other voters confirm the leadership if there are only readers and
 // commands without records. It returns false if there was nothing to do.
-func (l *loop) step(lead *leadership) bool {
+func (l *Loop) step(lead *leadership) bool {
 	if c := l.takeChange(); c != nil {
-		c.done <- outcome(l.await(lead, func() raft.Future { return c.do(lead.inst.raft, l.o.Timing.DiskStall) }))
+		c.done <- l.await(lead, c.do)
 		return true
 	}
 	readers := l.takeReaders()
@@ -289,20 +299,12 @@ func (l *loop) step(lead *leadership) bool {
 	}
 	// An answer without records rests on the present image, which must be the newest one
 	// in the cluster. It is if this node still leads, and only a majority of the voters can
-	// tell. The only voter needs no proof. Nothing is written: refused commands may come again
-	// and again.
-	img, err := lead.inst.fsm.image.Load(), error(nil)
-	conf := lead.inst.raft.GetConfiguration().Configuration()
-	single := onlyVoter(conf, l.o.NodeID)
-	switch {
-	case len(b.records) > 0:
-		if img, err = l.propose(lead, b.records); err == nil {
-			l.reportUnclean(b.records, img)
-		}
-	case !single:
-		if err = lead.inst.rpc.Confirm(lead.term, img.Index()); err != nil {
-			err = errors.Join(errNotController, err)
-		}
+	// tell. Nothing is written: refused commands may come again and again.
+	img, err := lead.log.Image(), error(nil)
+	if len(b.records) == 0 {
+		err = lead.log.Confirm(lead.term, img.Index())
+	} else if img, err = l.propose(lead, b.records); err == nil {
+		l.reportUnclean(b.records, img)
 	}
 	l.answer(b, img, err)
 	for _, r := range readers {
@@ -311,29 +313,29 @@ func (l *loop) step(lead *leadership) bool {
 	switch {
 	case err != nil:
 		l.failed(lead, err)
-	case len(b.records) > 0 && len(conf.Servers) > 1:
-		lead.inst.rpc.AnnounceCommit(lead.term, img.Index())
+	case len(b.records) > 0:
+		lead.log.AnnounceCommit(lead.term, img.Index())
 	}
 	return true
 }
 
 // failed refuses all commands after an entry that has failed. If this node still leads, run
 // activates the controller again.
-func (l *loop) failed(lead *leadership, err error) {
+func (l *Loop) failed(lead *leadership, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.active = nil
 	if l.lead == lead {
 		l.log.Debug("An entry of the controller did not go through", "term", lead.term, "error", err)
-		l.refuseAll(errNotController)
+		l.refuseAll(ErrNotController)
 	}
 }
 
-// propose has raft apply records as one entry, and returns the image after it.
-func (l *loop) propose(lead *leadership, records []*metadatav1.Record) (*metadata.Image, error) {
+// propose appends records as one entry, and returns the image after it.
+func (l *Loop) propose(lead *leadership, records []*metadatav1.Record) (*metadata.Image, error) {
 	e := &metadatav1.Envelope{
 		Term:    lead.term,
-		NowMs:   max(l.o.Clock.NowMillis(), lead.inst.fsm.image.Load().NowMillis()),
+		NowMs:   max(l.o.Clock.NowMillis(), lead.log.Image().NowMillis()),
 		Records: records,
 	}
 	data, err := metadata.Encode(e)
@@ -343,36 +345,27 @@ func (l *loop) propose(lead *leadership, records []*metadatav1.Record) (*metadat
 		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "the entry cannot be written: %v", err)
 	}
 	start := time.Now()
-	var f raft.ApplyFuture
-	err = l.await(lead, func() raft.Future {
-		f = lead.inst.raft.Apply(data, l.o.Timing.DiskStall)
-		return f
+	var img *metadata.Image
+	err = l.await(lead, func() (err error) {
+		img, err = lead.log.Append(data)
+		return err
 	})
 	if err != nil {
-		return nil, outcome(err)
+		return nil, err
 	}
 	l.entryEnded = time.Now()
 	l.entryTook = l.entryEnded.Sub(start)
 	l.m.applySeconds.Observe(l.entryTook.Seconds())
 	l.m.entryBytes.Observe(float64(len(data)))
-	a := f.Response().(applied)
-	return a.image, a.err
+	return img, nil
 }
 
-// barrier returns when everything committed before is in the image.
-func (l *loop) barrier(lead *leadership) error {
-	return outcome(l.await(lead, func() raft.Future {
-		return lead.inst.raft.Barrier(l.o.Timing.DiskStall)
-	}))
-}
-
-// await sends a request to raft and waits for its future. It also returns when the instance
-// has stopped, because a raft that shuts down may leave a future unanswered.
-func (l *loop) await(lead *leadership, ask func() raft.Future) error {
+// await makes a call that writes to the log, unless the leadership has ended. EndAndWait waits for it.
+func (l *Loop) await(lead *leadership, write func() error) error {
 	l.mu.Lock()
 	if l.lead != lead {
 		l.mu.Unlock()
-		return errNotController
+		return ErrNotController
 	}
 	inFlight := make(chan struct{})
 	l.inFlight = inFlight
@@ -383,51 +376,10 @@ func (l *loop) await(lead *leadership, ask func() raft.Future) error {
 		l.mu.Unlock()
 		close(inFlight)
 	}()
-	done := make(chan error, 1)
-	f := ask()
-	go func() { done <- f.Error() }() // ends with raft's answer
-	select {
-	case err := <-done:
-		return err
-	case <-lead.inst.stopped:
-		return errUnknownOutcome
-	}
+	return write()
 }
 
-// outcome divides raft's errors into two kinds: after errNotController nothing was
-// proposed; after errUnknownOutcome the next leader may still commit the entry.
-func outcome(err error) error {
-	switch {
-	case err == nil, errors.Is(err, errNotController), errors.Is(err, errUnknownOutcome):
-		return err
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),
-		errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return errors.Join(errNotController, err)
-	default: // ErrLeadershipLost, ErrRaftShutdown, ErrAbortedByRestore, a failed StoreLogs
-		return errors.Join(errUnknownOutcome, err)
-	}
-}
-
-// read returns nil when it is certain that this node was still the leader after the call.
-func (l *loop) read(ctx context.Context) error {
-	r := make(chan error, 1)
-	l.mu.Lock()
-	if l.lead == nil {
-		l.mu.Unlock()
-		return errNotController
-	}
-	l.readers = append(l.readers, r)
-	l.mu.Unlock()
-	signal(l.changed)
-	select {
-	case err := <-r:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (l *loop) takeReaders() []chan error {
+func (l *Loop) takeReaders() []chan error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.readers
@@ -435,10 +387,20 @@ func (l *loop) takeReaders() []chan error {
 	return r
 }
 
-func (l *loop) env() controller.Env {
-	return controller.Env{
-		NewID: l.o.NewID, Intn: l.o.Intn, Partitions: l.o.Limits.DefaultPartitions, ReplicationFactor: l.o.ReplicationFactor,
-		UncleanElection: l.o.UncleanElection, MinInsyncReplicas: l.o.MinInsyncReplicas,
-		LogEnds: l.logEnds.find, Limits: controller.Limits{EntryBytes: l.o.Limits.EntryBytes},
+// takeChange returns a change that waits, nil if none does.
+func (l *Loop) takeChange() *change {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.changes) == 0 {
+		return nil
 	}
+	c := l.changes[0]
+	l.changes = l.changes[1:]
+	return &c
+}
+
+func (l *Loop) env() controller.Env {
+	env := l.o.Env
+	env.LogEnds = l.logEnds.find
+	return env
 }

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"context"
@@ -29,7 +29,7 @@ type electorate struct {
 
 func withElectorate(t *testing.T, f func(t *testing.T, e *electorate)) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &electorate{logEnds: newLogEnds(newQueue(), 30*time.Second), topic: metadata.ID{15: 209}, asked: map[int32]int{}, ends: map[int32]*clusterv1.LogEndsResponse_LogEnd{}}
+		e := &electorate{topic: metadata.ID{15: 209}, asked: map[int32]int{}, ends: map[int32]*clusterv1.LogEndsResponse_LogEnd{}}
 		p := &metadata.Partition{Leader: metadata.NoLeader, LeaderEpoch: 4, Replicas: []int32{1, 2, 3}, LastKnownELR: []int32{1}, Directories: make([]metadata.ID, 3)}
 		recs := []*metadata.Record{metadata.TopicRecord(e.topic, "t"), metadata.PartitionRecord(e.topic, p)}
 		for id := int32(1); id <= 3; id++ {
@@ -38,13 +38,12 @@ func withElectorate(t *testing.T, f func(t *testing.T, e *electorate)) {
 			}))
 		}
 		e.img, _ = metadata.Empty().Apply(1, recs)
-		e.queue.open()
-		e.image = func() *metadata.Image {
+		image := func() *metadata.Image {
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			return e.img
 		}
-		e.ask = func(_ context.Context, broker int32, _ uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error) {
+		ask := func(_ context.Context, broker int32, _ uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error) {
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			e.asked[broker]++
@@ -53,6 +52,8 @@ func withElectorate(t *testing.T, f func(t *testing.T, e *electorate)) {
 			}
 			return []*clusterv1.LogEndsResponse_LogEnd{e.ends[broker]}, nil
 		}
+		e.logEnds = newLogEnds(newQueue(), 30*time.Second, image, ask)
+		e.queue.open()
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan struct{})
 		go func() { defer close(ended); e.run(ctx) }()

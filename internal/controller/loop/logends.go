@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"context"
@@ -30,9 +30,8 @@ type logEnds struct {
 	timeout time.Duration
 	// image returns the newest image of the controller; nil while this node is not the controller.
 	image func() *metadata.Image
-	// ask asks a broker for the log ends of partitions that nobody leads since the entry at index.
-	ask  func(ctx context.Context, broker int32, index uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error)
-	wake chan struct{} // one token: there is something to ask
+	ask   askFunc
+	wake  chan struct{} // one token: there is something to ask
 
 	mu   sync.Mutex
 	open map[partitionKey]*inquiry
@@ -41,6 +40,9 @@ type logEnds struct {
 	held   []*job
 	ended  bool // run has
 }
+
+// askFunc asks a broker for the log ends of partitions that nobody leads since the entry at index.
+type askFunc func(ctx context.Context, broker int32, index uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error)
 
 type partitionKey struct {
 	topic metadata.ID
@@ -58,8 +60,8 @@ type inquiry struct {
 	told   bool // the controller was asked to decide again
 }
 
-func newLogEnds(q *queue, timeout time.Duration) *logEnds {
-	return &logEnds{queue: q, timeout: timeout, wake: make(chan struct{}, 1), open: map[partitionKey]*inquiry{}}
+func newLogEnds(q *queue, timeout time.Duration, image func() *metadata.Image, ask askFunc) *logEnds {
+	return &logEnds{queue: q, timeout: timeout, image: image, ask: ask, wake: make(chan struct{}, 1), open: map[partitionKey]*inquiry{}}
 }
 
 // complete reports whether no replica is waited for any more. One that does not answer is waited for only by a patient inquiry.
@@ -258,30 +260,11 @@ func (l *logEnds) decideAgain(all bool) {
 }
 
 // askLogEnds asks a broker, which may be this one.
-func (c *Cluster) askLogEnds(ctx context.Context, broker int32, index uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error) {
+func (l *Loop) askLogEnds(ctx context.Context, broker int32, index uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error) {
 	req := &clusterv1.LogEndsRequest{Shown: index}
 	for _, p := range of {
 		req.Partitions = append(req.Partitions, &clusterv1.LogEndsRequest_Partition{TopicId: p.topic[:], Index: p.index})
 	}
-	if broker == c.o.NodeID {
-		resp, err := service{c: c}.LogEnds(ctx, req)
-		return resp.GetEnds(), err
-	}
-	resp, err := clusterv1.NewClusterClient(c.conn(broker)).LogEnds(ctx, req)
+	resp, err := l.o.Nodes.LogEnds(ctx, broker, req)
 	return resp.GetEnds(), err
-}
-
-// LogEnds tells how far this node's logs of partitions without a leader reach. Its image must show that, so that they follow no leader any more.
-func (s service) LogEnds(ctx context.Context, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error) {
-	if err := s.c.images.awaitIndex(ctx, req.GetShown()); err != nil {
-		return nil, err
-	}
-	resp := &clusterv1.LogEndsResponse{}
-	for _, p := range req.GetPartitions() {
-		var topic metadata.ID
-		copy(topic[:], p.GetTopicId())
-		end := s.c.o.LogEnd(topic, p.GetIndex())
-		resp.Ends = append(resp.Ends, &clusterv1.LogEndsResponse_LogEnd{Failed: end.Failed, Epoch: end.Epoch, Offset: end.Offset, Start: end.Start, Kept: end.Kept})
-	}
-	return resp, nil
 }

@@ -1,10 +1,9 @@
-package cluster
+package loop
 
 import (
 	"cmp"
 	"errors"
 
-	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/controller"
@@ -25,7 +24,6 @@ const (
 
 // batch is the content of one entry.
 type batch struct {
-	members raft.Configuration
 	jobs    []decided
 	records []*metadatav1.Record
 	bytes   int
@@ -44,13 +42,13 @@ type decided struct {
 
 // gather decides queued commands, urgent ones first, until one entry is full. The command that
 // the entry before had no room for comes before all others: the next entry may be no emptier.
-func (l *loop) gather(lead *leadership) *batch {
-	b := &batch{members: lead.inst.raft.GetConfiguration().Configuration()}
-	draft := metadata.NewDraft(lead.inst.fsm.image.Load())
+func (l *Loop) gather(lead *leadership) *batch {
+	b := &batch{}
+	draft := metadata.NewDraft(lead.log.Image())
 	env := l.env()
 	env.Absent = l.absent(draft.Image())
 	if j := l.queue.popPostponed(); j != nil {
-		l.decide(b, draft, env, j) // an empty entry has room for it
+		l.decide(lead, b, draft, env, j) // an empty entry has room for it
 	}
 	for c := range classes {
 		l.m.queueDepth.WithLabelValues(c.String()).Set(float64(l.queue.depth(c)))
@@ -63,7 +61,7 @@ func (l *loop) gather(lead *leadership) *batch {
 				l.queue.pushFront(j)
 				return b
 			}
-			if !l.decide(b, draft, env, j) {
+			if !l.decide(lead, b, draft, env, j) {
 				l.queue.postpone(j)
 				return b
 			}
@@ -74,9 +72,9 @@ func (l *loop) gather(lead *leadership) *batch {
 
 // decide adds a job to a batch. It returns false if the job's records have no room there: then the
 // job has to be decided again for the next entry, on a newer image.
-func (l *loop) decide(b *batch, draft *metadata.Draft, env controller.Env, j *job) bool {
-	if node := entering(j.cmd); node != 0 && serverOf(b.members, node) == nil {
-		// The loop changes the members too, so this command is decided either before a removal or after it.
+func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env controller.Env, j *job) bool {
+	if node := entering(j.cmd); node != 0 && !lead.log.IsMember(node) {
+		// Members change between entries (Exclusive), so this command is decided either before a removal or after it.
 		b.add(j, nil, 0, &clusterv1.Answer{Code: int32(metadata.CodeBrokerIDNotRegistered), Message: "this node was removed from the cluster"})
 		return true
 	}
@@ -88,7 +86,7 @@ func (l *loop) decide(b *batch, draft *metadata.Draft, env controller.Env, j *jo
 		return true
 	}
 	size := metadata.RecordsSize(records)
-	if !b.fits(j.class, size, l.o.Limits.EntryBytes) {
+	if !b.fits(j.class, size, l.o.Env.Limits.EntryBytes) {
 		return false
 	}
 	if m := env.Mutations; m != nil && answer.GetCode() == 0 {
@@ -147,12 +145,9 @@ func (b *batch) add(j *job, records []*metadatav1.Record, size int, answer *clus
 }
 
 // answer finishes the jobs of a batch. img is the image that holds the effect of the batch.
-func (l *loop) answer(b *batch, img *metadata.Image, err error) {
+func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
 	if len(b.jobs) > 0 {
 		l.m.entryCommands.Observe(float64(len(b.jobs)))
-	}
-	if errors.Is(err, errFenced) {
-		err = errors.Join(errNotController, err) // applied nowhere: the next controller decides it
 	}
 	var refusal *metadata.Error
 	for _, d := range b.jobs {

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // A broker that the image has as available may have ended. After a power cut of all nodes that is so for every broker, until it returns or its session
@@ -19,8 +20,8 @@ type absentees struct {
 }
 
 // absent returns the brokers that img has as available and that are not heard, and has the elections repeated when one of them is heard again.
-func (l *loop) absent(img *metadata.Image) map[int32]bool {
-	list := l.sessions.silent(img, l.met)
+func (l *Loop) absent(img *metadata.Image) map[int32]bool {
+	list := l.sessions.silent(img)
 	if len(list) == 0 {
 		return nil
 	}
@@ -35,7 +36,7 @@ func (l *loop) absent(img *metadata.Image) map[int32]bool {
 }
 
 // silent returns the unfenced brokers whose sessions are over, and those of which neither this controller nor an earlier one on this node has heard.
-func (s *sessions) silent(img *metadata.Image, met func(node int32, incarnation metadata.ID) bool) (list map[int32]bool) {
+func (s *sessions) silent(img *metadata.Image) (list map[int32]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -44,7 +45,7 @@ func (s *sessions) silent(img *metadata.Image, met func(node int32, incarnation 
 		if b.Fenced || x == nil || x.epoch != b.Epoch {
 			continue
 		}
-		if !now.Before(x.ends) || x.heard.IsZero() && !met(b.ID, b.Incarnation) {
+		if !now.Before(x.ends) || x.heard.IsZero() && !s.o.Nodes.Met(b.ID, b.Incarnation) {
 			if list == nil {
 				list = map[int32]bool{}
 			}
@@ -55,7 +56,7 @@ func (s *sessions) silent(img *metadata.Image, met func(node int32, incarnation 
 }
 
 // watchAbsent has the controller decide again about the partitions when a broker that was absent is heard, until ctx ends.
-func (l *loop) watchAbsent(ctx context.Context) {
+func (l *Loop) watchAbsent(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -63,11 +64,11 @@ func (l *loop) watchAbsent(ctx context.Context) {
 		case <-l.absentees.wake:
 		}
 		for waiting := true; waiting; {
-			if pause(ctx, sessionTick) != nil {
+			if clock.Sleep(ctx, sessionTick) != nil {
 				return
 			}
 			var returned bool
-			if returned, waiting = l.absentees.check(l.image(), l.sessions, l.met); returned {
+			if returned, waiting = l.absentees.check(l.Image(), l.sessions); returned {
 				l.queue.repair()
 			}
 		}
@@ -75,10 +76,10 @@ func (l *loop) watchAbsent(ctx context.Context) {
 }
 
 // check forgets the absentees that are fenced, or heard again. It tells whether there are some of the latter, and whether any are left.
-func (a *absentees) check(img *metadata.Image, s *sessions, met func(int32, metadata.ID) bool) (returned, left bool) {
+func (a *absentees) check(img *metadata.Image, s *sessions) (returned, left bool) {
 	var silent map[int32]bool
 	if img != nil {
-		silent = s.silent(img, met)
+		silent = s.silent(img)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -20,10 +21,10 @@ const (
 // watchInternal gives internal topics more replicas when the cluster has been upgraded or has more nodes, until ctx ends. Their users do not know that they
 // exist, and could not read their groups' offsets any more if the only copy were lost. Who takes replicas away after that, as before a node leaves, does not
 // get them back, unless the controller's process was started later. Every node looks, because any may be the next controller.
-func (l *loop) watchInternal(ctx context.Context, current func() *metadata.Image) {
+func (l *Loop) watchInternal(ctx context.Context) {
 	enough := map[string]int{} // for how many nodes a topic has had all replicas
-	for pause(ctx, internalCheck) == nil {
-		img := current()
+	for clock.Sleep(ctx, internalCheck) == nil {
+		img := l.o.Host.Image()
 		nodes, all := len(img.Brokers()), true
 		for _, b := range img.Brokers() {
 			all = all && b.Active()
@@ -37,19 +38,12 @@ func (l *loop) watchInternal(ctx context.Context, current func() *metadata.Image
 			if moves == nil && all && settled(img, name) {
 				enough[name] = nodes
 			}
-			if moves == nil || l.image() == nil {
+			if moves == nil || l.Image() == nil {
 				continue
 			}
 			l.log.Info("An internal topic gets more replicas", "topic", name, "partitions", len(moves.GetTopics()[0].GetPartitions()))
-			j, err := l.queue.put(&clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: moves}})
-			if err != nil {
-				continue // another controller goes on
-			}
-			select {
-			case <-j.done:
-			case <-ctx.Done():
-				return
-			}
+			// After an error another controller continues, or ctx has ended.
+			_, _ = l.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: moves}})
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"slices"
@@ -97,7 +97,7 @@ func (q *queue) put(cmd *clusterv1.Command) (*job, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.accepting {
-		return nil, errNotController
+		return nil, ErrNotController
 	}
 	key, named := keyOf(cmd)
 	if named {
@@ -106,7 +106,7 @@ func (q *queue) put(cmd *clusterv1.Command) (*job, error) {
 		}
 	}
 	if len(q.waiting[c]) >= queueBounds[c] {
-		return nil, ErrOverloaded
+		return nil, errOverloaded
 	}
 	j := &job{cmd: cmd, class: c, done: make(chan struct{})}
 	q.waiting[c] = append(q.waiting[c], j)
@@ -169,7 +169,7 @@ func (q *queue) pushFront(j *job) {
 	}
 	q.mu.Unlock()
 	if !accepting {
-		q.finish(j, nil, errNotController)
+		q.finish(j, nil, ErrNotController)
 	}
 }
 

@@ -1,12 +1,14 @@
-package cluster
+package loop
 
 import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 const (
@@ -17,12 +19,12 @@ const (
 )
 
 // watchLeaderless logs which nodes partitions without a leader wait for, until ctx ends: nothing else may tell why their clients stand still.
-func (l *loop) watchLeaderless(ctx context.Context) {
+func (l *Loop) watchLeaderless(ctx context.Context) {
 	before := map[partitionKey]int32{} // leader epochs
 	var told time.Time
-	for pause(ctx, leaderlessCheck) == nil {
+	for clock.Sleep(ctx, leaderlessCheck) == nil {
 		now, waiting, nodes, example := map[partitionKey]int32{}, 0, []int32{}, ""
-		img := l.image()
+		img := l.Image()
 		if img == nil {
 			continue
 		}
@@ -48,24 +50,8 @@ func (l *loop) watchLeaderless(ctx context.Context) {
 		}
 		told = time.Now()
 		l.log.Warn("Partitions have no leader: they wait for nodes that may have records which no other node has. 'chronik-server cluster status' says what can be done",
-			"partitions", waiting, "one_is", example, "start_node", idList(nodes))
+			"partitions", waiting, "one_is", example, "start_node", strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", "))
 	}
-}
-
-// leaderless returns how many partitions have no leader, if the controller of this node is active.
-func (c *Cluster) leaderless() (n int) {
-	img := c.Image()
-	if controller, _ := img.Controller(); controller != c.o.NodeID {
-		return 0
-	}
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader == metadata.NoLeader {
-				n++
-			}
-		}
-	}
-	return n
 }
 
 // awaited returns the nodes that are down, and of which one has to return for p to get a leader.

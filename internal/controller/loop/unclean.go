@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 const maxUncleanLines = 20
 
 // reportUnclean logs and counts the elections in an entry that may have lost records. With one replica there was no choice.
-func (l *loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
+func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 	n := 0
 	for _, r := range recs {
 		c := r.GetPartitionChange()

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -20,11 +21,11 @@ const (
 )
 
 // watchLeaders has preferred leaders take over again, until ctx ends.
-func (l *loop) watchLeaders(ctx context.Context) {
-	if l.o.Timing.LeaderCheck < 0 {
+func (l *Loop) watchLeaders(ctx context.Context) {
+	if l.o.LeaderCheck < 0 {
 		return
 	}
-	t := time.NewTicker(l.o.Timing.LeaderCheck)
+	t := time.NewTicker(l.o.LeaderCheck)
 	defer t.Stop()
 	for {
 		select {
@@ -37,9 +38,9 @@ func (l *loop) watchLeaders(ctx context.Context) {
 }
 
 // placeLeaders makes one round of elections.
-func (l *loop) placeLeaders(ctx context.Context) {
+func (l *Loop) placeLeaders(ctx context.Context) {
 	first := l.misplaced()
-	if len(first) == 0 || pause(ctx, leaderSettle) != nil {
+	if len(first) == 0 || clock.Sleep(ctx, leaderSettle) != nil {
 		return
 	}
 	var due []partitionName
@@ -66,7 +67,7 @@ func (l *loop) placeLeaders(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if pause(ctx, leaderPause) != nil {
+		if clock.Sleep(ctx, leaderPause) != nil {
 			return
 		}
 	}
@@ -82,13 +83,13 @@ func (a partitionName) compare(b partitionName) int {
 }
 
 // misplaced returns the partitions that their preferred replicas could lead and do not; none if this node is not the controller.
-func (l *loop) misplaced() map[partitionName]struct{} {
-	img := l.image()
+func (l *Loop) misplaced() map[partitionName]struct{} {
+	img := l.Image()
 	if img == nil {
 		return nil
 	}
 	all := map[partitionName]struct{}{}
-	for _, t := range controller.Misplaced(img, max(l.o.Limits.Imbalance, 0)) {
+	for _, t := range controller.Misplaced(img, l.o.Imbalance) {
 		for _, p := range t.GetPartitions() {
 			all[partitionName{t.GetName(), p}] = struct{}{}
 		}

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"time"
@@ -48,7 +48,7 @@ func (h *flushHistory) slowest(now time.Time) (flush time.Duration) {
 
 // noteStorage queues the change that follows from what a heartbeat says of the broker's disk.
 func (s *sessions) noteStorage(x *session, reg *metadata.Broker, b *clusterv1.Beat) {
-	if !s.lead.inst.fsm.image.Load().Replicates() {
+	if !s.lead.log.Image().Replicates() {
 		return
 	}
 	storage := s.storageOf(x, reg, b.GetStorage())

@@ -1,4 +1,4 @@
-package cluster
+package loop
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/raftrpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -30,13 +29,10 @@ const (
 // terms. The commands that follow from heartbeats and from ended sessions go through the
 // controller's queue.
 type sessions struct {
-	o               *Options
-	log             *slog.Logger
-	m               *metrics
-	queue           *queue
-	images          *images
-	processes       processes
-	ownImageDiffers func(index uint64, other int32) // called when this node's image differs from the majority's; must not block
+	o     *Options
+	log   *slog.Logger
+	m     *metrics
+	queue *queue
 
 	mu       sync.Mutex
 	lead     *leadership // nil while this node is not the controller
@@ -44,14 +40,6 @@ type sessions struct {
 	began    chan struct{} // one token: there is a term
 	due      time.Time     // of the next tick
 	mismatch bool          // the images of two nodes were found to differ in this term
-}
-
-// processes is what a node knows of the processes of the others, whoever is the controller; *rpc.Peers.
-type processes interface {
-	// Heard returns when a node last called this one or answered it.
-	Heard(node int32) time.Time
-	// Gone reports whether a process of a node is known to have ended.
-	Gone(node int32, incarnation [16]byte) bool
 }
 
 // session is the session of one broker.
@@ -62,9 +50,9 @@ type session struct {
 
 	heard    time.Time // the last heartbeat; zero if this controller heard none
 	ends     time.Time
-	extended bool             // given one more heartbeat because too many ended at once
-	late     raftrpc.Lateness // of the heartbeats
-	job      *job             // the last command about the broker
+	extended bool           // given one more heartbeat because too many ended at once
+	late     clock.Lateness // of the heartbeats
+	job      *job           // the last command about the broker
 
 	index           uint64 // of the broker's image
 	agrees          agreement
@@ -79,8 +67,8 @@ type session struct {
 	well    time.Time // since when that is as it should be, after it was slow; zero if it is not, or has not been slow
 }
 
-func newSessions(o *Options, m *metrics, q *queue, i *images, p processes) *sessions {
-	return &sessions{o: o, log: o.Logger, m: m, queue: q, images: i, processes: p, byBroker: make(map[int32]*session), began: make(chan struct{}, 1)}
+func newSessions(o *Options, m *metrics, q *queue) *sessions {
+	return &sessions{o: o, log: o.Logger, m: m, queue: q, byBroker: make(map[int32]*session), began: make(chan struct{}, 1)}
 }
 
 // begin opens the sessions of a term, one for every unfenced broker. It is as long as if this node had been the
@@ -97,15 +85,13 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 			continue
 		}
 		x := &session{broker: b.ID, epoch: b.Epoch, incarnation: b.Incarnation}
-		if lead.inst.rpc != nil {
-			x.late.Note(lead.inst.rpc.Lateness().Recent(now), now)
-		}
-		full := x.late.Timeout(s.o.Timing.Session, now)
+		x.late.Note(lead.log.Lateness(now), now)
+		full := x.late.Timeout(s.o.Session, now)
 		x.ends = now.Add(full / 2)
-		if heard := s.processes.Heard(b.ID).Add(full); heard.After(x.ends) {
+		if heard := s.o.Nodes.Heard(b.ID).Add(full); heard.After(x.ends) {
 			x.ends = heard
 		}
-		if s.processes.Gone(b.ID, b.Incarnation) {
+		if s.o.Nodes.Gone(b.ID, b.Incarnation) {
 			x.ends, x.extended = now, true
 		}
 		s.byBroker[b.ID] = x
@@ -127,7 +113,7 @@ func (s *sessions) gone(node int32, incarnation metadata.ID) {
 
 // fenceGone fences a broker whose process has ended. If that must wait for another command, the next tick does it.
 func (s *sessions) fenceGone(x *session) {
-	if reg := s.lead.inst.fsm.image.Load().Broker(x.broker); reg == nil || reg.Epoch != x.epoch || reg.Fenced {
+	if reg := s.lead.log.Image().Broker(x.broker); reg == nil || reg.Epoch != x.epoch || reg.Fenced {
 		return
 	}
 	s.log.Warn("The process of a broker has ended: it is fenced", "broker", x.broker, "epoch", x.epoch)
@@ -142,15 +128,15 @@ func (s *sessions) end() {
 	s.byBroker = nil
 }
 
-// beat records a heartbeat and answers it. The error is errNotController, or a
-// *divergedError if the broker's image differs from the majority's.
+// beat records a heartbeat and answers it. The error is ErrNotController, or a
+// *DivergedError if the broker's image differs from the majority's.
 func (s *sessions) beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lead == nil {
-		return nil, errNotController
+		return nil, ErrNotController
 	}
-	img := s.lead.inst.fsm.image.Load()
+	img := s.lead.log.Image()
 	reply := &clusterv1.BeatReply{Term: s.lead.term, ImageIndex: img.Index()}
 	reg := img.Broker(b.GetBrokerId())
 	switch {
@@ -195,12 +181,12 @@ func (s *sessions) recordBeat(x *session, b *clusterv1.Beat, img *metadata.Image
 		x.caughtUp, x.caughtUpMillis = x.heard, x.heardMillis
 	}
 	if !x.heard.IsZero() && now.Before(x.ends) {
-		x.late.Note(now.Sub(x.heard)-s.o.Timing.Beat, now)
+		x.late.Note(now.Sub(x.heard)-s.o.Beat, now)
 	}
 	x.heard, x.heardMillis = now, wall
 	x.controllerIndex = img.Index()
 	x.index = max(x.index, b.GetImageIndex())
-	x.ends = now.Add(x.late.Timeout(s.o.Timing.Session, now))
+	x.ends = now.Add(x.late.Timeout(s.o.Session, now))
 	x.extended = false
 	x.flush = time.Duration(b.GetFlushMs()) * time.Millisecond
 	x.flushes.note(x.flush, now)
@@ -222,7 +208,7 @@ func (s *sessions) queueRequest(x *session, reg *metadata.Broker, b *clusterv1.B
 	case b.GetWant() == clusterv1.Want_WANT_SHUTDOWN:
 		s.shutdown(x, reg)
 	case b.GetWant() == clusterv1.Want_WANT_UNFENCE && reg.Fenced && !reg.InControlledShutdown &&
-		b.GetImageIndex() >= uint64(reg.Epoch) && !s.processes.Gone(x.broker, x.incarnation): // its last heartbeats may be read late
+		b.GetImageIndex() >= uint64(reg.Epoch) && !s.o.Nodes.Gone(x.broker, x.incarnation): // its last heartbeats may be read late
 		s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_UnfenceBroker{
 			UnfenceBroker: &clusterv1.UnfenceBroker{BrokerId: x.broker, BrokerEpoch: x.epoch},
 		}})
@@ -243,7 +229,7 @@ func (s *sessions) shutdown(x *session, reg *metadata.Broker) {
 	case !reg.Fenced:
 		s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_GOODBYE)
 	case x.fencedIndex == 0:
-		x.fencedIndex = s.lead.inst.fsm.image.Load().Index()
+		x.fencedIndex = s.lead.log.Image().Index()
 	}
 }
 
@@ -318,13 +304,13 @@ func (s *sessions) otherProcessAlive(req *clusterv1.RegisterRequest) bool {
 	}
 	now := time.Now()
 	if s.lead != nil && s.sharesDirectory(req) {
-		return now.Sub(x.heard) < 2*s.o.Timing.Beat+s.o.Timing.Beat/2
+		return now.Sub(x.heard) < 2*s.o.Beat+s.o.Beat/2
 	}
 	return now.Before(x.ends)
 }
 
 func (s *sessions) sharesDirectory(req *clusterv1.RegisterRequest) bool {
-	reg := s.lead.inst.fsm.image.Load().Broker(req.GetNodeId())
+	reg := s.lead.log.Image().Broker(req.GetNodeId())
 	if reg == nil {
 		return false
 	}
@@ -347,7 +333,7 @@ func (s *sessions) watch(ctx context.Context) {
 		case <-s.began:
 		}
 		for wait := s.untilTick(); wait > 0; wait = s.untilTick() {
-			if pause(ctx, wait) != nil {
+			if clock.Sleep(ctx, wait) != nil {
 				return
 			}
 			s.tick(time.Now())
@@ -395,7 +381,7 @@ func (s *sessions) tick(now time.Time) {
 	var ended []*session
 	for id, x := range s.byBroker {
 		busy := x.busy() // read before the image, which then has the effect of a command that is done
-		reg := s.lead.inst.fsm.image.Load().Broker(id)
+		reg := s.lead.log.Image().Broker(id)
 		if reg == nil || reg.Epoch != x.epoch {
 			delete(s.byBroker, id) // registered anew by another process
 			continue
@@ -421,15 +407,15 @@ func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 	for _, x := range ended {
 		if 2*len(ended) > unfenced && !x.extended {
 			x.extended = true
-			x.ends = now.Add(s.o.Timing.Beat)
+			x.ends = now.Add(s.o.Beat)
 			continue
 		}
-		if s.processes.Gone(x.broker, x.incarnation) {
+		if s.o.Nodes.Gone(x.broker, x.incarnation) {
 			s.fenceGone(x)
 			continue
 		}
 		s.log.Warn("The session of a broker has ended: it is fenced", "broker", x.broker, "epoch", x.epoch,
-			"silent", s.silence(x, now), "timeout", x.late.Timeout(s.o.Timing.Session, now).Round(time.Millisecond))
+			"silent", s.silence(x, now), "timeout", x.late.Timeout(s.o.Session, now).Round(time.Millisecond))
 		s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_SESSION_EXPIRED)
 	}
 }
@@ -438,7 +424,7 @@ func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 func (s *sessions) silence(x *session, now time.Time) any {
 	heard := x.heard
 	if heard.IsZero() {
-		heard = s.processes.Heard(x.broker)
+		heard = s.o.Nodes.Heard(x.broker)
 	}
 	if heard.IsZero() {
 		return "since this node has started"

@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/controller/loop"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/rpc"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// newLoop returns the controller of this node. It needs c.peers.
+func (c *Cluster) newLoop() *loop.Loop {
+	o := &c.o
+	return loop.New(loop.Options{
+		NodeID: o.NodeID, Host: host{c}, Nodes: nodes{c.peers, c},
+		Env: controller.Env{
+			NewID: o.NewID, Intn: o.Intn, Partitions: o.Limits.DefaultPartitions, ReplicationFactor: o.ReplicationFactor,
+			UncleanElection: o.UncleanElection, MinInsyncReplicas: o.MinInsyncReplicas,
+			Limits: controller.Limits{EntryBytes: o.Limits.EntryBytes},
+		},
+		FixedReplication: o.FixedReplication, Imbalance: max(o.Limits.Imbalance, 0),
+		Beat: o.Timing.Beat, Session: o.Timing.Session, LogEndsWait: o.Timing.LogEnds, LeaderCheck: o.Timing.LeaderCheck,
+		Quotas: o.Quotas, Clock: o.Clock, Logger: o.Logger, Registerer: o.Registerer,
+	})
+}
+
+// host is this node as its controller sees it.
+type host struct{ c *Cluster }
+
+// Formation implements loop.Host.
+func (h host) Formation() *clusterv1.FormCluster {
+	id := h.c.identity()
+	return &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: founderMessages(id.Founders)}
+}
+
+// Image implements loop.Host.
+func (h host) Image() *metadata.Image { return h.c.Image() }
+
+// Digest implements loop.Host.
+func (h host) Digest(index uint64) (uint64, bool) {
+	d, ok := h.c.images.digestAt(index)
+	return d.sum, ok
+}
+
+// Diverged implements loop.Host.
+func (h host) Diverged(index uint64, other int32) {
+	select {
+	case h.c.ownDivergence <- ownDivergence{index, other}:
+	default:
+	}
+}
+
+// nodes are all nodes, this one included, as its controller sees them.
+type nodes struct {
+	*rpc.Peers
+	c *Cluster
+}
+
+// Met implements loop.Nodes.
+func (n nodes) Met(node int32, incarnation [16]byte) bool {
+	return node == n.c.o.NodeID && incarnation == n.c.o.Incarnation || n.Peers.Met(node, incarnation)
+}
+
+// LogEnds implements loop.Nodes.
+func (n nodes) LogEnds(ctx context.Context, node int32, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error) {
+	if node == n.c.o.NodeID {
+		return service{c: n.c}.LogEnds(ctx, req)
+	}
+	return clusterv1.NewClusterClient(n.c.conn(node)).LogEnds(ctx, req)
+}
+
+// LogEnds tells how far this node's logs of partitions without a leader reach. Its image must show that, so that they follow no leader any more.
+func (s service) LogEnds(ctx context.Context, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error) {
+	if err := s.c.images.awaitIndex(ctx, req.GetShown()); err != nil {
+		return nil, err
+	}
+	resp := &clusterv1.LogEndsResponse{}
+	for _, p := range req.GetPartitions() {
+		var topic metadata.ID
+		copy(topic[:], p.GetTopicId())
+		end := s.c.o.LogEnd(topic, p.GetIndex())
+		resp.Ends = append(resp.Ends, &clusterv1.LogEndsResponse_LogEnd{Failed: end.Failed, Epoch: end.Epoch, Offset: end.Offset, Start: end.Start, Kept: end.Kept})
+	}
+	return resp, nil
+}
