@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
@@ -105,4 +106,23 @@ func TestDuplicateAt(t *testing.T) {
 			t.Error("a former address that leads to the node itself is logged as an error")
 		}
 	})
+}
+
+// A cloned VM has the key of its original too.
+func TestDuplicatesAreFoundWithTLS(t *testing.T) {
+	secured(t, func(t *testing.T, _ *certstest.Authority, a, b *end) {
+		a.book.SetMembers(map[int32][16]byte{1: dir(1), 2: dir(2)})
+		id := identity(2)
+		id.Incarnation = [16]byte{0xcc}
+		clone := &end{t: t, book: NewBook(id)}
+		clone.book.SetPeers(map[int32]string{1: "a:5001"})
+		clone.peers = NewPeers(PeersOptions{Network: b.host, Book: clone.book, Logger: b.logger(), Security: b.secure})
+		defer clone.peers.Close()
+		if !clone.peers.DuplicateAt(t.Context(), "b:5001") {
+			t.Error("the clone does not find its original")
+		}
+		if _, _, refused := AsDuplicate(clone.greet(1)); !refused {
+			t.Error("the clone is not refused")
+		}
+	}, both(t))
 }

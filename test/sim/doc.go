@@ -4,6 +4,7 @@
 // In some schedules one node returns with an older copy of its disk, without a log, or with an empty disk.
 // A node stays away for longer than delete.retention.ms, and no replica may serve a deleted key afterwards.
 // Before the faults, one link of the healthy cluster is cut, and writes must resume within three seconds.
+// Clones of one node or of all nodes start beside their originals, and may not change them.
 // Partitions get other replicas and other leaders. Meanwhile clients produce, consume, commit as a group, and
 // create and delete topics, which have one to three replicas.
 //
