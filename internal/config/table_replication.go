@@ -13,7 +13,8 @@ func replicationProperties() []Property {
 	return []Property{
 		{
 			Name: "replica.lag.time.max.ms", Type: Long, Default: "10000", Kafka: "30000", Limit: atLeast(1),
-			Doc:   "How long a follower may lag behind its leader before it is removed from the ISR.",
+			Doc: "How long a follower may lag behind its leader before it is removed from the ISR. " +
+				"A follower behind a broken link is removed within two seconds if min.insync.replicas still holds.",
 			field: func(s *Settings) any { return &s.ReplicaLagTimeMax },
 		},
 		{
