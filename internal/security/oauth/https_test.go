@@ -44,7 +44,7 @@ func TestKeysByHTTPS(t *testing.T) {
 		o.Transport = transport
 		c := New(o)
 		fetched := c.fetch(t.Context())
-		c.asked = time.Now() // nobody would fetch them again
+		c.asked = time.Now().Add(24 * time.Hour) // Run is not running, so Check must never wait for a fetch
 		token, err := c.Check(t.Context(), p.token("a", nil), nil)
 		if tt.refusal == nil && (fetched != nil || err != nil || token.User != "alice") ||
 			tt.refusal != nil && (!errors.As(fetched, tt.refusal) || !errors.Is(err, ErrUndecided)) {

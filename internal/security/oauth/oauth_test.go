@@ -112,7 +112,7 @@ func (p *provider) fetched() *Checker {
 	if err := c.fetch(context.Background()); err != nil {
 		p.t.Fatal(err)
 	}
-	c.asked = time.Now() // nobody would fetch them again
+	c.asked = time.Now().Add(24 * time.Hour) // Run is not running, so Check must never wait for a fetch
 	return c
 }
 
