@@ -171,6 +171,9 @@ func TestAnOriginalThatWasReplacedExits(t *testing.T) {
 func TestACopyOfTheClusterLeavesTheOriginalAlone(t *testing.T) {
 	for _, down := range [][]int32{nil, {2}, {1, 2}, {1, 2, 3}} {
 		t.Run(fmt.Sprint("down ", down), func(t *testing.T) {
+			if len(down) != 2 {
+				skipShort(t)
+			}
 			threeBrokers(t, func(t *testing.T, w *world, _ *node) {
 				w.stopAll()
 				copies := w.cloneAll()

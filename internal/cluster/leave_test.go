@@ -11,8 +11,11 @@ import (
 // A supervisor starts a node again around the moment of its removal. Either the removal is rejected and the node
 // serves, or the node stays out, and can join again on an empty directory as its error says.
 func TestARemovedNodeStaysOut(t *testing.T) {
-	removals := 0
-	for headStart := time.Duration(0); headStart < 16*usualTrip; headStart += usualTrip {
+	removals, step := 0, usualTrip
+	if testing.Short() {
+		step *= 8
+	}
+	for headStart := time.Duration(0); headStart < 16*usualTrip; headStart += step {
 		threeBrokers(t, func(t *testing.T, w *world, leader *node) {
 			n := w.newcomer(4, 1, 1)
 			n.start()
