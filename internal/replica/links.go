@@ -14,8 +14,8 @@ import (
 // This file detects broken links between brokers. The controller cannot see them, because both brokers still
 // send it heartbeats.
 //
-// Every active broker keeps a replication stream open to every other one and replies on it at least once per
-// second. A reply requires traffic in both directions, so the silence of a peer means that the link is broken,
+// Every active broker keeps a replication stream open to every other one and replies on it twice per
+// second when idle. A reply requires traffic in both directions, so the silence of a peer means that the link is broken,
 // whichever of the two leads a partition.
 
 const (

@@ -493,13 +493,13 @@ func (b *brokers) disconnectFor(id int32) {
 	synctest.Wait()
 }
 
-// A follower that does not fetch leaves the ISR after the time of a lag; until then the watermark waits for it.
+// A follower that does not fetch leaves the ISR; until then the watermark waits for it.
 func TestAFollowerThatIsCutOffLeavesTheISR(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, b *brokers) {
 		id := b.topic("orders", nil)
 		b.disconnectFor(3)
 		b.write(1, "orders", "a")
-		time.Sleep(time.Second)
+		time.Sleep(900 * time.Millisecond)
 		if hw := b.partition(1, "orders").HighWatermark(); hw != 0 {
 			t.Errorf("the watermark is %d, and broker 3 has nothing", hw)
 		}

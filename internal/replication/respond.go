@@ -150,7 +150,9 @@ func (s *stream) respond(beat bool) error {
 	if nothing {
 		return nil
 	}
-	s.spoken, s.busy = true, total > busyBytes
+	// A beat does not replace the next one: the replies show that the link works, and rarer ones would leave a
+	// busy follower little time before it counts as silent.
+	s.spoken, s.busy = !beat, total > busyBytes
 	s.leader.sent.Add(float64(total))
 	return s.send(m, slices)
 }

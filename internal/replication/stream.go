@@ -28,7 +28,7 @@ type stream struct {
 	brokerEpoch int64 // the reader's
 
 	// The writer's.
-	spoken bool   // there was a message since the last tick
+	spoken bool   // there was a message since the last tick, other than its beat
 	busy   bool   // the last message had more than busyBytes
 	head   []byte // of the last message, to be used again
 
