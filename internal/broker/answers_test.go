@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The tests whose names begin with TestAnswers are tables of requests with the responses of Kafka 4.3.1. They ask a broker of this
+// The tests whose names begin with TestAnswers are tables of requests with the responses of Kafka 4.4.0. They ask a broker of this
 // package, or the one at the address in this variable: with it, TestKafkaGivesTheseAnswers of test/clients asks a real Kafka.
 const answersOf = "CHRONIK_TEST_ANSWERS_OF"
 

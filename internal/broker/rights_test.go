@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// testdata/rights.txt has what Kafka 4.3.1 with its StandardAuthorizer answers to each API that we serve, in each version that both have, with and without
+// testdata/rights.txt has what Kafka 4.4.0 with its StandardAuthorizer answers to each API that we serve, in each version that both have, with and without
 // the rights that apis() names. This variable has the addresses of a Kafka, as TestKafkaGivesTheseRights of test/clients sets it: of a listener where users
 // log in, and of one where they do not. With it TestRights asks that Kafka, and with -update it writes the file.
 const rightsOf = "CHRONIK_TEST_RIGHTS_OF"
@@ -281,7 +281,7 @@ func (q *question) holders(r *row) []holder {
 // tell asks every question about the APIs with versions, as everybody, and returns the answers as the file has them.
 func (w *rightsWorld) tell(versions map[int16][2]int16) string {
 	var text strings.Builder
-	text.WriteString("# What Kafka 4.3.1 answers to who has which rights: see rights_test.go. Topics and groups are seen, hidden and gone.\n")
+	text.WriteString("# What Kafka 4.4.0 answers to who has which rights: see rights_test.go. Topics and groups are seen, hidden and gone.\n")
 	for _, r := range apis() {
 		served, ok := versions[r.key]
 		if !ok {

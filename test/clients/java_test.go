@@ -21,9 +21,10 @@ import (
 
 // The sets of jars of java/pom.xml, each a profile of it.
 const (
-	javaKafka      = "kafka"         // server, tools, MirrorMaker and client of one release
-	javaStreams    = "streams"       // Kafka Streams of the same release
-	javaClientNext = "clients-4.4.0" // the client alone, of the newest release
+	javaKafka          = "kafka"         // server, tools and client of one release
+	javaStreams        = "streams"       // Kafka Streams of the same release
+	javaMirror         = "mirror"        // MirrorMaker 2
+	javaClientPrevious = "clients-4.3.1" // the client alone, of the previous release
 )
 
 // jvmFlags make short-lived Java processes start sooner.
@@ -101,7 +102,7 @@ func classPath(t *testing.T, profile string) string {
 
 // TestClassPaths resolves what java/pom.xml names: from the network at first, offline from then on.
 func TestClassPaths(t *testing.T) {
-	for _, profile := range []string{javaKafka, javaStreams, javaClientNext} {
+	for _, profile := range []string{javaKafka, javaStreams, javaMirror, javaClientPrevious} {
 		t.Run(profile, func(t *testing.T) {
 			for _, jar := range strings.Split(classPath(t, profile), string(os.PathListSeparator)) {
 				if _, err := os.Stat(jar); err != nil {
@@ -312,7 +313,7 @@ func (m javaMember) leave() error {
 func TestJavaChecks(t *testing.T) {
 	classPath(t, javaKafka)
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "group.initial.rebalance.delay.ms=0"}})
-	for _, profile := range []string{javaKafka, javaClientNext} {
+	for _, profile := range []string{javaKafka, javaClientPrevious} {
 		for _, program := range []string{"AdminChecks", "ClientChecks"} {
 			t.Run(profile+"/"+program, func(t *testing.T) {
 				runChecks(t, profile, program, strings.Join(cl.Bootstrap(), ","), profile+"-"+program+"-")

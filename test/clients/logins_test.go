@@ -200,7 +200,7 @@ func TestLogins(t *testing.T) {
 	}
 	createTopic(ctx, t, cl.Bootstrap(), "first", nil) // when every node has heard of it, each knows the users too
 	profile := func(f family) string {
-		return strings.Replace(strings.Replace(f.name, "java-4.3.1", javaKafka, 1), "java-", "clients-", 1)
+		return strings.Replace(strings.Replace(f.name, "java-4.4.0", javaKafka, 1), "java-", "clients-", 1)
 	}
 	open := func(f family, l login) client { // closed when the whole test ends
 		bootstrap := cl.BootstrapOf(l.protocol())
@@ -222,7 +222,7 @@ func TestLogins(t *testing.T) {
 				"PLAIN": {"PLAIN", user, password, known, nil}, "SCRAM-SHA-256": {"SCRAM-SHA-256", user, password, nil, nil}, "SCRAM-SHA-512": {"SCRAM-SHA-512", user, password, known, nil},
 				"OAUTHBEARER": {mechanism: "OAUTHBEARER", keys: known, provider: provider}, "TLS": {keys: known}, "certificate": {keys: shown},
 			} {
-				if f.name == "java-4.4.0" && way != "certificate" {
+				if f.name == "java-4.3.1" && way != "certificate" {
 					continue // each is a process that needs a processor for seconds
 				}
 				if f.name == "kcat" && way == "OAUTHBEARER" {

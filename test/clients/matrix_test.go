@@ -68,8 +68,8 @@ func families() []family {
 		{"kafka-go", newKafkaGo, all, false}, // kafka-go has no idempotent producer
 		{"kcat", newKcat, all, true},
 		{"librdkafka", newRdkafka, all, true},
-		{"java-4.3.1", newJava(javaKafka), all, true},
-		{"java-4.4.0", newJava(javaClientNext), all, true},
+		{"java-4.4.0", newJava(javaKafka), all, true},
+		{"java-4.3.1", newJava(javaClientPrevious), all, true},
 	}
 }
 

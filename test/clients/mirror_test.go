@@ -103,7 +103,7 @@ func startMirror(t *testing.T, settings string) *program {
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return startProgram(t, javaKafka, "org.apache.kafka.connect.mirror.MirrorMaker", file)
+	return startProgram(t, javaMirror, "org.apache.kafka.connect.mirror.MirrorMaker", file)
 }
 
 // writeVaried writes records that differ in their keys, times and headers, and in whether they have a value, into two partitions.

@@ -60,7 +60,7 @@ func TestReauthentication(t *testing.T) {
 	}
 	all := map[string]*application{} // by mechanisms, by which their logins are counted
 	for _, f := range families() {
-		mechanism := map[string]string{"franz-go": "SCRAM-SHA-256", "librdkafka": "SCRAM-SHA-512", "java-4.3.1": "PLAIN"}[f.name]
+		mechanism := map[string]string{"franz-go": "SCRAM-SHA-256", "librdkafka": "SCRAM-SHA-512", "java-4.4.0": "PLAIN"}[f.name]
 		if mechanism == "" || mechanism == "PLAIN" && withoutJava() {
 			continue
 		}

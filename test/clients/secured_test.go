@@ -127,7 +127,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 	shop := login{mechanism: "SCRAM-SHA-256", user: "shop", password: "secret", keys: newKeys(t, ca, "")}
 	var all []*application
 	for _, f := range families() {
-		if f.name != "franz-go" && f.name != "librdkafka" && (f.name != "java-4.3.1" || withoutJava()) {
+		if f.name != "franz-go" && f.name != "librdkafka" && (f.name != "java-4.4.0" || withoutJava()) {
 			continue
 		}
 		a := &application{name: f.name}

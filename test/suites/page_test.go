@@ -66,7 +66,7 @@ what was produced is read back and compared.
 librdkafka and both Java clients also produce as idempotent producers while every node is killed in turn, after which each record is there
 once and in order, and read a topic that was compacted: the last value of every key, no deleted one. Java's ` + "`Admin`" + ` is asked by every method
 whose API is served, and what its producer and consumer do beside the plain way is checked call by call
-([AdminChecks.java](test/clients/java/AdminChecks.java), [ClientChecks.java](test/clients/java/ClientChecks.java)).
+([AdminChecks.java](../../test/clients/java/AdminChecks.java), [ClientChecks.java](../../test/clients/java/ClientChecks.java)).
 
 Each client also uses TLS, with and without a certificate of its own, and logs in with PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER, while every
 node is killed once. What a client lacks itself: kafka-go leaves OAUTHBEARER to a few lines of its users, and the kcat of Debian and Ubuntu is built without what asks an
@@ -110,7 +110,7 @@ instances is killed.
 `)
 	own := readFile(t, "go.mod")
 	for _, s := range suites {
-		fmt.Fprintf(&b, "| %s | %s | %s | [%d](test/suites/%s) |\n", s.name, version(own, regexp.QuoteMeta(s.module)+` v(\S+)`), s.how, len(s.list(t)), s.file("passes"))
+		fmt.Fprintf(&b, "| %s | %s | %s | [%d](../../test/suites/%s) |\n", s.name, version(own, regexp.QuoteMeta(s.module)+` v(\S+)`), s.how, len(s.list(t)), s.file("passes"))
 	}
 	b.WriteString("\nLeft out, as patterns of `go test -skip`:\n\n| suite | tests | why |\n|---|---|---|\n")
 	for _, s := range suites {

@@ -62,7 +62,7 @@ var (
 	saramaFunctional = suite{
 		name: "sarama", module: "github.com/IBM/sarama", pkg: "github.com/IBM/sarama", flags: []string{"-tags", "functional"},
 		how: "five nodes, set as in its own fixture, behind proxies, in a network namespace of their own; `KAFKA_VERSION=4.3.1`; " +
-			"a [stand-in](test/suites/testdata/docker) for docker stops and starts the nodes and runs Kafka's own tools",
+			"a [stand-in](../../test/suites/testdata/docker) for docker stops and starts the nodes and runs Kafka's own tools",
 	}
 	suites = []suite{franzGo, kafkaGo, kafkaGoSASL, saramaFunctional}
 )

@@ -21,13 +21,19 @@
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>kafka_2.13</artifactId>
-          <version>4.3.1</version>
+          <version>4.4.0</version>
         </dependency>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>kafka-tools</artifactId>
-          <version>4.3.1</version>
+          <version>4.4.0</version>
         </dependency>
+      </dependencies>
+    </profile>
+    <!-- connect-mirror 4.4.0 could not be resolved, so MirrorMaker has its own class path. -->
+    <profile>
+      <id>mirror</id>
+      <dependencies>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-mirror</artifactId>
@@ -41,17 +47,17 @@
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>kafka-streams</artifactId>
-          <version>4.3.1</version>
+          <version>4.4.0</version>
         </dependency>
       </dependencies>
     </profile>
     <profile>
-      <id>clients-4.4.0</id>
+      <id>clients-4.3.1</id>
       <dependencies>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>kafka-clients</artifactId>
-          <version>4.4.0</version>
+          <version>4.3.1</version>
         </dependency>
       </dependencies>
     </profile>
