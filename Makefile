@@ -18,15 +18,16 @@ OTHERS   := linux/arm64 darwin/arm64 windows/amd64
 help: ## 0 s | - | print this list
 	@awk -F ' *\\| *' '/^##@/ { printf "%s%-17s %-8s %-14s\n", gap, substr($$0, 5), "TAKES", "NEEDS"; gap = "\n" } \
 	  /^[a-z-]+:.*## / { name = $$1; sub(/:.*/, "", name); sub(/.*## /, "", $$1); printf "  %-15s %-8s %-14s %s\n", name, $$1, $$2, $$3 }' $(MAKEFILE_LIST)
-	@printf '\nDurations are approximate, on 2 idle cores with a warm build cache. Benchmarks rewrite their table in docs/BENCHMARKS.md.\n'
+	@printf '\nDurations are estimates for 2 idle cores with a warm build cache. Benchmarks rewrite their table in docs/BENCHMARKS.md.\n'
 
 build: ## 5 s | - | build bin/chronik-server
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik-server
 
-check: ## 1 min | - | format, vet and run the short tests
+# Several packages run at once because some tests only wait for a timeout.
+check: ## 1 min | - | format, vet and run the short tests of cmd/ and internal/
 	$(TOOL) gofumpt -w cmd internal test tools
 	$(GO) vet -tags $(TAGS) ./...
-	$(GO) test -vet=off -short -p 4 -tags $(TAGS) ./...
+	$(GO) test -vet=off -short -p 4 -tags $(TAGS) ./cmd/... ./internal/... ./test/mutants
 
 test: ## 5 min | - | run the unit, integration and simulation tests
 	$(GO) test -timeout 30m -tags $(TAGS) ./...

@@ -154,7 +154,7 @@ func (c *client) clusterDisk() *cobra.Command {
 		Use:   "disk",
 		Short: "Print the disk usage and free space of each node",
 		Long: "Prints the log directory of every node, the size of its logs, and the free space on its volume. A node in the\n" +
-			"state full rejects writes until you delete records or topics.\n\n" +
+			"state 'full' rejects writes until you delete records or topics.\n\n" +
 			"The exit code is 1 if a directory is unusable or a node does not respond.",
 		Example: "  chronik-server cluster disk\n  chronik-server cluster disk --partitions --topic orders",
 		Args:    command.NoArgs,
