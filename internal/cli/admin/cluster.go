@@ -382,7 +382,7 @@ func (s *clusterState) judge() {
 	if s.Leader < 0 && len(s.Problems) == 0 {
 		s.Problems = append(s.Problems, "the metadata quorum has no leader: a majority of the voters must be running")
 	}
-	s.Problems = slices.Concat(s.Problems, s.shared, s.disks)
+	s.Problems = append(append(s.Problems, s.shared...), s.disks...)
 	for _, link := range s.BrokenLinks {
 		s.Problems = append(s.Problems, linkProblem(link))
 	}
