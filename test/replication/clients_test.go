@@ -49,12 +49,6 @@ func onThreeNodes(t *testing.T, o testcluster.Options, test func(t *testing.T, c
 	})
 }
 
-func needsGroups(t *testing.T) {
-	if !testcluster.GroupsInFakeTime {
-		t.Skip("consumer groups in fake time need -tags synctests")
-	}
-}
-
 func (c *clientCluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
@@ -168,7 +162,6 @@ func TestClientsAfterAnElection(t *testing.T) {
 
 // Below the min ISR a group goes on reading, and only its commits are refused. Clients see which replicas are eligible to lead.
 func TestGroupBelowTheMinISR(t *testing.T) {
-	needsGroups(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
 		c.topic("t")
 		compact, three := "compact", "3"
@@ -252,7 +245,6 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 
 // Two of three nodes are down, so that nothing can be committed. Groups are read nevertheless, and their members stay when the nodes return.
 func TestGroupWithoutAMajority(t *testing.T) {
-	needsGroups(t)
 	skipShort(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
 		c.topic("t")

@@ -18,7 +18,6 @@
 //
 //	TEST_SEED=17 TEST_TIMES=20 make sim
 //
-// TEST_SEEDS sets which seeds are run: as many, from 1 on, or a range such as 100-200. It is 30 in the tests, 3 with -short. Without
-// the tag synctests no client reads as a member of a group: kgo holds mutexes across waits
-// there, and a bubble's clock stands still as long as a goroutine waits for a mutex.
+// TEST_SEEDS sets which seeds are run: as many, from 1 on, or a range such as 100-200. It is 30 in the tests, 3 with -short.
+// Without the build tag synctests the tests are skipped.
 package sim

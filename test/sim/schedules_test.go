@@ -173,7 +173,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	}
 	w := &history.Workload{
-		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: members, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
+		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
 		PollOffsets: true,
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {

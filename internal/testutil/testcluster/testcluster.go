@@ -110,7 +110,13 @@ type running struct {
 
 // New lays out a cluster; nothing runs before Start. It must be called inside a
 // bubble, and Close before the bubble's function returns.
+//
+// Without the build tag synctests it skips the test. kgo holds mutexes while it waits for the network, and a goroutine
+// that waits for a mutex stops the bubble's clock, so the test could hang. The tag turns those mutexes into channels.
 func New(t testing.TB, o Options) *Cluster {
+	if !synctestsTag {
+		t.Skip("whole nodes in fake time need -tags synctests; run make test")
+	}
 	if o.Latency == 0 {
 		o.Latency = 100 * time.Microsecond
 	}

@@ -1,0 +1,5 @@
+//go:build !synctests
+
+package testcluster
+
+const synctestsTag = false
