@@ -218,7 +218,7 @@ func (r *rolling) startEarlier(n *proctest.Node) {
 	lines := strings.Split(strings.TrimSpace(n.Log()[before:]), "\n")
 	last := lines[len(lines)-1]
 	r.t.Logf("the earlier version says at last: %s", last)
-	if !strings.Contains(last, "newer") {
+	if !strings.Contains(last, "newer") && !strings.Contains(last, "upgrade the node") { // its own error, or the controller's
 		r.t.Error("it does not say that a newer version is needed")
 	}
 	n.Use(r.latest)
