@@ -22,7 +22,8 @@ func (b *Broker) authorizer() *acl.Authorizer {
 }
 
 var errNoAuthorizer = &metadata.Error{
-	Code: codeSecurityDisabled, Message: "this broker has no authorizer, so every client may do everything: set authorizer.class.name on every node",
+	Code: codeSecurityDisabled, Message: "no authorizer is configured, so all clients have all permissions; " +
+		"set authorizer.class.name on every node to enable ACLs",
 }
 
 func (b *Broker) describeACLs(c *call, req *kmsg.DescribeACLsRequest) kmsg.Response {

@@ -36,7 +36,7 @@ func (b *Broker) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasRequest) 
 	for i := range entries {
 		e := &entries[i]
 		if e.err == nil && times[metadata.NewQuotaEntity(e.e.Entity)] > 1 {
-			e.err = metadata.Errorf(codeInvalidRequest, "the request names the same entity more than once")
+			e.err = metadata.Errorf(codeInvalidRequest, "duplicate quota entity in the request")
 		}
 		if e.err == nil {
 			cmd.Entries, asked = append(cmd.Entries, e.e), append(asked, e)
@@ -90,21 +90,21 @@ func (a *quotaAlteration) read(ctx context.Context, req *kmsg.AlterClientQuotasR
 		to := map[string]**string{quotaOfUser: &a.e.Entity.User, quotaOfClientID: &a.e.Entity.ClientId, quotaOfIP: &a.e.Entity.Ip}[part.Type]
 		switch {
 		case to == nil:
-			a.err = metadata.Errorf(codeInvalidRequest, "there are quotas of a user, a client-id and an ip, not of a %q", part.Type)
+			a.err = metadata.Errorf(codeInvalidRequest, "unsupported quota entity type %q; use user, client-id or ip", part.Type)
 		case *to != nil:
-			a.err = metadata.Errorf(codeInvalidRequest, "the request names the kind %s twice for one entity", part.Type)
+			a.err = metadata.Errorf(codeInvalidRequest, "duplicate entity type %s in one quota entity", part.Type)
 		case part.Name == nil:
 			*to = new(string) // the default
 		case *part.Name == "":
-			a.err = metadata.Errorf(codeInvalidRequest, "the name of a %s is empty; the default has none at all", part.Type)
+			a.err = metadata.Errorf(codeInvalidRequest, "the %s name is empty; use a null name for the default entity", part.Type)
 		case !utf8.ValidString(*part.Name):
-			a.err = metadata.Errorf(codeInvalidRequest, "the name of a %s is not UTF-8", part.Type)
+			a.err = metadata.Errorf(codeInvalidRequest, "the %s name is not valid UTF-8", part.Type)
 		default:
 			*to = part.Name
 		}
 	}
 	if ip := a.e.Entity.GetIp(); a.err == nil && ip != "" && !hasAddress(ctx, ip) {
-		a.err = metadata.Errorf(codeInvalidRequest, "%q is no IP address, nor a host that has one", ip)
+		a.err = metadata.Errorf(codeInvalidRequest, "%q is not an IP address or a resolvable host name", ip)
 	}
 	for _, op := range req.Ops {
 		change := &clusterv1.QuotaValue{Key: text(op.Key)}

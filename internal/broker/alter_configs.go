@@ -30,7 +30,7 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 			a.change(e.Name, 0, e.Value)
 		}
 		if a.kind == config.KindBrokerLogger {
-			a.refuse(codeInvalidRequest, "levels of loggers are changed by IncrementalAlterConfigs")
+			a.refuse(codeInvalidRequest, "AlterConfigs cannot change logger levels; use IncrementalAlterConfigs")
 		}
 		alterations = append(alterations, a)
 	}
@@ -57,10 +57,10 @@ func (a *alteration) change(name string, op int8, value *string) {
 	change := &clusterv1.AlterConfigs_Change{Name: name, Op: clusterv1.ConfigOp(op) + 1}
 	switch {
 	case !utf8.ValidString(name) || value != nil && !utf8.ValidString(*value):
-		a.refuse(metadata.CodeInvalidConfig, "a name or a value is not UTF-8")
+		a.refuse(metadata.CodeInvalidConfig, "a configuration name or value is not valid UTF-8")
 	case change.Op == clusterv1.ConfigOp_CONFIG_OP_DELETE: // its value does not matter
 	case value == nil:
-		a.refuse(codeInvalidRequest, name+" has no value: null is only for DELETE, which takes a setting back to its default")
+		a.refuse(codeInvalidRequest, name+" has a null value; null is allowed only for DELETE, which resets a property to its default")
 	default:
 		change.Value = *value
 	}
@@ -109,11 +109,11 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 		a := &alterations[i]
 		switch {
 		case times[key{a.kind, a.r.Name}] > 1:
-			a.err = metadata.Errorf(codeInvalidRequest, "the request names the %s %q more than once", a.kind, a.r.Name)
+			a.err = metadata.Errorf(codeInvalidRequest, "duplicate %s %q in the request", a.kind, a.r.Name)
 		case a.forbidden(c.session):
 		case a.err != nil:
 		case !utf8.ValidString(a.r.Name):
-			a.refuse(codeInvalidRequest, "the name of a resource is not UTF-8")
+			a.refuse(codeInvalidRequest, "the resource name is not valid UTF-8")
 		case a.kind == config.KindBrokerLogger:
 			a.err = b.alterLoggers(c, a.r, validateOnly)
 		case a.kind == config.KindBroker:
@@ -191,7 +191,7 @@ func (b *Broker) alterLoggers(by *call, r *clusterv1.AlterConfigs_Resource, vali
 		case clusterv1.ConfigOp_CONFIG_OP_DELETE:
 			err = b.o.Loggers.CheckReset(c.GetName())
 		default:
-			return metadata.Errorf(codeInvalidRequest, "the level of %q can be set and deleted, nothing else", c.GetName())
+			return metadata.Errorf(codeInvalidRequest, "the level of logger %q supports only the SET and DELETE operations", c.GetName())
 		}
 		switch {
 		case errors.Is(err, logging.ErrRootLevel):
@@ -199,7 +199,7 @@ func (b *Broker) alterLoggers(by *call, r *clusterv1.AlterConfigs_Resource, vali
 		case err != nil:
 			return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)
 		case seen[c.GetName()]:
-			return metadata.Errorf(codeInvalidRequest, "the request names the logger %s twice: name it once", c.GetName())
+			return metadata.Errorf(codeInvalidRequest, "duplicate logger %s in the request", c.GetName())
 		}
 		seen[c.GetName()] = true
 	}

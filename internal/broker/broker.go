@@ -1,22 +1,24 @@
-// Package broker answers Kafka's requests. The table apis says which APIs are served, in which versions and by which kind of
-// handler. Each API has a file with its handler, which begins with what each version added. errors.go alone maps errors to
-// Kafka's codes.
+// Package broker handles Kafka requests. The apis table lists the supported APIs with their versions and
+// handler kinds. Each API has its own file, which starts with what each version added. Only errors.go maps
+// errors to Kafka error codes.
 //
-// # Kinds of handlers
+// # Handler kinds
 //
-//   - immediate: the handler returns the response, and does not block.
-//   - deferred: the handler returns before there is a response, and does not block. Any goroutine may send the reply.
-//   - blocking: the handler runs on the connection's reader and may block. The connection's next request starts after its
+//   - immediate: the handler returns the response and does not block.
+//   - deferred: the handler returns before the response is ready and does not block. Any goroutine may send the
 //     response.
-//   - raw: Produce and Fetch decode their requests and encode their responses themselves. Appends wait until the reader has
-//     no complete request left.
+//   - blocking: the handler runs on the connection's reader goroutine and may block. The connection's next
+//     request starts after the response.
+//   - raw: Produce and Fetch decode their own requests and encode their own responses. Appends are held back
+//     until the reader has no complete request left.
 //
-// # State and owners
+// # State and ownership
 //
-// A Broker holds no metadata of its own: the image belongs to the Controller, partitions to replica.Manager, groups to
-// binding.Groups. It owns the fetch sessions (under a mutex of their cache, held for short sections), the block of producer ids
-// (under a mutex that is never held during an allocation), who is logged in, the last answers about all topics, and metrics. Each connection has a session object, which belongs
-// to the connection's reader. The package starts no goroutine.
+// A Broker holds no metadata: the Controller owns the image, replica.Manager the partitions, and binding.Groups
+// the groups. The Broker owns the fetch sessions (guarded by their cache's mutex, which is held briefly), the
+// block of producer ids (guarded by a mutex that is never held during an allocation), the set of authenticated
+// connections, the cached all-topics responses, and its metrics. Each connection has a session object, owned by
+// the connection's reader. The package starts no goroutines.
 package broker
 
 import (
@@ -160,14 +162,14 @@ type Broker struct {
 // warnLimited logs a line that clients can cause as often as they like. It also logs how many such lines it has left out.
 func (b *Broker) warnLimited(msg string, args ...any) {
 	if suppressed, ok := b.warnings.Allow(msg); ok {
-		b.log.Warn(msg, append(args, "more_not_logged", suppressed)...)
+		b.log.Warn(msg, append(args, "suppressed", suppressed)...)
 	}
 }
 
 // New makes a broker. It starts nothing; give it to a listener.
 func New(o Options) (*Broker, error) {
 	if o.Controller == nil || o.Groups == nil || o.Replicas == nil || o.Clock == nil || o.Logger == nil || o.Registerer == nil || o.Memory == nil || o.Configs == nil {
-		return nil, errors.New("broker: Controller, Groups, Replicas, Clock, Logger, Registerer, Memory and Configs must be given")
+		return nil, errors.New("broker: Controller, Groups, Replicas, Clock, Logger, Registerer, Memory and Configs are required")
 	}
 	if o.CutOff == nil {
 		o.CutOff = func() bool { return false }

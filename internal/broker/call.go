@@ -54,7 +54,7 @@ const maxCommand = 8 << 20
 // submit sends a command of the client to the controller. If the controller refuses the whole command, that is an error too.
 func (c *call) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	if c.size > maxCommand {
-		return nil, metadata.Errorf(codePolicyViolation, "the request has %d bytes and the controller takes %d: ask in smaller requests", c.size, maxCommand)
+		return nil, metadata.Errorf(codePolicyViolation, "the request has %d bytes, but the controller accepts at most %d; split it into smaller requests", c.size, maxCommand)
 	}
 	cmd.Client = &clusterv1.Client{User: c.session.user, ClientId: text(c.clientID)}
 	allowedBy := c.session.b.authorizer() // the command may change that

@@ -28,7 +28,7 @@ func (b *Broker) createPartitions(c *call, req *kmsg.CreatePartitionsRequest) km
 		}
 		if b.ctl.Image().IsInternalTopic(rt.Topic) {
 			resp.Topics = append(resp.Topics, grown(rt.Topic, codeInvalidRequest,
-				"the number of partitions of "+rt.Topic+" cannot be changed: its coordinators would no longer find their state"))
+				"cannot change the partition count of "+rt.Topic+": its coordinators would no longer find their state"))
 			continue
 		}
 		t := &clusterv1.CreatePartitions_Topic{Name: text(rt.Topic), Count: rt.Count}

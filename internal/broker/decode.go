@@ -27,7 +27,7 @@ const (
 )
 
 // errBody ends a connection whose request has a null string where there must be one. CheckBody does not find that.
-var errBody = errors.New("a field is null that must not be")
+var errBody = errors.New("a non-nullable field is null")
 
 // decoded serves a request that kmsg decodes. First it checks that the body is as long as its arrays claim, because kmsg
 // allocates memory for all that they claim. The body is copied: kmsg's byte fields point into it, and the frame is gone when

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-var errCompactOnly = errors.New("the topic has cleanup.policy=compact, without delete: its records go when newer ones have their keys; to delete by offset set cleanup.policy=compact,delete")
+var errCompactOnly = errors.New("cannot delete records by offset from a topic with cleanup.policy=compact; set cleanup.policy=compact,delete first")
 
 // DeleteRecords (key 21), versions 0 to 2, at the leader of each partition: raises the start of
 // its log. The answer has the new start, and comes when that is durable and all replicas that are alive have followed, or

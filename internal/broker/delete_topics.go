@@ -26,9 +26,9 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	}
 	if !b.s.DeleteTopics {
 		if c.version < 3 {
-			return deleteRefused(req, codeInvalidRequest, "delete.topic.enable is false")
+			return deleteRefused(req, codeInvalidRequest, "topic deletion is disabled (delete.topic.enable=false)")
 		}
-		return deleteRefused(req, codeTopicDeletionDisabled, "delete.topic.enable is false")
+		return deleteRefused(req, codeTopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable=false)")
 	}
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
@@ -76,13 +76,13 @@ func (s *session) keptTopic(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTop
 	kept.Topic, kept.TopicID = rt.Topic, rt.TopicID
 	name, byID := orEmpty(rt.Topic), rt.TopicID != metadata.ID{}
 	if byID == (name != "") {
-		kept.ErrorCode, kept.ErrorMessage = codeInvalidRequest, kmsg.StringPtr("a topic to delete is named either by its name or by its id")
+		kept.ErrorCode, kept.ErrorMessage = codeInvalidRequest, kmsg.StringPtr("specify either the topic name or the topic id")
 		return &kept
 	}
 	t := img.TopicByName(name)
 	if byID {
 		if t = img.TopicByID(rt.TopicID); t == nil {
-			kept.ErrorCode, kept.ErrorMessage = codeUnknownTopicID, kmsg.StringPtr("no topic has the id")
+			kept.ErrorCode, kept.ErrorMessage = codeUnknownTopicID, kmsg.StringPtr("unknown topic id")
 			return &kept
 		}
 	}
@@ -94,7 +94,7 @@ func (s *session) keptTopic(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTop
 		if s.allowed(acl.Delete, acl.Topic, name) {
 			return nil // the controller may know it
 		}
-		kept.ErrorCode, kept.ErrorMessage = codeUnknownTopicOrPartition, kmsg.StringPtr("there is no such topic")
+		kept.ErrorCode, kept.ErrorMessage = codeUnknownTopicOrPartition, kmsg.StringPtr("the topic does not exist")
 		return &kept
 	}
 	err := s.authorize(acl.Delete, acl.Topic, name)

@@ -80,15 +80,15 @@ func newQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (quo
 		switch c.EntityType {
 		case quotaOfUser, quotaOfClientID, quotaOfIP:
 		case "":
-			return nil, metadata.Errorf(codeInvalidRequest, "a component of the filter names no kind of entity")
+			return nil, metadata.Errorf(codeInvalidRequest, "a filter component has no entity type")
 		default:
-			return nil, metadata.Errorf(codeUnsupportedVersion, "there are quotas of a user, a client-id and an ip, not of a %q", c.EntityType)
+			return nil, metadata.Errorf(codeUnsupportedVersion, "unsupported quota entity type %q; use user, client-id or ip", c.EntityType)
 		}
 		if _, twice := f[c.EntityType]; twice {
-			return nil, metadata.Errorf(codeInvalidRequest, "the filter names the kind %s twice", c.EntityType)
+			return nil, metadata.Errorf(codeInvalidRequest, "duplicate entity type %s in the filter", c.EntityType)
 		}
 		if (c.MatchType == exact) != (c.Match != nil) {
-			return nil, metadata.Errorf(codeInvalidRequest, "a component of the filter has a name if, and only if, it is for an exact match")
+			return nil, metadata.Errorf(codeInvalidRequest, "a filter component must have a name for an exact match, and no name for other match types")
 		}
 		switch c.MatchType {
 		case exact:
@@ -98,11 +98,11 @@ func newQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (quo
 		case anyName:
 			f[c.EntityType] = nil
 		default:
-			return nil, metadata.Errorf(codeInvalidRequest, "there is no way to match of the number %d", int8(c.MatchType))
+			return nil, metadata.Errorf(codeInvalidRequest, "unknown match type %d", int8(c.MatchType))
 		}
 	}
 	if _, ip := f[quotaOfIP]; ip && len(f) > 1 {
-		return nil, metadata.Errorf(codeInvalidRequest, "the quotas of an ip are not those of a user or client-id: ask for either")
+		return nil, metadata.Errorf(codeInvalidRequest, "a filter cannot combine ip with user or client-id")
 	}
 	return f, nil
 }

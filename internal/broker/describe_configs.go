@@ -37,7 +37,7 @@ const (
 	lookedAt = 64
 )
 
-var errDescribed = metadata.Errorf(codePolicyViolation, "the answer would exceed %d bytes: ask for fewer resources in one request", maxDescribed)
+var errDescribed = metadata.Errorf(codePolicyViolation, "the response would exceed %d bytes; request fewer resources at a time", maxDescribed)
 
 // DescribeConfigs (key 32), versions 1 to 4, at any broker; a broker's own configuration and its loggers at that
 // broker. Null or no names: every property of the resource. A name that does not exist is left out.
@@ -97,7 +97,7 @@ func (b *Broker) describeResource(img *metadata.Image, kind config.Kind, name st
 		}
 		t := img.TopicByName(name)
 		if t == nil {
-			return nil, metadata.Errorf(codeUnknownTopicOrPartition, "there is no topic %q", name)
+			return nil, metadata.Errorf(codeUnknownTopicOrPartition, "topic %q does not exist", name)
 		}
 		p := t.Partitions[0]
 		return b.o.Configs.DescribeTopic(own, len(p.Replicas)-len(p.Adding)), nil
@@ -116,21 +116,22 @@ func (b *Broker) describeResource(img *metadata.Image, kind config.Kind, name st
 		return describeLoggers(b.o.Loggers), nil
 	case config.KindGroup, config.KindClientMetrics:
 		if name == "" {
-			return nil, metadata.Errorf(codeInvalidRequest, "a %s has a name: there are no settings for all of them", kind)
+			return nil, metadata.Errorf(codeInvalidRequest, "a %s resource requires a name; there is no default configuration for this type", kind)
 		}
 		if kind == config.KindGroup {
 			return b.o.Configs.DescribeGroup(own), nil
 		}
 		return config.DescribeClientMetrics(own), nil
 	default:
-		return nil, metadata.Errorf(codeInvalidRequest, "a resource of type %d has no configuration", int8(kind))
+		return nil, metadata.Errorf(codeInvalidRequest, "resource type %d has no configuration", int8(kind))
 	}
 }
 
 // isThisBroker returns an error for the name of another broker: only that broker knows its own configuration.
 func (b *Broker) isThisBroker(name string) *metadata.Error {
 	if own := strconv.Itoa(int(b.o.NodeID)); name != own {
-		return metadata.Errorf(codeInvalidRequest, "this is broker %s and not %q: a broker's configuration is asked for at, and changed at, that broker", own, name)
+		return metadata.Errorf(codeInvalidRequest, "this is broker %s, not %q; send requests that describe or alter a broker's configuration "+
+			"to that broker", own, name)
 	}
 	return nil
 }

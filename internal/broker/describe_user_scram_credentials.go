@@ -47,9 +47,9 @@ func (b *Broker) describeUserScramCredentials(c *call, req *kmsg.DescribeUserSCR
 		why := ""
 		switch {
 		case times[u.Name] > 1:
-			r.ErrorCode, r.CredentialInfos, why = codeDuplicateResource, nil, "the request names the user more than once"
+			r.ErrorCode, r.CredentialInfos, why = codeDuplicateResource, nil, "duplicate user in the request"
 		case len(r.CredentialInfos) == 0:
-			r.ErrorCode, why = codeResourceNotFound, fmt.Sprintf("the user %q has no SCRAM credentials", text(u.Name))
+			r.ErrorCode, why = codeResourceNotFound, fmt.Sprintf("user %q has no SCRAM credentials", text(u.Name))
 		}
 		if why != "" {
 			r.ErrorMessage = &why

@@ -29,7 +29,7 @@ func (b *Broker) electLeaders(c *call, req *kmsg.ElectLeadersRequest) kmsg.Respo
 		return resp
 	}
 	if c.version > 0 && req.ElectionType != electPreferred && req.ElectionType != electUnclean {
-		refuseElections(resp, req, metadata.Errorf(codeInvalidRequest, "election type %d is not known: 0 elects preferred replicas, 1 also unclean ones", req.ElectionType))
+		refuseElections(resp, req, metadata.Errorf(codeInvalidRequest, "unknown election type %d; use 0 (preferred) or 1 (unclean)", req.ElectionType))
 		return resp
 	}
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
@@ -112,13 +112,13 @@ func electionMessage(code int16) *string {
 	case metadata.CodeElectionNotNeeded:
 		return kmsg.StringPtr("Leader election not needed for topic partition.") // as Kafka says it: tools look for these words
 	case codeUnknownTopicOrPartition:
-		return kmsg.StringPtr("there is no such partition")
+		return kmsg.StringPtr("the partition does not exist")
 	case metadata.CodePreferredLeaderNotAvailable:
-		return kmsg.StringPtr("the preferred replica is not alive, or not in sync")
+		return kmsg.StringPtr("the preferred replica is offline or not in the ISR")
 	case metadata.CodeEligibleLeadersNotAvailable:
-		return kmsg.StringPtr("no replica that may lead is alive")
+		return kmsg.StringPtr("no eligible replica is online")
 	default:
-		return kmsg.StringPtr("the controller has refused the election")
+		return kmsg.StringPtr("the controller rejected the election")
 	}
 }
 

@@ -90,15 +90,15 @@ const (
 )
 
 // errClosedByHandler ends a connection whose request cannot be answered in its protocol.
-var errClosedByHandler = errors.New("broker: the request has no answer in its version of the protocol")
+var errClosedByHandler = errors.New("broker: this version of the protocol has no response for the request")
 
 // Errors that several APIs have.
 var (
 	errInvalidRequest = errors.New("invalid request")
 	// errTwice refuses what a request repeats: a few bytes would get a large response each time.
-	errTwice         = fmt.Errorf("%w: it was asked for before in the same request", errInvalidRequest)
-	errNotCreatedYet = errors.New("the topic could not be created in time")
-	errOtherAnswer   = errors.New("the controller's answer is not for what was asked")
+	errTwice         = fmt.Errorf("%w: duplicate entry in the request", errInvalidRequest)
+	errNotCreatedYet = errors.New("timed out waiting for the topic to be created")
+	errOtherAnswer   = errors.New("the controller's response does not match the request")
 )
 
 // codes maps the errors of the packages below; the first that an error wraps counts.

@@ -175,7 +175,7 @@ func (s *session) fetchOpening(q *wire.Fetch) (opening []*replica.Partition) {
 // minZstdFetch is the first version whose clients are sure to read zstd (KIP-110).
 const minZstdFetch = 10
 
-var errZstdTopic = errors.New("the topic has compression.type=zstd, which needs Fetch version 10 or newer: the client is too old for it")
+var errZstdTopic = errors.New("the topic has compression.type=zstd, which requires Fetch version 10 or later; upgrade the client")
 
 // read fills result and records, and returns the bytes of the records. It releases the records of an earlier read.
 func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) int {
@@ -211,7 +211,7 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 }
 
 // errForbidden ends the part of a fetch whose client may not read the topic.
-var errForbidden = errors.New("the client needs READ on the topic")
+var errForbidden = errors.New("the client needs READ permission on the topic")
 
 // readRecords reads as the leader, and for a consumer that names its rack also as a follower. Where a replica in that rack is
 // to serve the consumer, there are no records.

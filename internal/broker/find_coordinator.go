@@ -86,7 +86,7 @@ func (b *Broker) coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordina
 	}
 	if err == nil {
 		if at = broker.Listener(c.listener()); at == nil {
-			err = fmt.Errorf("%w: broker %d has no address for the clients of the listener %s", errNoCoordinator, broker.ID, c.listener())
+			err = fmt.Errorf("%w: broker %d advertises no address for listener %s", errNoCoordinator, broker.ID, c.listener())
 		}
 	}
 	if err != nil {
@@ -103,7 +103,7 @@ func (b *Broker) findCoordinatorOf(c *call, kind int8, key string) (*metadata.Br
 	case coordinatorOfTransactions:
 		return nil, errNoTransactions
 	default:
-		return nil, fmt.Errorf("%w: coordinators of kind %d are not supported, only those of groups", errInvalidRequest, kind)
+		return nil, fmt.Errorf("%w: coordinator type %d is not supported; only group coordinators are available", errInvalidRequest, kind)
 	}
 	began := time.Now()
 	topic, err := b.offsetsTopic(c.ctx)
@@ -114,18 +114,18 @@ func (b *Broker) findCoordinatorOf(c *call, kind int8, key string) (*metadata.Br
 	n := coordinator.PartitionFor(key, int32(len(topic.Partitions)))
 	p := topic.Partitions[n]
 	if p.Leader == metadata.NoLeader {
-		return nil, fmt.Errorf("%w: partition %d of %s has no leader now; its replicas are on brokers %v", errNoCoordinator, n, group.Topic, p.Replicas)
+		return nil, fmt.Errorf("%w: partition %d of %s has no leader; its replicas are on brokers %v", errNoCoordinator, n, group.Topic, p.Replicas)
 	}
 	broker := b.ctl.Image().Broker(p.Leader)
 	if broker == nil || broker.Fenced {
-		return nil, fmt.Errorf("%w: broker %d, which leads partition %d of %s, is not available now", errNoCoordinator, p.Leader, n, group.Topic)
+		return nil, fmt.Errorf("%w: broker %d, the leader of partition %d of %s, is unavailable", errNoCoordinator, p.Leader, n, group.Topic)
 	}
 	return broker, nil
 }
 
 // refusedTransactional logs that a producer was refused because it has a transactional id.
 func (b *Broker) refusedTransactional(c *call, id string) {
-	b.warnLimited("a producer with a transactional id was refused: transactions are not served by this version of the broker",
+	b.warnLimited("rejected transactional producer; this version does not support transactions",
 		"client_id", c.clientID, "client", c.session.client.RemoteAddr(), "transactional_id", id)
 }
 
@@ -143,7 +143,7 @@ func (b *Broker) offsetsTopic(ctx context.Context) (*metadata.Topic, error) {
 	}
 	created, err := b.createInternal(ctx, b.o.Groups.NewTopic())
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s could not be created: %v", errNoCoordinator, group.Topic, err)
+		return nil, fmt.Errorf("%w: cannot create %s: %v", errNoCoordinator, group.Topic, err)
 	}
 	return created, nil
 }
@@ -175,5 +175,5 @@ func (b *Broker) createInternal(ctx context.Context, topic *clusterv1.CreateTopi
 	if t := b.ctl.Image().TopicByName(topic.GetName()); t != nil {
 		return t, nil
 	}
-	return nil, fmt.Errorf("%w: %s was created and is not in this broker's metadata yet", errNoCoordinator, topic.GetName())
+	return nil, fmt.Errorf("%w: %s was created but is not in this broker's metadata yet", errNoCoordinator, topic.GetName())
 }

@@ -62,7 +62,7 @@ func (b *Broker) initProducerID(c *call, req *kmsg.InitProducerIDRequest) kmsg.R
 	id, err := b.nextProducerID(c.ctx)
 	c.awaited(began)
 	if err != nil {
-		b.warnLimited("no producer id to give", "client_id", c.clientID, "error", err)
+		b.warnLimited("cannot allocate producer id", "client_id", c.clientID, "error", err)
 		resp.ErrorCode = codeCoordinatorLoadInProgress // every client tries again
 		return resp
 	}

@@ -88,15 +88,15 @@ func (s *session) admit(key int16) error {
 	switch {
 	case l.state.Under():
 		if key != saslAuthenticateKey {
-			return fmt.Errorf("broker: %s in the middle of a login", name())
+			return fmt.Errorf("broker: unexpected %s request during SASL authentication", name())
 		}
 	case l.state.User() == "":
 		if key != apiVersionsKey && key != saslHandshakeKey && key != saslAuthenticateKey {
-			return fmt.Errorf("broker: %s before a login: clients of this listener must log in (security.protocol=SASL_PLAINTEXT or SASL_SSL)", name())
+			return fmt.Errorf("broker: %s request before SASL authentication; this listener requires security.protocol=SASL_PLAINTEXT or SASL_SSL", name())
 		}
 	case key != saslHandshakeKey && s.loginEnded():
 		s.b.m.expired.Inc()
-		return fmt.Errorf("broker: %s of %q, whose login has ended and was not renewed (connections.max.reauth.ms)", name(), s.user)
+		return fmt.Errorf("broker: %s request from %q after the SASL session expired without re-authentication (connections.max.reauth.ms)", name(), s.user)
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (b *Broker) InTurn(ctx context.Context, address string, work func()) error 
 }
 
 // errClientGone ends a login whose client did not wait for it.
-var errClientGone = errors.New("broker: the client has closed the connection")
+var errClientGone = errors.New("broker: the client closed the connection")
 
 // expectTokens tells the listener whether the next frames are tokens without requests around them.
 func (l *login) expectTokens(s *session, bare bool) {
@@ -214,7 +214,7 @@ func (l *login) expectTokens(s *session, bare bool) {
 
 // refuseLogin notes that the connection ends once the client has its answer, which comes late.
 func (s *session) refuseLogin(why error) {
-	s.login.failed = fmt.Errorf("broker: login refused: %w", why)
+	s.login.failed = fmt.Errorf("broker: authentication failed: %w", why)
 	s.noteRefusal(why)
 	ctx, stop := s.client.UntilStopped()
 	defer stop()

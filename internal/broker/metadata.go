@@ -303,7 +303,7 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 	c.repeats = true
 	answer, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
 	if err != nil {
-		b.warnLimited("topics could not be created as Metadata asked for them", "topics", len(cmd.Topics), "version", c.version, "error", err)
+		b.warnLimited("cannot auto-create topics", "topics", len(cmd.Topics), "version", c.version, "error", err)
 		for _, t := range cmd.Topics {
 			refused[t.Name] = errNotCreatedYet
 		}
@@ -316,7 +316,7 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 			refused[t.GetName()] = &metadata.Error{Code: c, Message: t.GetMessage()}
 		default:
 			// The client learns that the topic does not exist, as from Kafka: it may be possible to create it soon, and many clients give up at other errors.
-			b.warnLimited("a topic could not be created as Metadata asked for it", "topic", t.GetName(), "error", t.GetMessage())
+			b.warnLimited("cannot auto-create topic", "topic", t.GetName(), "error", t.GetMessage())
 		}
 	}
 }

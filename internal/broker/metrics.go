@@ -98,27 +98,28 @@ type apiMetrics struct {
 func newMetrics(r prometheus.Registerer, rows []row) *metrics {
 	label := []string{"api"}
 	m := &metrics{
-		requests: prometheus.NewDesc("chronik_kafka_requests_total", "Requests answered, by API.", label, nil),
+		requests: prometheus.NewDesc("chronik_kafka_requests_total", "Completed requests, by API.", label, nil),
 		seconds: prometheus.NewDesc("chronik_kafka_request_seconds",
-			"Time from the read that brought a request until its response was written, by API; waits the client asked for are in it.", label, nil),
-		phase: prometheus.NewDesc("chronik_kafka_request_phase_seconds", "What the time of requests is made of, by API and phase. "+
-			"queue: until the request began to be served, behind earlier ones of its connection or for memory. local: served here. "+
-			"remote: waiting for something else: for the disk or replicas to have its records, for records to fetch, for other members of a group, for the controller. "+
-			"response: until the response was written, behind earlier ones of its connection and as fast as the client takes it.",
+			"Time from reading a request to writing its response, by API. Includes waits that the client requested.", label, nil),
+		phase: prometheus.NewDesc("chronik_kafka_request_phase_seconds", "Request time, by API and phase. queue: waiting for earlier "+
+			"requests of the connection or for memory. local: processing on this broker. "+
+			"remote: waiting for a flush, replication, records to fetch, other group members or the controller. "+
+			"response: waiting for earlier responses of the connection and for the client to read.",
 			[]string{"api", "phase"}, nil),
-		in:  prometheus.NewDesc("chronik_kafka_request_bytes_total", "Bytes of requests, by API.", label, nil),
-		out: prometheus.NewDesc("chronik_kafka_response_bytes_total", "Bytes of responses, by API, records sent from files included.", label, nil),
+		in:  prometheus.NewDesc("chronik_kafka_request_bytes_total", "Request bytes received, by API.", label, nil),
+		out: prometheus.NewDesc("chronik_kafka_response_bytes_total", "Response bytes sent, by API, including records sent from segment files.", label, nil),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_kafka_errors_total", Help: "Error codes given to clients in Produce and Fetch responses, a partition each, by API and code.",
+			Name: "chronik_kafka_errors_total", Help: "Errors returned in Produce and Fetch responses, counted per partition, by API and error code.",
 		}, []string{"api", "code"}),
 		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_logins_total", Help: "Logins of clients, by listener, SASL mechanism and result: accepted or refused.",
+			Name: "chronik_logins_total", Help: "Client authentication attempts, by listener, SASL mechanism and result (accepted or refused).",
 		}, []string{"listener", "mechanism", "result"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_authorization_refused_total", Help: "Operations that clients had no right to, by operation and type of resource. Those on several resources of a request count singly.",
+			Name: "chronik_authorization_refused_total", Help: "Operations denied by the authorizer, by operation and resource type. " +
+				"Each resource of a request counts separately.",
 		}, []string{"operation", "resource"}),
 		expired: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_expired_logins_closed_total", Help: "Connections that were closed because a request came after the end of their login.",
+			Name: "chronik_expired_logins_closed_total", Help: "Connections closed because a request arrived after the SASL session expired.",
 		}),
 	}
 	for i := range rows {

@@ -114,4 +114,5 @@ func (p *commitPlan) answered(a group.CommitAnswer) kmsg.Response {
 }
 
 // errCommitTooLarge says that the offsets of one request do not fit into one batch.
-var errCommitTooLarge = errors.New("broker: the commit is larger than a batch of the offsets topic: commit fewer partitions in one request")
+var errCommitTooLarge = errors.New("broker: the offset commit exceeds the batch size limit of the offsets topic; " +
+	"commit fewer partitions per request")

@@ -107,7 +107,7 @@ type origin struct{ request, position int }
 // produce decodes and checks one request, and leaves its batches to be appended by settleProduce.
 func (s *session) produce(c *call, body []byte) (func(), error) {
 	if c.version < minProduce {
-		return nil, fmt.Errorf("broker: Produce version %d carries an old message format; version %d is the first that is served", c.version, minProduce)
+		return nil, fmt.Errorf("broker: Produce version %d uses an unsupported message format; the minimum version is %d", c.version, minProduce)
 	}
 	if s.pending == nil {
 		s.pending = pendingProduces.Get().(*pendingProduce)
@@ -229,10 +229,11 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic) {
 }
 
 var (
-	errTransactions      = errors.New("transactions are not served by this version of the broker; use an idempotent producer without a transactional id")
-	errNoTransactionalID = errors.New("a transactional batch in a request without a transactional id")
+	errTransactions = errors.New("transactions are not supported by this version of the broker; " +
+		"use an idempotent producer without a transactional id")
+	errNoTransactionalID = errors.New("the request has a transactional batch but no transactional id")
 	errAcks              = errors.New("acks must be 0, 1 or -1 (all)")
-	errInternal          = errors.New("the topic is the brokers' own: its records are written by its coordinators alone")
+	errInternal          = errors.New("cannot produce to an internal topic; only its coordinators write to it")
 )
 
 // checkBatch returns the batch to append to p: b itself, unless the topic has another compression. It returns an error if
@@ -259,7 +260,7 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 		return nil, err
 	}
 	if b.BaseOffset() != 0 {
-		return nil, fmt.Errorf("%w: base offset %d, producers send 0", record.ErrInvalidRecord, b.BaseOffset())
+		return nil, fmt.Errorf("%w: the base offset is %d, but producers must send 0", record.ErrInvalidRecord, b.BaseOffset())
 	}
 	if b.IsTransactional() {
 		if r.body.TransactionalID == nil {

@@ -82,7 +82,7 @@ func (s *session) checkRecords(t *config.Topic, l record.Limits, b record.Batch)
 	}
 	rebuilt, err := b.Recompressed(p, codec, level)
 	if err == nil && len(rebuilt) > int(t.MaxMessageBytes) {
-		err = fmt.Errorf("%w: %d bytes once it is compressed by %s, the topic allows %d (max.message.bytes)",
+		err = fmt.Errorf("%w: %d bytes after %s compression, but the topic allows %d (max.message.bytes)",
 			record.ErrTooLarge, len(rebuilt), codec, t.MaxMessageBytes)
 	}
 	if err != nil {

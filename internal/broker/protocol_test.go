@@ -29,22 +29,27 @@ func TestProtocolPage(t *testing.T) {
 
 func protocolPage() string {
 	var b strings.Builder
-	b.WriteString(`# The Kafka protocol as Chronik serves it
+	b.WriteString(`# Kafka protocol support
 
-This page is made from the API table in internal/broker/apis.go:
+This page is generated from the API table in internal/broker/apis.go:
 ` + "`go test ./internal/broker -run TestProtocolPage -update`" + `.
 
-Every API is served in all versions of Kafka 4.4. What is not in the table is not advertised by ApiVersions, and a
-request for it closes its connection, as Kafka does with what it does not know.
+Each API in the table is supported in every version that Kafka 4.4 supports. ApiVersions does not advertise other
+APIs. A request for one of them closes the connection, as an unknown API does in Kafka.
 
-How a request is handled: **immediate**, the response is ready when the handler returns; **deferred**, the response follows an
-event (a flush, a rebalance), and the next requests of the connection are served meanwhile; **blocking**, the handler may wait for
-the disk, the controller or another broker, and the next requests of the connection wait too. Responses leave a connection in the order of its requests.
+The broker sends the responses of a connection in request order. It handles each API in one of three ways:
 
-Where there is an authorizer, a client needs the rights in the table: by ACLs, or as a super user. A request for several resources gets as far as the
-rights go, with TOPIC_, GROUP_ or CLUSTER_AUTHORIZATION_FAILED for the others; lists leave them out.
+- **immediate**: the response is ready when the handler returns.
+- **deferred**: the response waits for an event, such as a flush or a rebalance. Later requests of the connection
+  are processed in the meantime.
+- **blocking**: the handler may wait for the disk, the controller or another broker. Later requests of the connection
+  wait too.
 
-| key | API | versions | answered by | handling | rights | left out |
+If an authorizer is configured, a client must be a super user or have ACLs for the listed permissions. A request for
+several resources succeeds for the authorized ones. The others get TOPIC_AUTHORIZATION_FAILED,
+GROUP_AUTHORIZATION_FAILED or CLUSTER_AUTHORIZATION_FAILED, and listings omit them.
+
+| key | API | versions | handled by | handling | permissions | not supported |
 |---:|---|---|---|---|---|---|
 `)
 	for _, r := range apis() {
@@ -57,11 +62,11 @@ rights go, with TOPIC_, GROUP_ or CLUSTER_AUTHORIZATION_FAILED for the others; l
 		}
 		note := r.note
 		if r.feature.Level > 0 {
-			note = fmt.Sprintf("advertised from %s=%d on", r.feature.Name, r.feature.Level)
+			note = fmt.Sprintf("advertised only at %s=%d or higher", r.feature.Name, r.feature.Level)
 		}
 		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s | %s |\n", r.key, r.name, r.min, r.max, r.where, handling, r.rightsText(), note)
 	}
-	b.WriteString("\nKafka 4.4's broker has these APIs too; they are to come:\n\n")
+	b.WriteString("\nThese APIs of a Kafka 4.4 broker are not supported yet:\n\n")
 	served := map[int16]bool{}
 	for _, r := range apis() {
 		served[r.key] = true
@@ -74,27 +79,27 @@ rights go, with TOPIC_, GROUP_ or CLUSTER_AUTHORIZATION_FAILED for the others; l
 	}
 	b.WriteString(strings.Join(missing, ", ") + ".\n")
 	b.WriteString(`
-## Bounds
+## Limits
 
-| what | bound |
+| resource | limit |
 |---|---|
-| a frame | socket.request.max.bytes, and but for Produce half of queued.max.request.bytes; memory for it is taken as its bytes arrive |
-| an array | as many elements as the bytes that are left can hold |
-| all arrays of a request | 100,000 elements |
-| a request for the controller | 8 MiB; then POLICY_VIOLATION |
-| responses that are owed on a connection | 16; then it is not read |
-| read buffers of all connections together | what queued.max.request.bytes leaves; then connections wait |
-| a frame's arrival, and a response in memory to be taken | 30 s and 64 KiB/s; while others wait for memory, a pace at which it takes 30 s |
-| a connection without requests | connections.max.idle.ms |
-| connections that have sent no request for 10 s | what a quarter of the memory for clients would hold at 16 KiB each, and none while others wait for a place; the oldest go first |
-| a client id | 1 KiB |
-| members of a group | group.max.size, and 10,000 |
-| member ids given out and not used yet | 10,000 in all groups of the broker, each for its session timeout; then NOT_COORDINATOR |
-| memory for members | a sixteenth of memory.limit, 256 MiB without one, at least half of what clients may take, in all groups of the broker; then NOT_COORDINATOR for who is new, and for a member that brings more than half as much beyond that |
-| memory for committed offsets | as much as for members; then COORDINATOR_LOAD_IN_PROGRESS for the first commit of a group for a partition |
-| a group with its assignments, a commit | 8 MiB |
-| producer ids that are remembered | 100,000 a partition, a million a broker; those that have been silent longest go first |
-| fetch sessions | max.incremental.fetch.session.cache.slots, 250,000 partitions together; each until ten minutes after its last request |
+| request size | socket.request.max.bytes; except for Produce, also half of queued.max.request.bytes. Memory is reserved as the bytes arrive |
+| elements of one array | as many as the remaining bytes of the request can hold |
+| elements of all arrays in a request | 100,000 |
+| request forwarded to the controller | 8 MiB; larger requests get POLICY_VIOLATION |
+| pending responses per connection | 16; the broker then stops reading from the connection |
+| read buffers of all connections | the unused part of queued.max.request.bytes; connections then wait |
+| time to send a request, or to read a buffered response | 30 s plus 1 s per 64 KiB; while other clients wait for memory, a rate that completes it in 30 s |
+| idle connection | connections.max.idle.ms |
+| connections that have sent no request for 10 s | as many as fit in a quarter of the client memory at 16 KiB each, and none while new connections wait for a slot; the oldest are closed first |
+| client id | 1 KiB |
+| members per group | group.max.size, at most 10,000 |
+| pending member ids (assigned but not used yet) | 10,000 per broker, each kept for its session timeout; further members get NOT_COORDINATOR |
+| memory for group members, per broker | 1/16 of memory.limit (256 MiB if there is no limit), and at least half of the client memory. Above it, new members get NOT_COORDINATOR; above 1.5 times the limit, so do members whose metadata grows |
+| memory for committed offsets | the same as for members; above it, a group's first commit for a partition gets COORDINATOR_LOAD_IN_PROGRESS |
+| group metadata with assignments, or one offset commit | 8 MiB |
+| tracked producer ids | 100,000 per partition and 1,000,000 per broker; the longest idle are evicted first |
+| fetch sessions | max.incremental.fetch.session.cache.slots, with 250,000 partitions in total; a session expires ten minutes after its last request |
 `)
 	return b.String()
 }

@@ -41,7 +41,7 @@ func (s *session) denied(a *acl.Authorizer, op acl.Operation, on acl.ResourceTyp
 	case acl.Group:
 		code = codeGroupAuthorizationFailed
 	}
-	return metadata.Errorf(code, "%s needs %s on the %s", s.subject.Principal, op, strings.ToLower(on.String()))
+	return metadata.Errorf(code, "%s needs %s permission on the %s", s.subject.Principal, op, strings.ToLower(on.String()))
 }
 
 // authorizeCreation returns an error if the client may not create a topic.

@@ -59,12 +59,12 @@ func authenticate(c *call, token []byte) kmsg.Response {
 	l := c.session.login
 	if l == nil {
 		resp.ErrorCode = codeIllegalSASLState
-		resp.ErrorMessage = kmsg.StringPtr("this listener does not authenticate clients: connect with security.protocol=PLAINTEXT")
+		resp.ErrorMessage = kmsg.StringPtr("this listener does not use SASL; connect with security.protocol=PLAINTEXT")
 		return resp
 	}
 	if l.state.User() != "" && !l.state.Under() {
 		resp.ErrorCode = codeIllegalSASLState
-		resp.ErrorMessage = kmsg.StringPtr("the client has logged in already: SaslHandshake begins another login")
+		resp.ErrorMessage = kmsg.StringPtr("the client is already authenticated; send SaslHandshake to re-authenticate")
 		return resp
 	}
 	began := time.Now()
@@ -72,7 +72,7 @@ func authenticate(c *call, token []byte) kmsg.Response {
 	c.remote += time.Since(began) - l.worked // it waits for its turn, for keys, and after a refusal
 	if err != nil {                          // the client does not learn why: whether the user exists, for one
 		resp.ErrorCode = codeSASLAuthenticationFailed
-		resp.ErrorMessage = kmsg.StringPtr("Authentication failed: wrong user name or password, or a mistake in the messages of " + l.state.Mechanism())
+		resp.ErrorMessage = kmsg.StringPtr("Authentication failed: invalid user name or password, or a malformed message for SASL mechanism " + l.state.Mechanism())
 		var refused *sasl.Refused
 		if errors.As(err, &refused) && refused.Tell != "" {
 			resp.ErrorMessage = &refused.Tell

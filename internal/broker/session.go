@@ -120,7 +120,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 		if api, known := wire.LookupAPI(h.Key); known {
 			name = api.Name
 		}
-		return nil, fmt.Errorf("broker: API key %d (%s) is not served here, and ApiVersions does not list it", h.Key, name)
+		return nil, fmt.Errorf("broker: API key %d (%s) is not supported, and ApiVersions does not list it", h.Key, name)
 	case h.Version < r.min || h.Version > r.max:
 		if h.Key == apiVersionsKey {
 			s.refuseApiVersions(h)
@@ -130,7 +130,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 		if h.Version < r.min { // many clients have a setting for what they speak, with an old default
 			hint = "; set the client's Kafka version to 2.1 or later"
 		}
-		return nil, fmt.Errorf("broker: %s version %d is not served here, only %d to %d%s", r.name, h.Version, r.min, r.max, hint)
+		return nil, fmt.Errorf("broker: %s version %d is not supported; supported versions are %d to %d%s", r.name, h.Version, r.min, r.max, hint)
 	}
 	body, err := wire.ParseHeader(frame, &h)
 	if err != nil {

@@ -28,10 +28,10 @@ type throttles struct {
 func newThrottles(r prometheus.Registerer) *throttles {
 	label := []string{"quota"}
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "chronik_client_throttled_requests_total", Help: "Requests whose clients were above a quota, by quota.",
+		Name: "chronik_client_throttled_requests_total", Help: "Requests throttled because the client exceeded a quota, by quota.",
 	}, label)
 	seconds := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "chronik_client_throttle_seconds_total", Help: "How long clients above a quota were told to wait, by quota.",
+		Name: "chronik_client_throttle_seconds_total", Help: "Throttle time returned to clients that exceeded a quota, by quota.",
 	}, label)
 	r.MustRegister(requests, seconds)
 	t := &throttles{}

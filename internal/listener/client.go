@@ -13,15 +13,16 @@ import (
 
 // Errors that end a connection.
 var (
-	errHungUp           = errors.New("listener: the client has closed the connection without waiting for its responses")
-	errIdle             = errors.New("listener: no request for longer than connections.max.idle.ms")
-	errSlow             = errors.New("listener: a request did not arrive in time")
-	errFrameStalled     = errors.New("listener: a request did not arrive while others waited for the memory that it held")
-	errBlocked          = errors.New("listener: a request waited for the server with memory that others waited for")
-	errShort            = errors.New("listener: a request waited for more memory")
-	errResponsesStalled = errors.New("listener: responses held memory that others needed, behind one that was not ready or because the client did not take them")
-	errDraining         = errors.New("listener: the server is stopping")
-	errGrace            = errors.New("listener: the server is stopping and a response took too long")
+	errHungUp           = errors.New("listener: the client closed the connection without waiting for its responses")
+	errIdle             = errors.New("listener: the connection was idle for longer than connections.max.idle.ms")
+	errSlow             = errors.New("listener: timed out reading a request")
+	errFrameStalled     = errors.New("listener: a partly received request stalled while holding memory that other clients were waiting for")
+	errBlocked          = errors.New("listener: a blocked request held memory that other clients were waiting for")
+	errShort            = errors.New("listener: a request was waiting for more memory")
+	errResponsesStalled = errors.New("listener: unsent responses held memory that other clients needed; " +
+		"an earlier response was not ready, or the client was not reading")
+	errDraining = errors.New("listener: the server is shutting down")
+	errGrace    = errors.New("listener: the server is shutting down and a response took too long")
 )
 
 // What a reader waits for.
@@ -249,7 +250,7 @@ func (c *Client) serveBuffered() error {
 		}
 		blocking, err := c.session.Serve(frame)
 		if err != nil {
-			c.l.warn("closing a connection for a request that cannot be served", "client", c.remote, "reason", err.Error())
+			c.l.warn("closing connection: cannot handle request", "client", c.remote, "reason", err.Error())
 			serveErr = err
 			break
 		}

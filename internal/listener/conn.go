@@ -51,7 +51,7 @@ type receiver interface {
 	received(n int) error
 }
 
-var errNoRoom = errors.New("listener: no read buffer is free")
+var errNoRoom = errors.New("listener: no read buffer is available")
 
 // firstRead is how many bytes a netConn reads into a buffer of its own while it waits for the client.
 const firstRead = 512
@@ -167,7 +167,7 @@ func (c counted) Write(p []byte) (sent int, err error) {
 // fileError is the error of a file range whose file could not be read.
 type fileError struct{ err error }
 
-func (e *fileError) Error() string { return "listener: reading a file to send: " + e.err.Error() }
+func (e *fileError) Error() string { return "listener: read file to send: " + e.err.Error() }
 func (e *fileError) Unwrap() error { return e.err }
 
 // Unreadable reports whether an error of SendFile is a fileError.

@@ -62,7 +62,7 @@ const (
 // with each byte of a request, and take none of the answers.
 const maxSealed = 2 * sealedSize
 
-var errAnswers = errors.New("listener: the client does not take the answers of TLS")
+var errAnswers = errors.New("listener: the client is not reading TLS control messages")
 
 var sealed = sync.Pool{New: func() any { b := make([]byte, 0, sealedSize); return &b }}
 
@@ -234,7 +234,7 @@ var errWouldBlock net.Error = wouldBlock{}
 
 type wouldBlock struct{}
 
-func (wouldBlock) Error() string   { return "listener: nothing has arrived" }
+func (wouldBlock) Error() string   { return "listener: no data available" }
 func (wouldBlock) Timeout() bool   { return true }
 func (wouldBlock) Temporary() bool { return true }
 

@@ -1,54 +1,60 @@
-// Package listener accepts the connections of Kafka clients and moves frames: requests to a Handler, in order, and
-// responses back, in the same order, whichever of them is complete first.
+// Package listener accepts Kafka client connections and transfers frames. It passes requests to a Handler in
+// order, and sends the responses in the same order, regardless of which one completes first.
 //
 // # The path of a request
 //
-// A connection has one goroutine, its reader. The reader waits until bytes have arrived, takes a buffer from the pool,
-// reads, and hands each whole frame to the session. When no whole frame is left in the buffer it lets the session settle,
-// queues what was answered and writes it in one call. A buffer is held only while there are bytes in it, so idle
-// connections cost none.
+// Each connection has one goroutine, its reader. The reader waits for data, takes a buffer from the pool,
+// reads, and passes each complete frame to the session. When the buffer has no complete frame left, the reader
+// lets the session settle, queues the finished responses, and writes them in one call. A buffer is held only
+// while it contains data, so idle connections use none.
 //
 // # Slots
 //
-// A response has a slot in its connection's queue. Responses that are ready at once share a slot. Later ones have slots
-// of their own, which any goroutine may complete: first Done for each slot, then Flush once for the connection. No
-// goroutine is there only to write. The goroutine that finds the head of the queue complete, and no other writing, takes
-// the writing role. It writes without blocking, and looks at the queue again before it gives the role up. Only when the
-// socket is full does a goroutine start that waits for the client, so a slow client never holds up the committer or a
-// producer. Where a Conn cannot write without blocking, that goroutine always starts, except when the reader itself writes.
+// Each response has a slot in its connection's queue. Responses that are ready immediately share a slot.
+// Deferred responses have separate slots, which any goroutine may complete: it calls Done for each slot, then
+// Flush once for the connection. There is no dedicated writer goroutine. A goroutine that finds the head of the
+// queue complete, with no write in progress, takes the writer role. It writes without blocking, and checks the
+// queue again before it releases the role. A goroutine that waits for the client starts only when the socket is
+// full, so a slow client never delays the committer or a producer. If a Conn cannot write without blocking,
+// that goroutine always starts, unless the reader itself is writing.
 //
 // # Ports
 //
-// A Listener has one or more ports. An Endpoint says what the connections to a port have in common: the name that Kafka knows the listener by, TLS, and
-// logins. With TLS the reader does the handshake first, within ten seconds. On Linux what is written is encrypted into a buffer and leaves without
-// blocking, as on other connections (rawTLS); files are copied for it. Limits and memory are shared by all ports.
+// A Listener has one or more ports. An Endpoint describes what the connections to a port share: the Kafka
+// listener name, TLS and authentication. With TLS, the reader first completes the handshake, within ten
+// seconds. On Linux, output is encrypted into a buffer and sent without blocking, as on other connections
+// (rawTLS); file ranges are copied for this. All ports share the limits and the memory.
 //
-// # Bounds
+// # Limits
 //
-// Requests in flight and bytes of buffers are bounded: beyond the bound the reader stops reading, and TCP passes that on
-// to the client. Memory for a frame is taken as its bytes arrive, never by the size that it claims.
+// In-flight requests and buffer memory are limited. At a limit the reader stops reading, and TCP applies
+// back-pressure to the client. Memory for a frame is reserved as its bytes arrive, never from the size that it
+// declares.
 //
-//   - A frame must be complete, and a response taken, at 64 KiB/s after 30 s.
-//   - While requests wait for memory, a frame or response that holds some must move from the start: at that rate, or, if
-//     it holds much, fast enough to have moved all of it in 30 s.
-//   - A connection without requests is closed after connections.max.idle.ms. One that has never sent a request is closed
-//     earlier if places, descriptors or memory run out.
-//   - So many TLS handshakes compute at once as there are processors; the others wait, and the addresses take turns. Those that wait long for their clients give
-//     way when they take as much memory as the account has.
-//   - While the most requests are in flight nobody reads, so only the sweep notices that the client has hung up.
-//   - A connection is muted while its client is above a quota: it is not read, and has no read buffer.
+//   - After a grace period of 30 s, a frame must arrive, and a response must be read, at 64 KiB/s.
+//   - While requests wait for memory, a frame or response that holds memory has no grace period. It must move
+//     at that rate or, if it holds a lot, fast enough to finish in 30 s.
+//   - An idle connection is closed after connections.max.idle.ms. A connection that has never sent a request is
+//     closed earlier if connection slots, file descriptors or memory run out.
+//   - At most one TLS handshake per processor computes at a time. The others wait, and client addresses take
+//     turns. Handshakes that have long been waiting for their clients are closed when they use as much memory
+//     as the account has.
+//   - While a connection has the maximum number of requests in flight, it is not read, so only the sweep
+//     notices that the client has disconnected.
+//   - A connection is muted while its client exceeds a quota: it is not read and has no read buffer.
 //
-// Read buffers are taken from one account, which the broker's decoding shares (package memory). So is the memory of
-// complete responses that have not been written, beyond 64 KiB a connection. A connection whose responses do not fit into
-// the account is not read until they have left, and closed if they do not leave.
+// Read buffers are charged to one memory account, which the broker's decoding shares (package memory). So are
+// complete but unwritten responses beyond 64 KiB per connection. A connection whose responses do not fit in the
+// account is not read until they are sent, and is closed if they stall.
 //
-// When half of the account is taken, only the first 32 KiB of a frame are read until there is a buffer for all of it, and
-// a connection that waits for a buffer holds no more than those. Others that need less may pass it for a second. A quarter of the account is for small frames alone, also
-// while a frame is let in that is larger than the whole account.
+// When half of the account is in use, only the first 32 KiB of a frame are read until a buffer for the whole
+// frame is available, and a connection that waits for a buffer holds no more than that. Connections that need
+// less may overtake it for one second. A quarter of the account is reserved for small frames, even while a
+// frame larger than the whole account is admitted.
 //
 // # State and goroutines
 //
-// A Listener holds the set of its clients under one mutex. A Client's read state belongs to its reader, its queue to its
-// mutex, and what is being written to the holder of the writing role. All goroutines end before Run returns. No mutex is
-// held during a read or a write.
+// A Listener guards its set of clients with one mutex. A Client's read state belongs to its reader, its queue
+// to its mutex, and the data being written to the holder of the writer role. All goroutines exit before Run
+// returns. No mutex is held during a read or a write.
 package listener

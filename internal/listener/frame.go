@@ -22,19 +22,20 @@ func (c *Client) next() ([]byte, error) {
 		return c.nextToken(have, size)
 	}
 	if size < minFrame {
-		return nil, c.garbage(have, fmt.Errorf("a request of %d bytes", size))
+		return nil, c.garbage(have, fmt.Errorf("invalid request size of %d bytes", size))
 	}
 	if len(have) < sizeBytes+4 {
 		return nil, nil
 	}
 	key, version := int16(binary.BigEndian.Uint16(have[4:])), int16(binary.BigEndian.Uint16(have[6:]))
 	if limit := c.session.FrameLimit(key, version); size > limit {
-		why := fmt.Errorf("a request of %d bytes with API key %d, more than the %d that it may have (socket.request.max.bytes; half of queued.max.request.bytes)", size, key, limit)
+		why := fmt.Errorf("a request of %d bytes with API key %d exceeds the limit of %d bytes (socket.request.max.bytes; "+
+			"half of queued.max.request.bytes)", size, key, limit)
 		if limit == 0 {
-			why = fmt.Errorf("a request of %d bytes with API key %d, which Kafka's protocol does not have", size, key)
+			why = fmt.Errorf("a request of %d bytes has unknown API key %d", size, key)
 		}
 		if c.served.Load() && limit > 0 {
-			c.l.warn("closing a connection for a request that is too large", "client", c.remote, "reason", why.Error())
+			c.l.warn("closing connection: request too large", "client", c.remote, "reason", why.Error())
 			return nil, fmt.Errorf("listener: %w", why)
 		}
 		return nil, c.garbage(have, why)
@@ -52,7 +53,7 @@ func (c *Client) next() ([]byte, error) {
 // nextToken is next where frames are SASL tokens.
 func (c *Client) nextToken(have []byte, size int) ([]byte, error) {
 	if size < 0 || size > c.tokens {
-		return nil, c.garbage(have, fmt.Errorf("a SASL token of %d bytes, more than the %d that it may have (sasl.server.max.receive.size)", size, c.tokens))
+		return nil, c.garbage(have, fmt.Errorf("a SASL token of %d bytes exceeds the limit of %d bytes (sasl.server.max.receive.size)", size, c.tokens))
 	}
 	if len(have) < sizeBytes+size {
 		return nil, nil
@@ -78,14 +79,14 @@ func (c *Client) garbage(have []byte, why error) error {
 		hint = guess(have)
 	}
 	c.l.m.garbage.Inc()
-	c.l.warn("closing a connection that does not speak Kafka's protocol", "client", c.remote, "reason", why.Error(), "looks_like", hint)
+	c.l.warn("closing connection: not the Kafka protocol", "client", c.remote, "reason", why.Error(), "looks_like", hint)
 	return fmt.Errorf("listener: %w", why)
 }
 
 // guess names what the first bytes of a connection look like.
 func guess(have []byte) string {
 	if isHTTP(have) {
-		return "HTTP: this is Kafka's port, the admin port is another"
+		return "HTTP: this is the Kafka port, not the admin port"
 	}
 	if len(have) > 1 && have[0] == 0x16 && have[1] == 0x03 {
 		return "TLS: this port is plaintext"

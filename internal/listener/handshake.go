@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	errHandshakeMemory = errors.New("listener: the client sent much before the TLS handshake was over, and there was no memory for it")
-	errStalled         = errors.New("listener: the client did not get on with its TLS handshake, and many others did not either")
+	errHandshakeMemory = errors.New("listener: not enough memory for the data that the client sent during the TLS handshake")
+	errStalled         = errors.New("listener: the TLS handshake stalled while too many others were stalled")
 )
 
 // handshake is the TLS handshake of a client while it is under way. The client's reader has a turn while it computes, and none while it waits for the client: so no
@@ -129,7 +129,7 @@ func (l *Listener) sweepHandshakes(all []*Client) {
 	}
 	slices.SortStableFunc(stalled, func(a, b *Client) int { return cmp.Compare(place[a], place[b]) })
 	for _, c := range stalled[keep:] {
-		l.warn("closing connections whose TLS handshakes do not get on", "client", c.remote, "such", len(stalled))
+		l.warn("closing connections with stalled TLS handshakes", "client", c.remote, "stalled", len(stalled))
 		c.Close(errStalled)
 	}
 }

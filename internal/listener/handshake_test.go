@@ -72,7 +72,7 @@ func TestStalledHandshakesGiveWay(t *testing.T) {
 		if left != most-len(modest) || !open(modest[0]) || !open(modest[1]) {
 			t.Errorf("%d of the greedy client's handshakes are left, want %d beside those of the modest one: %v, %v", left, most-len(modest), open(modest[0]), open(modest[1]))
 		}
-		if n := strings.Count(f.log.String(), "do not get on"); n != 1 {
+		if n := strings.Count(f.log.String(), "stalled TLS handshakes"); n != 1 {
 			t.Errorf("%d lines in the log:\n%s", n, f.log)
 		}
 		if open(greedy[0]) || !open(greedy[len(greedy)-1]) {

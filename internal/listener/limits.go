@@ -99,13 +99,13 @@ func (l *Listener) admit(ctx context.Context, p *port, nc net.Conn) bool {
 				nc.Close()
 			}
 			l.m.refused.WithLabelValues(why).Inc()
-			l.warn("connection refused", "client", host, "reason", text)
+			l.warn("rejected connection", "client", host, "reason", text)
 			return false
 		}
 		if why == byTotal {
 			l.placeNeeded.Store(true)
 		}
-		l.warn("connections wait to be accepted", "client", nc.RemoteAddr().String(), "reason", text)
+		l.warn("delaying new connections", "client", nc.RemoteAddr().String(), "reason", text)
 		began := time.Now()
 		l.awaitChange(ctx, p, wait)
 		l.m.blocked.WithLabelValues(why).Add(time.Since(began).Seconds())
@@ -141,24 +141,24 @@ func (l *Listener) refusalLocked(p *port, host string, now time.Time) (why, text
 	most := n.connections(p.Endpoint.Name)
 	switch {
 	case l.draining:
-		return byStop, "the server is stopping", 0
+		return byStop, "the server is shutting down", 0
 	case perIP != 0 && l.perIP[host] >= perIP:
 		return byIP, fmt.Sprintf("%d connections from %s are open (%s)", l.perIP[host], host, byIP), 0
 	case most != 0 && len(l.clients) >= most:
-		return byTotal, fmt.Sprintf("%d connections are open (%s, or four fifths of the files that the process may open)", len(l.clients), byTotal), tickTime
+		return byTotal, fmt.Sprintf("%d connections are open (%s, or 80%% of the open file limit)", len(l.clients), byTotal), tickTime
 	case own.Connections != 0 && p.open >= own.Connections:
-		return byTotal, fmt.Sprintf("%d connections to the listener %s are open (its %s)", p.open, p.Endpoint.Name, byTotal), tickTime
+		return byTotal, fmt.Sprintf("%d connections to listener %s are open (its %s)", p.open, p.Endpoint.Name, byTotal), tickTime
 	}
 	if own.CreationRate > 0 {
 		if wait := p.rate.wait(now, own.CreationRate); wait > 0 {
-			return byRate, fmt.Sprintf("more than %d connections a second to the listener %s (its %s)", own.CreationRate, p.Endpoint.Name, byRate), wait
+			return byRate, fmt.Sprintf("more than %d connections per second to listener %s (its %s)", own.CreationRate, p.Endpoint.Name, byRate), wait
 		}
 	}
 	counts := n.CreationRate > 0 && p.Endpoint.Name != n.Exempt
 	if counts {
 		if wait := l.rate.wait(now, n.CreationRate); wait > 0 {
 			p.rate.left++ // it does not come in yet
-			return byRate, fmt.Sprintf("more than %d connections a second (%s)", n.CreationRate, byRate), wait
+			return byRate, fmt.Sprintf("more than %d connections per second (%s)", n.CreationRate, byRate), wait
 		}
 	}
 	if quota := l.quotaOf(host); quota > 0 {
@@ -172,7 +172,7 @@ func (l *Listener) refusalLocked(p *port, host string, now time.Time) (why, text
 			if counts {
 				l.rate.left++
 			}
-			return byQuota, fmt.Sprintf("more than %d connections a second from %s (%s)", quota, host, byQuota), 0
+			return byQuota, fmt.Sprintf("more than %d connections per second from %s (%s)", quota, host, byQuota), 0
 		}
 	}
 	return "", "", 0

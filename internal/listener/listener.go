@@ -100,7 +100,7 @@ type Listener struct {
 // New makes a listener. It starts nothing.
 func New(o Options, ports ...Port) (*Listener, error) {
 	if o.Handler == nil || o.Logger == nil || o.Registerer == nil {
-		return nil, errors.New("listener: Handler, Logger and Registerer must be given")
+		return nil, errors.New("listener: Handler, Logger and Registerer are required")
 	}
 	setDefault(&o.IdleTimeout, 10*time.Minute)
 	setDefault(&o.DrainGrace, time.Second)
@@ -259,7 +259,7 @@ func (l *Listener) snapshotLocked() []*Client {
 // warn logs something that a client has caused. The rate is limited, so that clients cannot fill the log.
 func (l *Listener) warn(msg string, args ...any) {
 	if suppressed, ok := l.warnings.Allow(msg); ok {
-		l.o.Logger.Warn(msg, append(args, "more_not_logged", suppressed)...)
+		l.o.Logger.Warn(msg, append(args, "suppressed", suppressed)...)
 	}
 }
 

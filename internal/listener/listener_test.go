@@ -608,7 +608,7 @@ func TestGarbageEndsItsConnectionAlone(t *testing.T) {
 		for range 7 {
 			receive(t, good)
 		}
-		for _, reason := range []string{"does not speak Kafka's protocol", "a request that cannot be served"} { // one does not hide the other
+		for _, reason := range []string{"not the Kafka protocol", "cannot handle request"} { // one does not hide the other
 			if n := strings.Count(f.log.String(), reason); n < 1 || n > 1 && time.Since(began) < 10*time.Second {
 				t.Errorf("%d log lines in a moment that say %q, want 1:\n%s", n, reason, f.log)
 			}

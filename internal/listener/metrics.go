@@ -17,22 +17,24 @@ type metrics struct {
 func newMetrics(r prometheus.Registerer, a *memory.Account) *metrics {
 	m := &metrics{
 		open: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "chronik_kafka_connections", Help: "Client connections that are open.",
+			Name: "chronik_kafka_connections", Help: "Open client connections.",
 		}),
 		accepted: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_kafka_connections_accepted_total", Help: "Client connections that were accepted.",
+			Name: "chronik_kafka_connections_accepted_total", Help: "Client connections accepted.",
 		}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_kafka_connections_refused_total", Help: "Client connections that were closed at once, by reason: too many of one address, more a second than its quota, or a stop.",
+			Name: "chronik_kafka_connections_refused_total", Help: "Client connections rejected, by reason: per-IP connection limit, connection " +
+				"rate quota, or shutdown.",
 		}, []string{"reason"}),
 		blocked: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_kafka_accept_blocked_seconds_total", Help: "How long connections have waited to be accepted, by the property that bounds them.",
+			Name: "chronik_kafka_accept_blocked_seconds_total", Help: "Time that connections waited to be accepted, by the property that limited them.",
 		}, []string{"reason"}),
 		garbage: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_kafka_connections_garbage_total", Help: "Client connections that were closed because they sent no request of Kafka's protocol.",
+			Name: "chronik_kafka_connections_garbage_total", Help: "Client connections closed because they sent data that is not a Kafka request.",
 		}),
 		handshakes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_kafka_tls_handshake_failures_total", Help: "Client connections that were closed because their TLS handshake has failed, or their certificate names no user.",
+			Name: "chronik_kafka_tls_handshake_failures_total", Help: "Client connections closed because the TLS handshake failed or the " +
+				"certificate maps to no user.",
 		}),
 	}
 	for _, why := range []string{byStop, byIP, byQuota} {
@@ -45,9 +47,10 @@ func newMetrics(r prometheus.Registerer, a *memory.Account) *metrics {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(f()) })
 	}
 	r.MustRegister(
-		gauge("chronik_client_memory_bytes", "Memory that requests and responses of clients hold now.", a.Used),
-		gauge("chronik_client_memory_limit_bytes", "The most that they may hold, by queued.max.request.bytes and memory.limit.", a.Limit),
-		gauge("chronik_client_memory_waiting", "Requests that wait for memory.", func() int64 { return int64(a.Waiting()) }),
+		gauge("chronik_client_memory_bytes", "Memory currently held by client requests and responses.", a.Used),
+		gauge("chronik_client_memory_limit_bytes", "Memory limit for client requests and responses, derived from queued.max.request.bytes "+
+			"and memory.limit.", a.Limit),
+		gauge("chronik_client_memory_waiting", "Requests waiting for memory.", func() int64 { return int64(a.Waiting()) }),
 	)
 	r.MustRegister(m.open, m.accepted, m.refused, m.blocked, m.garbage, m.handshakes)
 	return m

@@ -6,7 +6,7 @@ import (
 )
 
 // errMuted ends a muted connection that holds memory for which other requests wait.
-var errMuted = errors.New("listener: a client that was throttled had sent on, and others waited for the memory of it")
+var errMuted = errors.New("listener: a throttled client kept sending, and other clients were waiting for the memory that it held")
 
 // exactReads is for how many reads after a mute a connection reads no further than the request under way. Bytes that were
 // read ahead would take memory during the next mute; others wait at the client.

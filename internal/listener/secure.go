@@ -51,7 +51,7 @@ func (c *Client) secure() error {
 	state := conn.State()
 	if c.user, err = c.at.User(&state); err != nil {
 		c.l.m.handshakes.Inc()
-		c.l.warn("closing a connection whose certificate names no user", "client", c.remote, "listener", c.at.Name, "reason", err.Error())
+		c.l.warn("closing connection: client certificate maps to no user", "client", c.remote, "listener", c.at.Name, "reason", err.Error())
 	}
 	return err
 }
@@ -80,21 +80,21 @@ func (c *Client) failedHandshake(err error) {
 	case errors.As(err, &plain):
 		hint = c.at.guessPlain(plain.RecordHeader[:])
 	case errors.As(err, &told) && told.Op == "remote error":
-		hint = "the client refuses: it may not trust this node's certificate, or know the node by another name"
+		hint = "the client rejected the handshake: it may not trust this node's certificate, or it may use another host name for the node"
 	}
-	c.l.warn("a TLS handshake has failed", "client", c.remote, "listener", c.at.Name, "reason", err.Error(), "looks_like", hint)
+	c.l.warn("TLS handshake failed", "client", c.remote, "listener", c.at.Name, "reason", err.Error(), "looks_like", hint)
 }
 
 // guessPlain names what the first bytes of a connection look like that should be TLS.
 func (e *Endpoint) guessPlain(have []byte) string {
 	if isHTTP(have) {
-		return "HTTP: this is Kafka's port, the admin port is another"
+		return "HTTP: this is the Kafka port, not the admin port"
 	}
 	if have[0] == 0 && e.SASL {
-		return "Kafka's protocol without TLS: the client needs security.protocol=SASL_SSL"
+		return "Kafka protocol without TLS: the client needs security.protocol=SASL_SSL"
 	}
 	if have[0] == 0 {
-		return "Kafka's protocol without TLS: the client needs security.protocol=SSL"
+		return "Kafka protocol without TLS: the client needs security.protocol=SSL"
 	}
 	return "unknown"
 }

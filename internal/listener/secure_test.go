@@ -21,9 +21,9 @@ func TestWrongProtocolsEndAtOnce(t *testing.T) {
 		say, want string
 	}{
 		{false, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS: this port is plaintext"},
-		{false, "GET / HTTP/1.1\r\n\r\n", "HTTP: this is Kafka's port"},
-		{true, "GET / HTTP/1.1\r\n\r\n", "HTTP: this is Kafka's port"},
-		{true, string(request(keyEcho, "hello")), "Kafka's protocol without TLS: the client needs security.protocol=SSL"},
+		{false, "GET / HTTP/1.1\r\n\r\n", "HTTP: this is the Kafka port"},
+		{true, "GET / HTTP/1.1\r\n\r\n", "HTTP: this is the Kafka port"},
+		{true, string(request(keyEcho, "hello")), "Kafka protocol without TLS: the client needs security.protocol=SSL"},
 	} {
 		open := overTCP
 		if tt.secure {

@@ -8,7 +8,7 @@ import (
 )
 
 // errSilent ends a connection whose place others need.
-var errSilent = errors.New("listener: no request or no login since the connection was opened, and others needed its place")
+var errSilent = errors.New("listener: the connection sent no request or did not authenticate, and other clients needed its slot")
 
 const (
 	// silentGrace is how long a connection may be silent before its first request even if others need its place.
@@ -34,7 +34,7 @@ func (l *Listener) sweepSilent(silent []*Client) {
 		return cmp.Or(cmp.Compare(a.opened.Load(), b.opened.Load()), cmp.Compare(a.id, b.id))
 	})
 	for _, c := range silent[:len(silent)-keep] {
-		l.warn("closing connections that have sent no request, or not logged in: others need their places", "client", c.remote, "silent", len(silent))
+		l.warn("closing silent or unauthenticated connections to make room for others", "client", c.remote, "silent", len(silent))
 		c.Close(errSilent)
 	}
 }

@@ -90,7 +90,7 @@ const blockedShare = 4
 
 // closeForMemory closes a connection because other requests wait for the memory that it holds.
 func (l *Listener) closeForMemory(c *Client, why error) {
-	l.warn("closing a connection that holds memory which others need", "client", c.remote, "reason", why.Error())
+	l.warn("closing connection that holds memory needed by other clients", "client", c.remote, "reason", why.Error())
 	c.Close(why)
 }
 

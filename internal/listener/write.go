@@ -270,7 +270,7 @@ func (c *Client) deadline(d time.Duration) error {
 	return c.conn.SetWriteDeadline(time.Now().Add(d))
 }
 
-var errNotTaken = errors.New("listener: the client does not take its responses")
+var errNotTaken = errors.New("listener: the client is not reading its responses")
 
 // slowClient returns errNotTaken for a write that has run into its deadline.
 func slowClient(err error) error {

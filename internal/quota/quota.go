@@ -1,27 +1,29 @@
-// Package quota counts the usage of clients, and says how long a client above its quota must wait (KIP-13, 124, 546, 599).
+// Package quota tracks client usage and computes the throttle time of a client that exceeds its quota (KIP-13,
+// 124, 546, 599).
 //
-// # Which quota a client has
+// # Quota precedence
 //
-// A client is a user with a client id. For each Kind, the first of these quotas that is set counts:
+// A client is a user with a client id. For each Kind, the first of these quotas that is set applies:
 //
-//  1. for the user with the client id, for the user with any other client id, for the user;
-//  2. the same three for all users without a quota of their own;
-//  3. for the client id, for any other client id.
+//  1. the user with this client id, the user with the default client id, the user;
+//  2. the same three for the default user;
+//  3. this client id, the default client id.
 //
-// All clients of a user share a quota for the user, and all clients of a client id one for the client id.
+// All clients of a user share a user quota, and all clients with one client id share a client id quota.
 //
-// # How usage is counted
+// # Usage accounting
 //
-// Each quota has a token bucket. It fills at the rate of the quota, and usage takes tokens out. It holds as many tokens as the
-// quota allows in the time of all windows but the current one, so a client that was idle for so long may use them at once. A
-// client that takes more must wait until they have come back. (Kafka measures the rate over the same windows. Both allow the
-// same usage, but usage above the quota is forgotten with its window, and not by a bucket.)
+// Each quota has a token bucket. The bucket fills at the quota's rate, and usage removes tokens. Its capacity
+// is what the quota allows over all sample windows except the current one, so a client that was idle that long
+// may use it in one burst. A client that uses more must wait until the bucket has refilled to zero. Kafka
+// instead measures the rate over the same windows. Both allow the same usage, but Kafka forgets excess usage
+// when its window expires, and a bucket does not.
 //
 // # State
 //
-// The quotas are immutable, behind an atomic pointer, which is nil if there are none. Each account has its own mutex. The set of
-// accounts has another, which a sweep holds while it looks at each account. All are held for short sections. The package starts
-// no goroutine.
+// The quotas are immutable, behind an atomic pointer that is nil if there are none. Each account has its own
+// mutex. The set of accounts has another, which a sweep holds while it visits each account. All are held
+// briefly. The package starts no goroutines.
 package quota
 
 import (

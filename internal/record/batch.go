@@ -1,12 +1,12 @@
-// Package record reads, checks and makes record batches of format v2, in which records are sent and stored.
-// docs/reference/formats/record-batch.md has the byte diagram.
+// Package record parses, validates and builds v2 record batches, the format in which records are sent and
+// stored. docs/reference/formats/record-batch.md has the byte layout.
 //
-// A Batch is a view of bytes in a network buffer or a segment file. The broker stores and serves a producer's batch as it is.
-// That needs only the header, so most batches are never opened: their records are neither decompressed nor read. Records and Walk
-// open a batch. They decompress no more than the caller allows, and allocate memory as records are read, not by the sizes that a
-// header claims.
+// A Batch is a view of bytes in a network buffer or a segment file. The broker stores and serves a producer's
+// batch unchanged. That requires only the header, so most batches are never opened: their records are neither
+// decompressed nor parsed. Records and Walk open a batch. They decompress no more than the caller allows, and
+// they allocate memory as records are read, not from the sizes that a header declares.
 //
-// The package has no state but pools of compressors and decompressors, and starts no goroutine.
+// The package has no state except pools of compressors and decompressors, and starts no goroutines.
 package record
 
 import (

@@ -14,7 +14,7 @@ var (
 	// ErrCorrupt: lengths or CRC do not fit the bytes.
 	ErrCorrupt = errors.New("record: corrupt batch")
 	// ErrUnsupportedMagic: a format other than v2.
-	ErrUnsupportedMagic = errors.New("record: unsupported format of batch")
+	ErrUnsupportedMagic = errors.New("record: unsupported batch format")
 	// ErrUnsupportedCodec: a compression that is unknown or not allowed here.
 	ErrUnsupportedCodec = errors.New("record: unsupported compression")
 	// ErrTooLarge: more bytes than the topic allows.
@@ -38,10 +38,10 @@ func Size(p []byte) (int, error) {
 	}
 	n := int32(binary.BigEndian.Uint32(p[atLength:]))
 	if p[atMagic] != Magic {
-		return 0, fmt.Errorf("%w: magic %d, want %d", ErrUnsupportedMagic, int8(p[atMagic]), Magic)
+		return 0, fmt.Errorf("%w: magic %d, expected %d", ErrUnsupportedMagic, int8(p[atMagic]), Magic)
 	}
 	if n < HeaderSize-Overhead {
-		return 0, fmt.Errorf("%w: length field %d, at least %d", ErrCorrupt, n, HeaderSize-Overhead)
+		return 0, fmt.Errorf("%w: the length field is %d, but the minimum is %d", ErrCorrupt, n, HeaderSize-Overhead)
 	}
 	return Overhead + int(n), nil
 }
@@ -86,13 +86,13 @@ func (b Batch) checkShape() error {
 	case n > len(b):
 		return ErrIncomplete
 	case n < len(b):
-		return fmt.Errorf("%w: %d bytes, but the header says %d", ErrCorrupt, len(b), n)
+		return fmt.Errorf("%w: %d bytes, but the header declares %d", ErrCorrupt, len(b), n)
 	}
 	return nil
 }
 
 func (b Batch) badCRC(computed uint32) error {
-	return fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", ErrCorrupt, computed, b.CRC())
+	return fmt.Errorf("%w: CRC-32C is %08x, but the header has %08x", ErrCorrupt, computed, b.CRC())
 }
 
 // Limits are the rules of a topic, and of a request's version, for produced batches.
@@ -119,7 +119,7 @@ func (b Batch) CheckProduced(l Limits) error {
 		return err
 	}
 	if l.MaxBytes > 0 && len(b) > l.MaxBytes {
-		return fmt.Errorf("%w: %d bytes, the topic allows %d (max.message.bytes)", ErrTooLarge, len(b), l.MaxBytes)
+		return fmt.Errorf("%w: %d bytes, but the topic allows %d (max.message.bytes)", ErrTooLarge, len(b), l.MaxBytes)
 	}
 	if crc := b.ComputeCRC(); crc != b.CRC() {
 		return b.badCRC(crc)
@@ -130,16 +130,16 @@ func (b Batch) CheckProduced(l Limits) error {
 // checkOne returns an error unless b is exactly one batch.
 func (b Batch) checkOne() error {
 	if len(b) == 0 {
-		return fmt.Errorf("%w: no batch where one is expected", ErrInvalidRecord)
+		return fmt.Errorf("%w: the request has no batch for the partition", ErrInvalidRecord)
 	}
 	n, err := Size(b)
 	switch {
 	case errors.Is(err, ErrIncomplete), err == nil && n > len(b):
-		return fmt.Errorf("%w: %d bytes are not a whole batch", ErrCorrupt, len(b))
+		return fmt.Errorf("%w: %d bytes are not a complete batch", ErrCorrupt, len(b))
 	case err != nil:
 		return err
 	case n < len(b):
-		return fmt.Errorf("%w: %d bytes follow the batch; a request may hold one batch a partition", ErrInvalidRecord, len(b)-n)
+		return fmt.Errorf("%w: %d bytes follow the batch; a request may hold only one batch per partition", ErrInvalidRecord, len(b)-n)
 	}
 	return nil
 }
@@ -149,17 +149,17 @@ func (b Batch) checkClaims(l Limits) error {
 	codec, count, attributes := b.Codec(), b.Count(), b[atAttributes+1]
 	switch {
 	case attributes&controlBit != 0:
-		return fmt.Errorf("%w: control batches are the broker's to write", ErrInvalidRecord)
+		return fmt.Errorf("%w: clients may not write control batches", ErrInvalidRecord)
 	case count <= 0 || count-1 != b.LastOffsetDelta():
 		return fmt.Errorf("%w: %d records, last offset delta %d", ErrInvalidRecord, count, b.LastOffsetDelta())
 	case codec > Zstd:
 		return fmt.Errorf("%w: codec %d", ErrUnsupportedCodec, codec)
 	case codec == Zstd && l.NoZstd:
-		return fmt.Errorf("%w: zstd needs Produce version 7 or newer", ErrUnsupportedCodec)
+		return fmt.Errorf("%w: zstd requires Produce version 7 or later", ErrUnsupportedCodec)
 	case int(count) > codec.most(len(b)-HeaderSize)/MinRecordSize:
-		return fmt.Errorf("%w: %d records cannot stand in %d bytes of %s", ErrInvalidRecord, count, len(b)-HeaderSize, codec)
+		return fmt.Errorf("%w: %d records cannot fit in %d bytes of %s data", ErrInvalidRecord, count, len(b)-HeaderSize, codec)
 	case attributes&logAppendTimeBit != 0 && l.NoLogAppendTime:
-		return b.rejectAll("the batch says LogAppendTime, which is the broker's to set (message.timestamp.type)")
+		return b.rejectAll("the batch has timestamp type LogAppendTime, which only the broker may set (message.timestamp.type)")
 	}
 	return b.checkProducer(attributes&transactionalBit != 0)
 }
@@ -188,7 +188,7 @@ func (b Batch) checkProducer(transactional bool) error {
 	id := b.ProducerID()
 	switch {
 	case id < 0 && transactional:
-		return fmt.Errorf("%w: transactional without a producer id", ErrInvalidRecord)
+		return fmt.Errorf("%w: transactional batch without a producer id", ErrInvalidRecord)
 	case id >= 0 && (b.BaseSequence() < 0 || b.ProducerEpoch() < 0):
 		return fmt.Errorf("%w: producer id %d with epoch %d and sequence %d", ErrInvalidRecord, id, b.ProducerEpoch(), b.BaseSequence())
 	}

@@ -34,5 +34,5 @@ func ParseCodec(name string) (Codec, error) {
 			return Codec(c), nil
 		}
 	}
-	return None, fmt.Errorf("%w: %q is none of none, gzip, snappy, lz4, zstd", ErrUnsupportedCodec, name)
+	return None, fmt.Errorf("%w: %q is not one of none, gzip, snappy, lz4, zstd", ErrUnsupportedCodec, name)
 }

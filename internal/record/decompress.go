@@ -39,9 +39,9 @@ func Decompress(codec Codec, p []byte, limit int) ([]byte, error) {
 	}
 	switch {
 	case errors.Is(err, ErrLimit):
-		return nil, fmt.Errorf("%w: %s of %d bytes holds more than %d", ErrLimit, codec, len(p), limit)
+		return nil, fmt.Errorf("%w: %s data of %d bytes decompresses to more than %d bytes", ErrLimit, codec, len(p), limit)
 	case err != nil:
-		return nil, fmt.Errorf("%w: %s of %d bytes: %w", ErrInvalidRecord, codec, len(p), err)
+		return nil, fmt.Errorf("%w: %s data of %d bytes: %w", ErrInvalidRecord, codec, len(p), err)
 	case len(out) < cap(out)/2:
 		return slices.Clone(out), nil // a caller that keeps a record must not keep the spare capacity
 	}
@@ -49,8 +49,8 @@ func Decompress(codec Codec, p []byte, limit int) ([]byte, error) {
 }
 
 var (
-	errClaim     = errors.New("a size that so few bytes cannot hold")
-	errTruncated = errors.New("ends too early")
+	errClaim     = errors.New("the declared size is too large for the compressed data")
+	errTruncated = errors.New("unexpected end of data")
 )
 
 // grow returns out with room for n more bytes, twice as large if it must move,

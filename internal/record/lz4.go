@@ -30,7 +30,7 @@ const (
 	lz4Expansion = 255
 )
 
-var errLz4Header = errors.New("not the header of a frame")
+var errLz4Header = errors.New("invalid frame header")
 
 // lz4Frame is a frame that is being read.
 type lz4Frame struct {

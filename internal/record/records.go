@@ -103,7 +103,7 @@ func (b Batch) walk(p []byte, visit func(r Record, whole []byte) error) error {
 		case next < 0:
 			return fmt.Errorf("%w: record %d of %d: %s", ErrInvalidRecord, i, b.Count(), faultOf(next))
 		case r.OffsetDelta <= last || r.OffsetDelta > b.LastOffsetDelta():
-			return fmt.Errorf("%w: record %d of %d: offset delta %d follows %d, the batch ends at %d",
+			return fmt.Errorf("%w: record %d of %d: offset delta %d follows %d, and the batch's last offset delta is %d",
 				ErrInvalidRecord, i, b.Count(), r.OffsetDelta, last, b.LastOffsetDelta())
 		}
 		last = r.OffsetDelta
@@ -136,8 +136,8 @@ const (
 // faultOf returns the error of a fault.
 func faultOf(i int) string {
 	return [...]string{
-		"varint without an end", "varint of more than 64 bits", "varint of more than 32 bits", "negative length", "length beyond the end",
-		"empty record", "impossible number of headers", "header without a key", "bytes behind the headers",
+		"unterminated varint", "varint exceeds 64 bits", "varint exceeds 32 bits", "negative length", "length exceeds the remaining data",
+		"empty record", "invalid header count", "header without a key", "trailing bytes after the headers",
 	}[-1-i]
 }
 

@@ -67,7 +67,7 @@ func (b Batch) Times(p []byte) (least, greatest int64, err error) {
 		length, at := shortVarint(p, i)
 		delta, behind := shortVarint(p, at+1) // behind the attributes
 		if at < 0 || length <= 0 || length > int64(len(p)-at) || behind < 0 || behind > at+int(length) {
-			return 0, 0, fmt.Errorf("%w: record %d of %d does not fit the bytes that are there", ErrInvalidRecord, n, count)
+			return 0, 0, fmt.Errorf("%w: record %d of %d exceeds the remaining data", ErrInvalidRecord, n, count)
 		}
 		i = at + int(length)
 		if ts := base + delta; ts != NoTimestamp {

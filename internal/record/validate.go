@@ -26,7 +26,7 @@ type Rejected struct {
 // Error implements error.
 func (e *RejectedError) Error() string {
 	first := e.Records[0]
-	return fmt.Sprintf("%v: %d of its records are not allowed, the first is record %d: %s", e.kind, e.Count, first.Index, first.Why)
+	return fmt.Sprintf("%v: %d records were rejected; the first is record %d: %s", e.kind, e.Count, first.Index, first.Why)
 }
 
 // Unwrap returns ErrInvalidTimestamp or ErrInvalidRecord.
@@ -61,7 +61,7 @@ func (b Batch) CheckRecords(p []byte, l Limits, keys bool) (int64, error) {
 func (l *Limits) refuses(ts int64, keyless bool) (why string, kind error) {
 	switch {
 	case keyless:
-		return "it has no key, and the topic is compacted (cleanup.policy)", ErrInvalidRecord
+		return "the record has no key, but the topic is compacted (cleanup.policy)", ErrInvalidRecord
 	case ts == NoTimestamp:
 		return "", nil
 	case l.MinTimestamp != 0 && ts < l.MinTimestamp:

@@ -19,7 +19,7 @@ const (
 // zstdBlock is the most that one block of a zstd frame holds.
 const zstdBlock = 128 << 10
 
-var errZstdBlock = errors.New("a block of a type that is none")
+var errZstdBlock = errors.New("invalid block type")
 
 // zstdFrames decodes into the buffer that it is given, and does not enlarge it. It is made when the program starts, because it has
 // a channel, which must not belong to the first testing/synctest bubble that uses it.

@@ -16,7 +16,7 @@ func (p *Partition) deposed(v *view) bool { return v.shared && p.m.deposed.Load(
 func (m *Manager) checkDeposed() {
 	deposed := m.o.Deposed != nil && m.o.Deposed()
 	if was := m.deposed.Swap(deposed); deposed && !was {
-		m.o.Logger.Warn("controller is unreachable but other nodes reach it, sending clients to other brokers")
+		m.o.Logger.Warn("controller is unreachable but other nodes reach it; redirecting clients to other brokers")
 	}
 	if !deposed {
 		return

@@ -1,41 +1,46 @@
-// Package replica holds the partitions of which this broker has a replica: whether they can be appended to and read, their
-// high watermarks, the requests that wait for these, and how all of that follows the cluster's metadata.
+// Package replica manages the partitions that have a replica on this broker. It tracks whether each one accepts
+// appends and reads, its high watermark, and the requests that wait for it, and keeps all of that in step with
+// the cluster metadata.
 //
-// # Reconciling
+// # Reconciliation
 //
-// A Manager is given every metadata image. It compares the partitions that the image assigns to this broker with those it
-// has, and works until they agree: it creates, opens and deletes logs, and hands them new leader epochs. OnImage ends a
-// leadership that is over at once. Run does all work on the disk, for the newest image, so merged or skipped images do no
-// harm. Between the two a partition is opening, and requests that need it can Wait.
+// A Manager receives every metadata image. It compares the partitions that the image assigns to this broker
+// with the ones it has, and works until they match: it creates, opens and deletes logs, and gives them new
+// leader epochs. OnImage ends a lost leadership immediately. Run does all disk work, always for the newest
+// image, so images can safely be merged or skipped. Between the two, a partition is in the opening state, and
+// requests that need it can Wait.
 //
-// A partition without an assigned directory is new: its log is created, made durable, and reported. If a partition has an
-// assigned directory, or had records at the last stop, and there is no log, then the log is lost. It is never created
-// again by itself: an empty log would pass for the full one.
+// A partition without an assigned directory is new: its log is created, synced and reported to the controller.
+// If a partition has an assigned directory, or had records at the last shutdown, and its log is missing, the
+// log is lost. A lost log is never recreated automatically, because an empty log would be mistaken for the
+// complete one.
 //
-// While the log of a partition cannot be made, the partition is offline. Run tries again, with pauses that double up to
-// half a minute. A log that exists and has failed stays offline until a start has recovered it. Where another replica has all
-// records, that one leads instead, and the log is recovered or made anew (failed.go).
+// While its log cannot be created, a partition is offline. Run retries with a backoff that doubles up to 30
+// seconds. An existing log that fails stays offline until a restart recovers it. If another replica has all
+// records, that replica becomes the leader instead, and the failed log is recovered or recreated (failed.go).
 //
 // # The high watermark
 //
-// It is the least offset that the in-sync replicas vouch for: up to which their logs are on their disks, or with write.caching
-// the end of their logs. It never falls while this broker leads, and stands still while fewer replicas are in sync than
-// min.insync.replicas asks for. Storage keeps it for the next start, where a partition has replicas elsewhere. leadership.go
-// decides it from what followers say with their fetches, and which in-sync set to ask the controller for; history.go compares
-// the logs of two replicas. Both have no clock and do no I/O: TestReplicationModel runs them with the controller's decisions
-// through 20,000 schedules of faults. Package replication carries the records.
+// The high watermark is the lowest offset acknowledged by the ISR members: the flushed offset of each, or its
+// log end offset with write.caching. It never decreases while this broker is the leader, and it stalls while
+// the ISR is smaller than min.insync.replicas. For partitions with other replicas, storage checkpoints it for
+// the next start. leadership.go computes it from the followers' fetches and decides which ISR to request from
+// the controller. history.go compares the logs of two replicas. Neither uses a clock or does I/O, so
+// TestReplicationModel can run them with the controller's decisions through 20,000 fault schedules. Package
+// replication transfers the records.
 //
-// The goroutine that moves it completes the Waiters (produce requests) and marks the Subscriptions (fetch requests). That
-// is the committer of the data directory, or the goroutine that appends. It gathers them in Notifications: first every
-// response is marked as complete, then each connection is flushed once, and only then are readers woken. So the
-// acknowledgement of a producer never waits for a consumer.
+// The goroutine that advances the high watermark completes the Waiters (produce requests) and marks the
+// Subscriptions (fetch requests). That goroutine is the data directory's committer or the one that appends. It
+// collects the work in Notifications: first every response is marked complete, then each connection is flushed
+// once, and only then are readers woken. A producer's acknowledgment therefore never waits for a consumer.
 //
-// A follower that the leader does not hear leaves the ISR within about two seconds (links.go). A follower that may have missed a tombstone or a
-// transaction marker copies the log again (purges.go).
+// A follower that the leader cannot hear from leaves the ISR within about two seconds (links.go). A follower
+// that may have missed a tombstone or a transaction marker copies the log again (purges.go).
 //
 // # Locks
 //
-// A Manager has one mutex for its table and one for the work of Run, a Partition one for its state. Their order is: table,
-// partition, then the work of Run, or a lock that a Reader takes in Moved. (Reached and Wake are called with no lock held.)
-// No lock is held while a log is written, created or deleted; Log.Append has its own.
+// A Manager has one mutex for its partition table and one for Run's work. A Partition has one mutex for its
+// state. The lock order is table, partition, and then either Run's work or a lock that a Reader acquires in
+// Moved. Reached and Wake are called with no lock held. No lock is held while a log is written, created or
+// deleted; Log.Append has its own lock.
 package replica

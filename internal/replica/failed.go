@@ -92,7 +92,7 @@ func (m *Manager) reportFailed(ctx context.Context) {
 		if failed := m.failedLogs(); len(failed) > 0 {
 			err := m.o.Failed(ctx, failed)
 			if err != nil && ctx.Err() == nil {
-				m.o.Logger.Warn("cannot tell the controller of logs that have failed", "logs", len(failed), "error", err, "again_in", reportPause)
+				m.o.Logger.Warn("cannot report failed logs to the controller; retrying", "logs", len(failed), "error", err, "retry_in", reportPause)
 			}
 			m.noteRefusals(failed, err)
 			again = time.After(reportPause)
@@ -141,8 +141,9 @@ func (m *Manager) noteRefusals(failed []FailedLog, err error) {
 		}
 		p.mu.Unlock()
 		if say {
-			m.o.Logger.Error("the log of a partition has failed, and no other replica is known to have all of its records: the partition is offline until one returns, or a restart of this node recovers the log",
-				"topic", f.Topic, "partition", f.Partition)
+			m.o.Logger.Error("partition is offline: its log failed and no other replica is known to have all records",
+				"topic", f.Topic, "partition", f.Partition,
+				"advice", "bring back a replica that has them, or restart this node to recover the log")
 		}
 	}
 }
@@ -175,9 +176,9 @@ func (m *Manager) renewed(p *Partition, log *storage.Log) {
 	}
 	r.at, r.behind, r.empty = time.Now(), true, log.End() == log.Start()
 	m.m.renewed.Inc()
-	text := "the log of a partition that had failed is recovered, and follows the leader"
+	text := "recovered failed log; following the leader"
 	if r.empty {
-		text = "the log of a partition that had failed is made anew, and copied from the leader"
+		text = "recreated failed log; copying it from the leader"
 	}
 	m.o.Logger.Info(text, "topic", p.Topic, "partition", p.Index, "end", log.End())
 }
@@ -208,7 +209,7 @@ func (m *Manager) setAside(p *Partition) error {
 		remove = m.dir.Delete
 	}
 	if err := remove(log); err != nil {
-		return fmt.Errorf("%w: set the failed log of %s-%d aside: %w", storage.ErrStorage, p.Topic, p.Index, err)
+		return fmt.Errorf("%w: move the failed log of %s-%d aside: %w", storage.ErrStorage, p.Topic, p.Index, err)
 	}
 	return nil
 }

@@ -152,7 +152,7 @@ func (m *Manager) noteISR(c *ISRChange) (entered, left bool) {
 		m.m.isrExpands.Inc()
 	}
 	if left || entered {
-		m.o.Logger.Debug("other replicas are in sync", "topic", c.of.Topic, "partition", c.Partition, "before", c.was, "now", c.NewISR)
+		m.o.Logger.Debug("partition ISR changed", "topic", c.of.Topic, "partition", c.Partition, "old_isr", c.was, "new_isr", c.NewISR)
 	}
 	return entered, left
 }
@@ -183,7 +183,7 @@ func (m *Manager) takeISRs(changes []*ISRChange) (again []*ISRChange) {
 	}
 	n.Send()
 	if grown+shrunk > 0 {
-		m.o.Logger.Info("the in-sync replicas of partitions have changed", "partitions_with_more", grown, "partitions_with_less", shrunk)
+		m.o.Logger.Info("ISRs changed", "expanded", grown, "shrunk", shrunk)
 	}
 	return again
 }

@@ -119,8 +119,9 @@ func (m *Manager) reportLinks(img *metadata.Image, silent []int32) {
 	m.links.broken.Store(&broken)
 	for _, id := range broken {
 		if !slices.Contains(before, id) {
-			m.o.Logger.Warn("link to broker is down, check the network between the two nodes",
-				"broker", m.o.NodeID, "peer", id, "peer_address", img.Broker(id).RaftAddr)
+			m.o.Logger.Warn("link to broker is down",
+				"broker", m.o.NodeID, "peer", id, "peer_address", img.Broker(id).RaftAddr,
+				"advice", "check the network between the two nodes")
 		}
 	}
 	for _, id := range before {

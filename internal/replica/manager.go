@@ -107,7 +107,7 @@ type topic struct {
 // New makes a manager. Its data directory comes later, with Open, because the directory's callbacks are the manager's.
 func New(o Options) (*Manager, error) {
 	if o.Resolve == nil || o.Created == nil || o.Follow == nil || o.ChangeISRs == nil || o.Failed == nil || o.Slow == nil || o.Lease == nil || o.MaxLag <= 0 || o.Logger == nil || o.Registerer == nil {
-		return nil, errors.New("replica: Resolve, Created, Follow, ChangeISRs, Failed, Slow, Lease, MaxLag, Logger and Registerer must be given")
+		return nil, errors.New("replica: Resolve, Created, Follow, ChangeISRs, Failed, Slow, Lease, MaxLag, Logger and Registerer are required")
 	}
 	m := &Manager{
 		o:     o,
@@ -249,9 +249,9 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 	if p == nil {
 		return
 	}
-	text := "the log of a partition has failed; the partition is offline here until a restart recovers it"
+	text := "partition log failed; the replica is offline until a restart recovers it"
 	if p.Shared() {
-		text = "the log of a partition has failed; another replica takes its place, and it is recovered or copied anew"
+		text = "partition log failed; another replica takes over while the log is recovered or copied again"
 	}
 	m.o.Logger.Error(text, "topic", p.Topic, "partition", p.Index, "error", err)
 	p.fail(err)

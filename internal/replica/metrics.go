@@ -32,29 +32,29 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 			return float64(n)
 		}))
 	}
-	gauge("chronik_replica_partitions", "Partitions of which this broker has a replica.",
+	gauge("chronik_replica_partitions", "Partitions with a replica on this broker.",
 		func(*Partition, *view) bool { return true })
 	gauge("chronik_replica_leaders", "Partitions that this broker leads and serves.",
 		func(_ *Partition, v *view) bool { return v.err == nil })
-	gauge("chronik_replica_offline", "Partitions whose log is lost or has failed here.",
+	gauge("chronik_replica_offline", "Partitions whose log on this broker is missing or has failed.",
 		func(_ *Partition, v *view) bool { return v.offline })
-	gauge("chronik_replica_under_replicated", "Partitions that this broker leads and not all replicas are in sync of. Those that are being added do not count.",
+	gauge("chronik_replica_under_replicated", "Under-replicated partitions led by this broker. Replicas that a reassignment is adding are not counted.",
 		func(p *Partition, v *view) bool { return v.err == nil && p.underReplicated() })
-	gauge("chronik_replica_under_min_isr", "Partitions that this broker leads with fewer replicas in sync than min.insync.replicas, so that acks=all is refused.",
+	gauge("chronik_replica_under_min_isr", "Partitions led by this broker whose ISR is smaller than min.insync.replicas. They reject acks=all writes.",
 		func(_ *Partition, v *view) bool { return v.err == nil && !v.inSync })
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_replica_broken_links", Help: "Active brokers with which this broker has lost contact on the Raft port.",
 	}, func() float64 { return float64(len(m.BrokenLinks())) }))
 	r.MustRegister(&lags{m, prometheus.NewDesc("chronik_replica_follower_lag",
-		"The most records that the follower lacks of a partition that this broker leads.", []string{"follower"}, nil)})
+		"Maximum lag of the follower, in records, across the partitions that this broker leads.", []string{"follower"}, nil)})
 	v := &metrics{
 		created:    counter("chronik_replica_logs_created_total", "Logs created for new partitions."),
 		deleted:    counter("chronik_replica_logs_deleted_total", "Logs deleted with their partitions."),
-		lost:       counter("chronik_replica_logs_lost_total", "Partitions that should have a log here and have none."),
-		renewed:    counter("chronik_replica_logs_renewed_total", "Logs that had failed and were recovered, or made anew to be copied from the leaders of their partitions."),
+		lost:       counter("chronik_replica_logs_lost_total", "Partitions whose log should be on this broker but is missing."),
+		renewed:    counter("chronik_replica_logs_renewed_total", "Failed logs that were recovered, or recreated to be copied from the partition leader."),
 		recopied:   counter("chronik_replica_logs_recopied_total", "Logs discarded and copied again because the replica may have missed a tombstone or transaction marker."),
-		isrShrinks: counter("chronik_replica_isr_shrinks_total", "Times that this broker has taken a replica that it leads out of the in-sync set."),
-		isrExpands: counter("chronik_replica_isr_expands_total", "Times that this broker has taken a replica that it leads into the in-sync set."),
+		isrShrinks: counter("chronik_replica_isr_shrinks_total", "Replicas that this broker, as leader, removed from an ISR."),
+		isrExpands: counter("chronik_replica_isr_expands_total", "Replicas that this broker, as leader, added to an ISR."),
 	}
 	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "chronik_replica_appended_bytes_total", Help: "Bytes of batches appended as leader."},
 		func() float64 { return float64(v.appendedBytes.Load()) }))

@@ -256,7 +256,7 @@ func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Noti
 // a producer gives up its sequences, so that records can be there twice, and a consumer begins anew.
 func (p *Partition) certain(err error) error {
 	if errors.Is(err, storage.ErrCorrupt) && p.replaceable() {
-		return fmt.Errorf("%w: another replica takes the place of this one: %s", storage.ErrStorage, err.Error()) // Java's consumers end at CORRUPT_MESSAGE
+		return fmt.Errorf("%w: another replica is taking over: %s", storage.ErrStorage, err.Error()) // Java's consumers end at CORRUPT_MESSAGE
 	}
 	if !errors.Is(err, storage.ErrOutOfRange) && !errors.Is(err, storage.ErrOutOfOrderSequence) && !errors.Is(err, storage.ErrInvalidProducerEpoch) {
 		return err

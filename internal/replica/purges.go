@@ -37,7 +37,7 @@ func (l *LeaderLog) recopies() bool { return l.Diverges && l.Epoch < 0 }
 func (m *Manager) noteRecopy(f *Fetched) {
 	invariant.Sometimes(true, "a replica that may have missed a tombstone copies the log again")
 	m.m.recopied.Inc()
-	m.o.Logger.Warn("replica may have missed a tombstone or transaction marker, copying the log again",
+	m.o.Logger.Warn("replica may have missed a tombstone or transaction marker; copying the log again",
 		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.Asked, "leader_log_end", f.Leader.End)
 }
 

@@ -152,11 +152,11 @@ func (m *Manager) delete(p *Partition) {
 	}
 	m.forget(log)
 	if err := m.dir.Delete(log); err != nil {
-		m.o.Logger.Error("cannot delete the log of a partition", "topic", p.Topic, "partition", p.Index, "error", err)
+		m.o.Logger.Error("cannot delete partition log", "topic", p.Topic, "partition", p.Index, "error", err)
 		return
 	}
 	m.m.deleted.Inc()
-	m.o.Logger.Info("deleted the log of a partition", "topic", p.Topic, "partition", p.Index)
+	m.o.Logger.Info("deleted partition log", "topic", p.Topic, "partition", p.Index)
 }
 
 // reconcile brings one partition to its state in the newest image.
@@ -195,7 +195,7 @@ func (m *Manager) reconcile(p *Partition) {
 	if w.leader != m.o.NodeID {
 		log.Follow(w.epoch)
 	} else if err := log.BeginEpoch(w.epoch); err != nil {
-		m.o.Logger.Error("cannot lead a partition: its log does not take the epoch",
+		m.o.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
 			"topic", p.Topic, "partition", p.Index, "epoch", w.epoch, "error", err)
 		p.fail(err)
 		return
@@ -257,10 +257,10 @@ func (m *Manager) open(p *Partition, w *want, anew bool) (log *storage.Log, agai
 	}
 	log = m.dir.Log(p.Topic, p.Index)
 	if log != nil && log.ID().Known() && log.ID().TopicID != p.TopicID {
-		m.o.Logger.Warn("a log belongs to an earlier topic of the same name; it is set aside",
-			"topic", p.Topic, "partition", p.Index, "its_topic_id", metadata.FormatID(log.ID().TopicID))
+		m.o.Logger.Warn("moving aside log of an earlier topic with the same name",
+			"topic", p.Topic, "partition", p.Index, "log_topic_id", metadata.FormatID(log.ID().TopicID))
 		if err := m.dir.Stray(log); err != nil {
-			return nil, true, fmt.Errorf("set the log of an earlier %s-%d aside: %w", p.Topic, p.Index, err)
+			return nil, true, fmt.Errorf("move the log of an earlier %s-%d aside: %w", p.Topic, p.Index, err)
 		}
 		log = nil
 	}
@@ -317,16 +317,17 @@ func (m *Manager) enqueueNew(p *Partition, w *want) {
 // lost logs that the log of a partition is missing, and returns the error for it.
 func (m *Manager) lost(p *Partition, w *want) error {
 	m.m.lost.Inc()
-	name := fmt.Sprintf("%s:%d", p.Topic, p.Index)
-	text := "the log of a partition is lost: it was created in a directory, and it is not there; it is not created again, because an empty log would pass for the full one: bring its files back and start this node again. " +
-		fmt.Sprintf("If they are lost for good, stop this node, and on another one accept the loss of this partition: 'chronik-server partition move %s --from %d', then 'chronik-server partition elect --unclean %s'. ", name, m.o.NodeID, name) +
-		"Where there is no other node, delete the topic"
+	attrs := []any{"topic", p.Topic, "partition", p.Index, "directory", metadata.FormatID(w.directory), "this_directory", metadata.FormatID(m.o.DirectoryID)}
 	if len(w.state.Replicas) > 1 {
-		text = "the log of a partition is lost: it was created in a directory, and it is not there; another replica takes its place, and it is copied anew"
+		m.o.Logger.Error("partition log is missing; another replica takes over while the log is copied again", attrs...)
+	} else {
+		name := fmt.Sprintf("%s:%d", p.Topic, p.Index)
+		advice := fmt.Sprintf("restore the log's files and restart this node; the log is not recreated, because an empty log would hide the loss. "+
+			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
+			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.o.NodeID, name)
+		m.o.Logger.Error("partition log is missing; the partition is offline", append(attrs, "advice", advice)...)
 	}
-	m.o.Logger.Error(text,
-		"topic", p.Topic, "partition", p.Index, "directory", metadata.FormatID(w.directory), "this_directory", metadata.FormatID(m.o.DirectoryID))
-	return fmt.Errorf("%w: the log of %s-%d is not in its directory", storage.ErrStorage, p.Topic, p.Index)
+	return fmt.Errorf("%w: the log of %s-%d is missing from its data directory", storage.ErrStorage, p.Topic, p.Index)
 }
 
 // SetStraysAside sets the logs aside that have no replica here by img: their topics were deleted while this broker was away.
@@ -339,7 +340,7 @@ func (m *Manager) SetStraysAside(img *metadata.Image) error {
 			continue
 		}
 		if t := img.TopicByID(id.TopicID); t != nil && t.Name != id.Topic {
-			m.o.Logger.Warn("a log is a copy of one that has another name; it stays, and nobody uses it", "log", id.String(), "topic", t.Name)
+			m.o.Logger.Warn("ignoring log that is a copy of another topic's log", "log", id.String(), "topic", t.Name)
 			continue
 		}
 		part := img.Partition(id.TopicID, id.Partition)
@@ -348,9 +349,9 @@ func (m *Manager) SetStraysAside(img *metadata.Image) error {
 				continue
 			}
 		}
-		m.o.Logger.Warn("a log has no place here in the metadata; it is set aside and deleted later", "log", id.String(), "topic_id", metadata.FormatID(id.TopicID))
+		m.o.Logger.Warn("log is not assigned to this broker; moving it aside for later deletion", "log", id.String(), "topic_id", metadata.FormatID(id.TopicID))
 		if err := m.dir.Stray(log); err != nil {
-			return fmt.Errorf("set the log %s aside: %w", id, err)
+			return fmt.Errorf("move log %s aside: %w", id, err)
 		}
 	}
 	return nil

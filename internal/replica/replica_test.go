@@ -338,7 +338,7 @@ func TestAssignedAndMissingIsLost(t *testing.T) {
 		if _, err := b.fs.Stat("/data/t-0"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("the lost log was created again: %v", err)
 		}
-		if !strings.Contains(b.log.String(), "is lost") {
+		if !strings.Contains(b.log.String(), "partition log is missing") {
 			t.Errorf("the log does not say so:\n%s", b.log)
 		}
 		b.must(b.partition("other").CheckLeader(-1))

@@ -39,7 +39,7 @@ func (m *Manager) report(ctx context.Context) bool {
 		return true
 	}
 	if err := m.dir.SyncCreated(); err != nil {
-		m.o.Logger.Error("cannot make new logs durable; they stay unassigned", "logs", len(parts), "error", err)
+		m.o.Logger.Error("cannot sync new logs; they stay unassigned", "logs", len(parts), "error", err)
 		return false
 	}
 	created := make([]Created, len(parts))
@@ -48,7 +48,7 @@ func (m *Manager) report(ctx context.Context) bool {
 	}
 	if err := m.o.Created(ctx, created); err != nil {
 		if ctx.Err() == nil {
-			m.o.Logger.Warn("cannot report new logs yet", "logs", len(parts), "error", err, "again_in", reportPause)
+			m.o.Logger.Warn("cannot report new logs to the controller; retrying", "logs", len(parts), "error", err, "retry_in", reportPause)
 		}
 		return false
 	}

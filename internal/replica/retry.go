@@ -54,8 +54,9 @@ func (m *Manager) notOpened(p *Partition, again bool, err error) {
 	if again {
 		m.unopened[p] = err.Error()
 		if before != err.Error() {
-			m.o.Logger.Error("cannot make the log of a partition; the partition is offline here, and it is tried again and again: check the space and the rights of the data directory",
-				"topic", p.Topic, "partition", p.Index, "error", err)
+			m.o.Logger.Error("cannot create partition log; the replica is offline until a retry succeeds",
+				"topic", p.Topic, "partition", p.Index, "error", err,
+				"advice", "check the free space and permissions of the data directory")
 		}
 	}
 	p.fail(err)
@@ -80,6 +81,6 @@ func (m *Manager) opened(p *Partition, log *storage.Log, anew bool) {
 	case anew:
 		m.renewed(p, log)
 	case failed:
-		m.o.Logger.Info("the log of a partition could be made at last", "topic", p.Topic, "partition", p.Index)
+		m.o.Logger.Info("created partition log after retrying", "topic", p.Topic, "partition", p.Index)
 	}
 }

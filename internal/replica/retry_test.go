@@ -51,7 +51,7 @@ func TestALogThatCouldNotBeMadeIsMadeLater(t *testing.T) {
 			if !p.Acknowledged(target, true) {
 				t.Error("what is appended is not acknowledged")
 			}
-			if n := strings.Count(b.log.String(), "cannot make the log"); n != 1 {
+			if n := strings.Count(b.log.String(), "cannot create partition log"); n != 1 {
 				t.Errorf("the reason is logged %d times:\n%s", n, b.log)
 			}
 			if len(b.reported) != 2 {

@@ -76,7 +76,7 @@ func (m *Manager) trim() (done bool) {
 		m.mu.Unlock()
 	}
 	if failed != nil {
-		m.o.Logger.Warn("cannot delete records that the leaders of partitions have deleted", "error", failed, "again_in", trimPause)
+		m.o.Logger.Warn("cannot advance log start offsets to those of the leaders; retrying", "error", failed, "retry_in", trimPause)
 	}
 	return failed == nil
 }

@@ -88,7 +88,7 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 		return refuse(batches, err)
 	}
 	if latest := max(l.LatestEpoch(), l.mu.leaderEpoch); epoch < latest {
-		return refuse(batches, fmt.Errorf("%w: %d, the log has seen %d", ErrFencedEpoch, epoch, latest))
+		return refuse(batches, fmt.Errorf("%w: %d is older than the log's latest epoch %d", ErrFencedEpoch, epoch, latest))
 	}
 	o := l.options.Load()
 	if err := l.roomFor(o, true); err != nil {
@@ -285,10 +285,10 @@ func (l *Log) openActiveLocked(s *segment) (*handle, error) {
 	}
 	h, err := s.acquire()
 	if tooManyFiles(err) {
-		return nil, l.temporaryFailure("open a segment", err)
+		return nil, l.temporaryFailure("open segment", err)
 	}
 	if err != nil {
-		return nil, l.fenceLocked("open a segment", err)
+		return nil, l.fenceLocked("open segment", err)
 	}
 	return h, nil
 }
@@ -296,9 +296,9 @@ func (l *Log) openActiveLocked(s *segment) (*handle, error) {
 // createFailedLocked returns the error of a segment file that could not be made.
 func (l *Log) createFailedLocked(err error) error {
 	if vfs.OutOfSpace(err) || tooManyFiles(err) {
-		return l.temporaryFailure("begin a segment", err)
+		return l.temporaryFailure("roll segment", err)
 	}
-	return l.fenceLocked("begin a segment", err)
+	return l.fenceLocked("roll segment", err)
 }
 
 // temporaryFailure returns the error of an append that may succeed the next time. The log is as it was before.
@@ -324,7 +324,7 @@ func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
 		return nil
 	}
 	if cut := h.Truncate(pos); cut != nil {
-		return l.fenceLocked("write", errors.Join(err, fmt.Errorf("cut back: %w", cut)))
+		return l.fenceLocked("write", errors.Join(err, fmt.Errorf("truncate after a failed write: %w", cut)))
 	}
 	s.cuts++
 	l.needsSyncLocked(s) // else a crash could bring back the bytes that were cut, in a segment that is sealed by then
@@ -355,7 +355,7 @@ func (l *Log) acceptLocked(s *segment, o *LogOptions) {
 	l.limitProducersLocked()
 	if len(s.index.offsets) >= indexBatch {
 		if err := s.writeIndex(false); err != nil {
-			l.dir.logger.Warn("writing index entries failed; they stay in memory", "segment", s.path(indexSuffix), "error", err)
+			l.dir.logger.Warn("cannot write index entries; keeping them in memory", "segment", s.path(indexSuffix), "error", err)
 		}
 	}
 }

@@ -438,7 +438,7 @@ func TestRetentionAndClockJumps(t *testing.T) {
 		now.Add(10 * 365 * 24 * time.Hour) // the clock was set wrong
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if l.Start() != 0 || !strings.Contains(out.String(), "wall clock has jumped") {
+		if l.Start() != 0 || !strings.Contains(out.String(), "wall clock jumped") {
 			t.Errorf("start %d after a jump; log: %s", l.Start(), out.String())
 		}
 		now.Add(time.Minute)

@@ -83,11 +83,11 @@ func decodeCheckpoint(p []byte) (*checkpoint, error) {
 	i := strings.LastIndex(strings.TrimSuffix(text, "\n"), "\n") + 1
 	var crc uint32
 	if _, err := fmt.Sscanf(text[i:], "crc32c %08x\n", &crc); err != nil || crc32.Checksum(p[:i], castagnoli) != crc {
-		return nil, fmt.Errorf("%w: %s: checksum does not match", ErrCorrupt, checkpointName)
+		return nil, fmt.Errorf("%w: %s: checksum mismatch", ErrCorrupt, checkpointName)
 	}
 	lines := strings.Split(strings.TrimSuffix(text[:i], "\n"), "\n")
 	if len(lines) < 3 || lines[0]+"\n" != checkpointTitle {
-		return nil, fmt.Errorf("%w: %s: not of version 1: %q", ErrCorrupt, checkpointName, lines[0])
+		return nil, fmt.Errorf("%w: %s: unsupported header %q, expected version 1", ErrCorrupt, checkpointName, lines[0])
 	}
 	c := &checkpoint{entries: make(map[string]checkpointEntry, len(lines)-3)}
 	if c.boot, _ = strings.CutPrefix(lines[1], "boot "); c.boot == "-" {
@@ -108,11 +108,11 @@ func decodeCheckpointEntry(line string) (e checkpointEntry, err error) {
 	n, err := fmt.Sscanf(strings.Replace(line, "@", " ", 1), "%s %d %s %d %d %d %d %d %d %s %d %d %d %s", &e.id.Topic, &e.id.Partition, &id,
 		&e.start, &e.point.offset, &e.point.base, &e.point.pos, &e.nOffset, &e.nTime, &producers, &e.producers, &e.max, &e.maxAt, &state)
 	if err != nil || n != 14 || min(int64(e.id.Partition), e.start, e.point.base, e.point.pos, int64(e.nOffset), int64(e.nTime), e.producers) < 0 || e.point.offset < e.point.base {
-		return e, fmt.Errorf("%w: %s: line %q", ErrCorrupt, checkpointName, line)
+		return e, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, checkpointName, line)
 	}
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != len(e.id.TopicID) {
-		return e, fmt.Errorf("%w: %s: topic id %q", ErrCorrupt, checkpointName, id)
+		return e, fmt.Errorf("%w: %s: invalid topic id %q", ErrCorrupt, checkpointName, id)
 	}
 	copy(e.id.TopicID[:], raw)
 	e.snapshot, e.failed, e.corrupt = producers == "snapshot", state == "failed", state == "corrupt"

@@ -86,7 +86,7 @@ func (c *checkpointer) pass(ctx context.Context) {
 	c.saveEpochs(ctx, logs)
 	c.checkpointLogs(ctx, logs)
 	if err := c.save(true); err != nil {
-		c.dir.logger.Warn("writing the recovery points failed; a recovery would take longer", "error", err)
+		c.dir.logger.Warn("cannot write recovery points; the next recovery may take longer", "error", err)
 		c.enqueueAll(logs)
 	}
 }
@@ -95,7 +95,7 @@ func (c *checkpointer) pass(ctx context.Context) {
 func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 	forEach(ctx, c.dir.flushThreads, logs, func(l *Log) {
 		if err := l.checkpoint(); err != nil {
-			c.dir.logger.Warn("side files of a log could not be written; its recovery point stays behind", "log", l.id.String(), "error", err)
+			c.dir.logger.Warn("cannot checkpoint log; its recovery point does not advance", "log", l.id.String(), "error", err)
 			c.enqueue(l)
 		}
 	})
@@ -198,7 +198,7 @@ func (l *Log) checkpoint() error {
 		return nil
 	}
 	if err := l.checkName(); err != nil {
-		return l.fence("look for the active segment", err)
+		return l.fence("stat active segment", err)
 	}
 	if l.checkpointing.brokenIndex.Swap(false) {
 		l.rebuildBroken()
@@ -285,7 +285,7 @@ func (l *Log) saveSealed() error {
 	l.mu.Unlock()
 	for _, s := range ready {
 		if err := s.segment.release(); err != nil {
-			return fmt.Errorf("give back space of %s: %w", s.segment.path(logSuffix), err)
+			return fmt.Errorf("release preallocated space of %s: %w", s.segment.path(logSuffix), err)
 		}
 		if err := s.segment.writeIndex(true); err != nil {
 			return fmt.Errorf("index of %s: %w", s.segment.path(logSuffix), err)

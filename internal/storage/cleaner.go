@@ -154,17 +154,18 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 func (c *cleaner) failed(l *Log, err error) {
 	switch {
 	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):
-		c.dir.logger.Debug("cleaning was given up, to be taken up again", "log", l.id.String(), "because", err)
+		c.dir.logger.Debug("compaction interrupted; retrying later", "log", l.id.String(), "reason", err)
 	case vfs.OutOfSpace(err), tooManyFiles(err):
-		c.dir.logger.Warn("no space, or too many open files, to clean a log; it is tried again", "log", l.id.String(), "error", err, "in", c.o.Backoff)
+		c.dir.logger.Warn("cannot compact log: disk full or too many open files; retrying", "log", l.id.String(), "error", err, "retry_in", c.o.Backoff)
 	default:
 		l.cleaning.failed.Store(true)
 		var damage *CorruptionError
 		if errors.As(err, &damage) {
 			l.suspect(max(damage.Offset, l.Start()), 1) // another replica may have it whole
 		}
-		c.dir.logger.Error("log cannot be cleaned and grows until the next start; check the disk, and its segments with dump-log",
-			"log", l.id.String(), "error", err)
+		c.dir.logger.Error("cannot compact log; it grows until the next restart",
+			"log", l.id.String(), "error", err,
+			"advice", "check the disk, and inspect the segments with 'chronik-server dump-log'")
 	}
 }
 
@@ -180,7 +181,7 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	}
 	// The recovery point in the file must not name a segment that is about to go.
 	if err := c.dir.checkpoints.save(true); err != nil {
-		return fmt.Errorf("%w: %s: write recovery points before cleaning: %w", ErrStorage, l.id, err)
+		return fmt.Errorf("%w: %s: write recovery points before compaction: %w", ErrStorage, l.id, err)
 	}
 	if err := c.mark(p, p.from); err != nil {
 		return err
@@ -195,10 +196,10 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	m.cleanings.Inc()
 	m.cleanerSeconds.Add(time.Since(began).Seconds())
 	if r.pass.Skipped() {
-		c.dir.logger.Warn("a batch cannot be opened, because it unpacks to too much or a producer has sent it broken; it stays whole, and so do deletions of keys behind it",
+		c.dir.logger.Warn("compaction skipped a malformed or oversized batch; keeping it and later tombstones",
 			"log", l.id.String(), "limit", record.MaxDecompressed)
 	}
-	c.dir.logger.Info("log cleaned", "log", l.id.String(), "to", r.pass.End(), "of", p.to, "bytes_before", r.read, "bytes_after", r.wrote,
+	c.dir.logger.Info("compacted log", "log", l.id.String(), "cleaned_to", r.pass.End(), "target", p.to, "bytes_before", r.read, "bytes_after", r.wrote,
 		"records_removed", r.removed, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // errLogChanged: the log was truncated, or lost segments to retention, while it was being cleaned.
-var errLogChanged = errors.New("storage: the log has changed while it was being cleaned")
+var errLogChanged = errors.New("storage: the log changed during compaction")
 
 // cleaning is one pass over a log: it reads the segments and writes what compaction.Pass leaves of them.
 type cleaning struct {
@@ -231,7 +231,7 @@ func (r *cleaning) writeGroup(i int) (s *segment, n int, err error) {
 	name := s.path(logSuffix) + cleanedSuffix
 	f, err := l.dir.fs.Create(name)
 	if err != nil {
-		return nil, 0, r.failed(fmt.Errorf("storage: clean %s: %w", l.id, err))
+		return nil, 0, r.failed(fmt.Errorf("storage: compact %s: %w", l.id, err))
 	}
 	h := newHandle(f, 1)
 	r.out = r.out[:0]
@@ -261,7 +261,7 @@ func (r *cleaning) writeGroup(i int) (s *segment, n int, err error) {
 	if err != nil {
 		h.release()
 		_ = l.dir.fs.Remove(name)
-		return nil, 0, r.failed(fmt.Errorf("storage: clean %s: %w", l.id, err))
+		return nil, 0, r.failed(fmt.Errorf("storage: compact %s: %w", l.id, err))
 	}
 	s.index.addTime()
 	s.end, s.synced, s.open = p.bases[i+n], s.size, h
@@ -305,7 +305,7 @@ func (r *cleaning) take(s *segment, b record.Batch, last bool) error {
 	}
 	n := record.Batch(r.out[before:])
 	if s.size+int64(len(n)) > math.MaxInt32 && s.size > 0 {
-		return fmt.Errorf("storage: clean %s: the segment at %d would outgrow the positions of its index", r.log.id, s.base)
+		return fmt.Errorf("storage: compact %s: the segment at offset %d would exceed the largest position that its index can store", r.log.id, s.base)
 	}
 	s.addBatch(n, int64(len(n)), int64(r.plan.options.IndexIntervalBytes))
 	return nil

@@ -100,7 +100,7 @@ func (l *Log) closeClean() error {
 	defer l.mu.Unlock()
 	l.moveRecoveryLocked(l.mu.flush.durable)
 	if l.mu.checkpoint.recovery.offset != end {
-		return fmt.Errorf("%w: flushed to %d of %d", ErrStorage, l.mu.checkpoint.recovery.offset, end)
+		return fmt.Errorf("%w: flushed only to offset %d of %d", ErrStorage, l.mu.checkpoint.recovery.offset, end)
 	}
 	return nil
 }

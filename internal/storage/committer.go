@@ -241,8 +241,9 @@ func (c *committer) flushAll(logs []*Log) {
 		}
 		switch {
 		case tooManyFiles(job.err):
-			c.dir.logger.Warn("a log waits for its flush: too many files are open; raise the limit of the process (ulimit -n)",
-				"log", job.log.id.String(), "op", job.op, "error", job.err)
+			c.dir.logger.Warn("log flush is delayed: too many open files",
+				"log", job.log.id.String(), "op", job.op, "error", job.err,
+				"advice", "raise the open file limit of the process (ulimit -n)")
 			c.enqueueAt(job.log, time.Since(c.dir.opened)+flushAgain)
 		case job.err != nil:
 			job.log.announce()
@@ -275,7 +276,7 @@ func (c *committer) syncVolume(jobs []flushJob) bool {
 		}
 	}
 	if err := c.volumeSync.volume.Sync(); err != nil {
-		c.dir.logger.Warn("the file system has lost something; logs are flushed one by one from now on", "error", err)
+		c.dir.logger.Warn("syncfs failed; flushing logs individually from now on", "error", err)
 		c.volumeSync.giveUp()
 		return false
 	}

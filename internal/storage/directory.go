@@ -134,7 +134,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.clockWatch = newClockWatch(d)
 	d.metrics = newMetrics(o.Registerer, d)
 	if d.flushed, err = openFlushed(d.fs, d.path); err != nil {
-		d.logger.Warn("the flushed offsets of the last run cannot be read, and recovery does with the recovery points", "error", err)
+		d.logger.Warn("cannot read the flushed offsets of the last run; recovering from the recovery points only", "error", err)
 		// The next start must not find offsets that this run has not kept up to date.
 		if err := d.fs.Remove(filepath.Join(d.path, flushedName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove %s: %w", filepath.Join(d.path, flushedName), err)
@@ -148,7 +148,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 func (d *Directory) loadCheckpoint() error {
 	var err error
 	if d.loaded, err = loadCheckpoint(d.fs, d.path); errors.Is(err, ErrCorrupt) {
-		d.logger.Warn("recovery points are damaged; all data will be read", "error", err)
+		d.logger.Warn("recovery points are corrupt; scanning all logs", "error", err)
 		d.clean, d.pointsLost = false, true
 		return nil
 	}
@@ -315,7 +315,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	d.mu.Unlock()
 	if again { // else recovery could take the new log for the old one, and find records missing
 		if err := d.checkpoints.save(true); err != nil {
-			return nil, fmt.Errorf("%w: create log %s again: %w", ErrStorage, id, err)
+			return nil, fmt.Errorf("%w: recreate log %s: %w", ErrStorage, id, err)
 		}
 	}
 	for _, f := range d.offsetFiles() {
@@ -375,7 +375,7 @@ func (l *Log) beginAt(offset int64) {
 // recovery-point file too, and recovery restores from there a partition.metadata that was lost.
 func (d *Directory) SyncCreated() error {
 	if err := d.checkpoints.save(true); err != nil {
-		return fmt.Errorf("%w: make new logs durable: %w", ErrStorage, err)
+		return fmt.Errorf("%w: sync new logs: %w", ErrStorage, err)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func (l *Log) beginLocked(epoch int32) (resumed bool, err error) {
 	}
 	latest := l.LatestEpoch()
 	if newest := max(latest, l.mu.leaderEpoch); epoch < newest {
-		return false, fmt.Errorf("%w: %d, the log has seen %d", ErrFencedEpoch, epoch, newest)
+		return false, fmt.Errorf("%w: %d is older than the log's latest epoch %d", ErrFencedEpoch, epoch, newest)
 	}
 	resumed = l.enterLocked(epoch)
 	if epoch > latest {
@@ -116,7 +116,7 @@ func (l *Log) enterLocked(epoch int32) (resumed bool) {
 // fencedLocked returns an error if the log is of a later leader epoch.
 func (l *Log) fencedLocked(epoch int32) error {
 	if epoch < l.mu.leaderEpoch {
-		return fmt.Errorf("%w: %d, the log is in %d", ErrFencedEpoch, epoch, l.mu.leaderEpoch)
+		return fmt.Errorf("%w: %d is older than the log's current epoch %d", ErrFencedEpoch, epoch, l.mu.leaderEpoch)
 	}
 	return nil
 }
@@ -167,10 +167,10 @@ func encodeEpochs(all []Epoch) []byte {
 func decodeEpochs(p []byte) ([]Epoch, error) {
 	lines := strings.Split(strings.TrimSuffix(string(p), "\n"), "\n")
 	if len(lines) < 2 || lines[0] != "0" {
-		return nil, fmt.Errorf("%w: leader epochs: version %q, want 0", ErrCorrupt, lines[0])
+		return nil, fmt.Errorf("%w: leader epochs: unsupported version %q, expected 0", ErrCorrupt, lines[0])
 	}
 	if n, err := strconv.Atoi(lines[1]); err != nil || n != len(lines)-2 {
-		return nil, fmt.Errorf("%w: leader epochs: %d entries, %q announced", ErrCorrupt, len(lines)-2, lines[1])
+		return nil, fmt.Errorf("%w: leader epochs: %d entries, but the header declares %q", ErrCorrupt, len(lines)-2, lines[1])
 	}
 	all := make([]Epoch, 0, len(lines)-2)
 	for _, line := range lines[2:] {
@@ -178,10 +178,10 @@ func decodeEpochs(p []byte) ([]Epoch, error) {
 		e, err1 := strconv.ParseInt(epoch, 10, 32)
 		s, err2 := strconv.ParseInt(start, 10, 64)
 		if err1 != nil || err2 != nil || e < 0 || s < 0 {
-			return nil, fmt.Errorf("%w: leader epochs: line %q", ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: leader epochs: invalid line %q", ErrCorrupt, line)
 		}
 		if n := len(all); n > 0 && (all[n-1].Epoch >= int32(e) || all[n-1].Start >= s) {
-			return nil, fmt.Errorf("%w: leader epochs do not rise at line %q", ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: leader epochs are not increasing at line %q", ErrCorrupt, line)
 		}
 		all = append(all, Epoch{Epoch: int32(e), Start: s})
 	}

@@ -31,18 +31,18 @@ var (
 	// ErrFencedEpoch: the append carries an older leader epoch than the log has seen.
 	ErrFencedEpoch = errors.New("storage: fenced leader epoch")
 	// ErrRecordTooLarge: the batch does not fit into a segment.
-	ErrRecordTooLarge = errors.New("storage: batch larger than a segment")
+	ErrRecordTooLarge = errors.New("storage: batch is larger than a segment")
 	// ErrNotContiguous: a replicated batch does not continue the log.
-	ErrNotContiguous = errors.New("storage: batch does not continue the log")
+	ErrNotContiguous = errors.New("storage: batch is not contiguous with the log")
 
 	// ErrNotRecovered: the directory was closed before its logs were recovered; nothing was written.
 	ErrNotRecovered = errors.New("storage: the logs have not been recovered")
 	// ErrExists: there is a log of that name.
-	ErrExists = errors.New("storage: log exists")
+	ErrExists = errors.New("storage: log already exists")
 )
 
 // errDiskFull is why appends are refused while the reserve is given up.
-var errDiskFull = fmt.Errorf("the disk is full, and records are refused until topics are deleted, or it gets space: %w", syscall.ENOSPC)
+var errDiskFull = fmt.Errorf("the disk is full; writes are rejected until you delete topics or add space: %w", syscall.ENOSPC)
 
 // OutOfRangeError is the error of an offset that the log does not hold.
 type OutOfRangeError struct {
@@ -52,7 +52,7 @@ type OutOfRangeError struct {
 
 // Error implements error.
 func (e *OutOfRangeError) Error() string {
-	return fmt.Sprintf("storage: offset %d out of range: the log holds %d to %d (exclusive)", e.Offset, e.Start, e.End)
+	return fmt.Sprintf("storage: offset %d is out of range: the log start offset is %d and the end offset is %d", e.Offset, e.Start, e.End)
 }
 
 // Is makes it an ErrOutOfRange.
@@ -67,7 +67,7 @@ type FailedError struct {
 
 // Error implements error.
 func (e *FailedError) Error() string {
-	return fmt.Sprintf("storage: %s: %s failed, the log takes no more appends until the next start recovers it: %v", e.Log, e.Op, e.Err)
+	return fmt.Sprintf("storage: %s: %s failed; the log rejects appends until a restart recovers it: %v", e.Log, e.Op, e.Err)
 }
 
 // Unwrap returns the cause.

@@ -124,7 +124,7 @@ func (j *flushJob) sync() {
 	}
 	if j.newFiles {
 		if err := j.log.dir.fs.SyncDir(j.log.dirPath()); err != nil {
-			j.fail("sync the log's directory", err)
+			j.fail("sync the log directory", err)
 		}
 	}
 }

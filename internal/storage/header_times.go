@@ -89,10 +89,10 @@ func (s *segment) indexTimes() error {
 	case errors.Is(err, ErrClosed):
 	case err != nil:
 		if s.headerTimes.Or(timesUnread)&timesUnread == 0 {
-			l.dir.logger.Warn("the time index could not be made from the records; searches by time go by the headers of batches, and retention by the last write", "segment", s.path(logSuffix), "error", err)
+			l.dir.logger.Warn("cannot rebuild time index from records; timestamp lookups use batch headers and retention uses the last write time", "segment", s.path(logSuffix), "error", err)
 		}
 	default:
-		l.dir.logger.Info("the time index was made from the records, because clients may write wrong times into the headers of batches", "segment", s.path(logSuffix))
+		l.dir.logger.Info("rebuilt time index from records because batch header timestamps may be wrong", "segment", s.path(logSuffix))
 	}
 	return err
 }

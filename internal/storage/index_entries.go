@@ -98,7 +98,7 @@ func checkOffsetEntries(entries []offsetEntry, rel, pos int64) error {
 	last := offsetEntry{rel: -1, pos: -1}
 	for i, e := range entries {
 		if e.rel <= last.rel || e.pos <= last.pos || int64(e.rel) >= rel || int64(e.pos) >= pos {
-			return fmt.Errorf("entry %d (offset +%d at %d) after (+%d at %d), limits +%d and %d", i, e.rel, e.pos, last.rel, last.pos, rel, pos)
+			return fmt.Errorf("invalid entry %d (offset +%d at position %d) after (+%d at %d); the limits are +%d and %d", i, e.rel, e.pos, last.rel, last.pos, rel, pos)
 		}
 		last = e
 	}
@@ -110,7 +110,7 @@ func checkTimeEntries(entries []timeEntry, rel int64) error {
 	last := timeEntry{ts: -1, rel: -1}
 	for i, e := range entries {
 		if e.ts <= last.ts || e.rel <= last.rel || int64(e.rel) >= rel {
-			return fmt.Errorf("entry %d (timestamp %d at offset +%d) after (%d at +%d), limit +%d", i, e.ts, e.rel, last.ts, last.rel, rel)
+			return fmt.Errorf("invalid entry %d (timestamp %d at offset +%d) after (%d at +%d); the limit is +%d", i, e.ts, e.rel, last.ts, last.rel, rel)
 		}
 		last = e
 	}

@@ -268,8 +268,9 @@ func (l *Log) announce() {
 		return
 	}
 	l.dir.metrics.failures.Inc()
-	l.dir.logger.Error("log failed: it takes no more appends until the next start recovers it; check the disk",
-		"log", l.id.String(), "op", f.Op, "error", f.Err, "flushed", l.Flushed(), "end", l.End())
+	l.dir.logger.Error("log failed; it rejects appends until a restart recovers it",
+		"log", l.id.String(), "op", f.Op, "error", f.Err, "flushed", l.Flushed(), "end", l.End(),
+		"advice", "check the disk")
 	if l.dir.onFail != nil {
 		l.dir.onFail(l, f)
 	}

@@ -54,29 +54,30 @@ func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
 		})
 	}
 	m := &metrics{
-		fsync:           seconds("fsync_seconds", "Time of an fdatasync of a segment file."),
-		volumeSync:      seconds("volume_sync_seconds", "Time of a sync of the whole file system, in place of one for each log."),
-		rounds:          counter("flush_rounds_total", "Rounds of flushes by the committer."),
-		checkpoint:      seconds("checkpoint_seconds", "Time to write the recovery points."),
+		fsync:           seconds("fsync_seconds", "Duration of fdatasync calls on segment files."),
+		volumeSync:      seconds("volume_sync_seconds", "Duration of file system syncs (syncfs), which replace one fdatasync per log."),
+		rounds:          counter("flush_rounds_total", "Flush rounds run by the committer."),
+		checkpoint:      seconds("checkpoint_seconds", "Duration of recovery point checkpoint writes."),
 		appendedBatches: counter("appended_batches_total", "Record batches appended."),
 		appendedBytes:   counter("appended_bytes_total", "Bytes appended."),
-		duplicates:      counter("duplicate_batches_total", "Batches of idempotent producers that were in the log already."),
-		rolls:           counter("segment_rolls_total", "Segments begun because the one before was full or old."),
+		duplicates:      counter("duplicate_batches_total", "Duplicate batches from idempotent producers that were already in the log."),
+		rolls:           counter("segment_rolls_total", "Segments rolled because the active segment reached its size or age limit."),
 		failures:        counter("failures_total", "Logs fenced by a disk failure."),
-		readErrors:      counter("read_errors_total", "Reads that the disk failed."),
-		corruptions:     counter("corrupt_batches_total", "Damaged batches met by reads and by recovery."),
-		indexRebuilds:   counter("index_rebuilds_total", "Indexes that did not fit the data and were made anew."),
-		cleanings:       counter("cleanings_total", "Passes of compaction over a log."),
-		cleanerSeconds:  counter("cleaner_seconds_total", "Time spent on passes of compaction, waits of the throttle included."),
-		cleanerRead:     counter("cleaner_read_bytes_total", "Bytes of segments that compaction has written anew."),
-		cleanerWrote:    counter("cleaner_written_bytes_total", "Bytes that compaction has written in their place."),
+		readErrors:      counter("read_errors_total", "Reads that failed with a disk error."),
+		corruptions:     counter("corrupt_batches_total", "Corrupt batches found by reads and by recovery."),
+		indexRebuilds:   counter("index_rebuilds_total", "Indexes rebuilt because they did not match the segment data."),
+		cleanings:       counter("cleanings_total", "Log compaction passes."),
+		cleanerSeconds:  counter("cleaner_seconds_total", "Time spent in compaction passes, including throttling."),
+		cleanerRead:     counter("cleaner_read_bytes_total", "Bytes of the segments that compaction read and rewrote."),
+		cleanerWrote:    counter("cleaner_written_bytes_total", "Bytes of the new segments that compaction wrote."),
 		cleanerRemoved:  counter("cleaner_removed_records_total", "Records removed by compaction."),
-		dirtyRatio:      prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "log", Name: "cleaner_max_dirty_ratio", Help: "Dirty share of the compacted log that has the largest, when the cleaner looked last."}),
+		dirtyRatio: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "log", Name: "cleaner_max_dirty_ratio", Help: "Highest dirty ratio of any compacted log at the " +
+			"log cleaner's last check."}),
 		deleted:         vec("segments_deleted_total", "Segments deleted.", "reason"),
-		recovered:       vec("recovered_total", "Logs opened at the start.", "how"),
+		recovered:       vec("recovered_total", "Logs opened at startup.", "how"),
 		recoveryScanned: counter("recovery_scanned_bytes_total", "Bytes that recovery read and checked."),
-		recoveryCut:     counter("recovery_truncated_bytes_total", "Bytes that recovery cut off as torn writes."),
-		recoverySeconds: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "log", Name: "recovery_seconds", Help: "Time that opening all logs took at the start."}),
+		recoveryCut:     counter("recovery_truncated_bytes_total", "Bytes that recovery truncated as torn writes."),
+		recoverySeconds: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "log", Name: "recovery_seconds", Help: "Time taken to open all logs at startup."}),
 	}
 	for _, reason := range []string{deletedByTime, deletedBySize, deletedByStart, deletedByTruncation, deletedByCompaction} {
 		m.deleted.WithLabelValues(reason)
@@ -106,29 +107,29 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 	}
 	r.MustRegister(m.fsync, m.volumeSync, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
 		m.readErrors, m.corruptions, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
-		gauge("partitions", "Logs in the directory.", sum(func(*Log) int64 { return 1 })),
-		gauge("partitions_offline", "Logs that take no appends because the disk failed them or their data is damaged.", sum(func(l *Log) int64 {
+		gauge("partitions", "Logs in the data directory.", sum(func(*Log) int64 { return 1 })),
+		gauge("partitions_offline", "Logs that reject appends because of a disk failure or corrupt data.", sum(func(l *Log) int64 {
 			if l.health.failure.Load() != nil {
 				return 1
 			}
 			return 0
 		})),
-		gauge("partitions_unreadable", "Logs with records that could not be read when a consumer or the node last tried.", sum(func(l *Log) int64 {
+		gauge("partitions_unreadable", "Logs with records that were unreadable at the last attempt by a consumer or the node.", sum(func(l *Log) int64 {
 			if l.Unreadable() != nil {
 				return 1
 			}
 			return 0
 		})),
-		gauge("uncleanable_partitions", "Logs that compaction has failed on and leaves alone until the next start.", sum(func(l *Log) int64 {
+		gauge("uncleanable_partitions", "Logs on which compaction failed. They are not compacted again until the next restart.", sum(func(l *Log) int64 {
 			if l.cleaning.failed.Load() {
 				return 1
 			}
 			return 0
 		})),
-		gauge("producer_ids", "Idempotent producers that are remembered, to tell their retries.", func() float64 { return float64(d.producers.Load()) }),
+		gauge("producer_ids", "Idempotent producers tracked for duplicate detection.", func() float64 { return float64(d.producers.Load()) }),
 		gauge("segments", "Segment files.", sum(func(l *Log) int64 { return int64(l.Segments()) })),
 		gauge("bytes", "Bytes in segment files.", sum((*Log).Size)),
-		gauge("open_segments", "Segment files kept open.", func() float64 { return float64(d.files.len()) }),
+		gauge("open_segments", "Open segment files.", func() float64 { return float64(d.files.len()) }),
 		gauge("dir_free_bytes", "Free space of the file system that holds the data directory.", func() float64 {
 			_, free, _ := d.fs.Usage(d.path)
 			return float64(free)

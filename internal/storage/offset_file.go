@@ -44,7 +44,7 @@ func (f *offsetFile) load(without string) error {
 	}
 	offsets, err := decodeOffsets(p)
 	if err != nil {
-		f.dir.logger.Warn(f.name+" is damaged; "+without, "error", err)
+		f.dir.logger.Warn(f.name+" is corrupt; "+without, "error", err)
 		f.unsure = true
 		return nil
 	}
@@ -118,7 +118,7 @@ func encodeOffsets(offsets map[string]int64) []byte {
 // decodeOffsets returns the offsets by topic-partition.
 func decodeOffsets(p []byte) (map[string]int64, error) {
 	lines := strings.Split(strings.TrimSuffix(string(p), "\n"), "\n")
-	bad := func(i int) error { return fmt.Errorf("%w: a file of offsets: line %d", ErrCorrupt, i+1) }
+	bad := func(i int) error { return fmt.Errorf("%w: offset checkpoint file: invalid line %d", ErrCorrupt, i+1) }
 	if len(lines) < 2 || lines[0] != "0" {
 		return nil, bad(0)
 	}

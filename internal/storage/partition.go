@@ -25,15 +25,15 @@ func decodePartitionMetadata(p []byte) (topicID [16]byte, err error) {
 		}
 	}
 	if v := fields["version"]; v != "0" {
-		return topicID, fmt.Errorf("%w: %s: version %q, want 0", ErrCorrupt, partitionName, v)
+		return topicID, fmt.Errorf("%w: %s: unsupported version %q, expected 0", ErrCorrupt, partitionName, v)
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(fields["topic_id"])
 	if err != nil || len(raw) != len(topicID) {
-		return topicID, fmt.Errorf("%w: %s: topic id %q", ErrCorrupt, partitionName, fields["topic_id"])
+		return topicID, fmt.Errorf("%w: %s: invalid topic id %q", ErrCorrupt, partitionName, fields["topic_id"])
 	}
 	copy(topicID[:], raw)
 	if topicID == [16]byte{} {
-		return topicID, fmt.Errorf("%w: %s: no topic has the id %q", ErrCorrupt, partitionName, fields["topic_id"])
+		return topicID, fmt.Errorf("%w: %s: %q is not a usable topic id", ErrCorrupt, partitionName, fields["topic_id"])
 	}
 	return topicID, nil
 }

@@ -76,7 +76,7 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 		if tooManyFiles(err) { // that passes; and the data may lack batches whose retries the snapshot tells
 			return state, err
 		}
-		l.dir.logger.Warn("producer snapshot is not usable; more data is read instead", "log", l.id.String(), "offset", at, "error", err)
+		l.dir.logger.Warn("producer snapshot is unusable; scanning more of the log instead", "log", l.id.String(), "offset", at, "error", err)
 	}
 	now := l.dir.clock.NowMillis()
 	state.Touch(now)

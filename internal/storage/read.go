@@ -89,7 +89,7 @@ func (s Slice) ReadBytes(dst []byte) ([]byte, error) {
 // appends do not read.
 func (l *Log) readFailed(name string, err error) error {
 	l.dir.metrics.readErrors.Inc()
-	return fmt.Errorf("%w: %s: reading %s: %w", ErrStorage, l.id, name, err)
+	return fmt.Errorf("%w: %s: read %s: %w", ErrStorage, l.id, name, err)
 }
 
 // Read returns whole batches: from the one that holds the offset from, or the first above it, up to the offset below, maxBytes,
@@ -366,7 +366,7 @@ func (s *segment) ending(w *scanner, last mark, limit, below int64) (mark, error
 func (s *segment) seek(f io.ReaderAt, v indexView, size, offset int64) (*scanner, batchAt, error) {
 	e, indexed, err := s.findEntry(v, func(e offsetEntry) bool { return s.base+int64(e.rel) <= offset })
 	if err != nil {
-		s.rejectIndex(fmt.Errorf("reading it: %w", err))
+		s.rejectIndex(fmt.Errorf("read index: %w", err))
 		indexed = false
 	}
 	var pos int64
@@ -395,7 +395,7 @@ func (s *segment) seek(f io.ReaderAt, v indexView, size, offset int64) (*scanner
 	// A batch gets an entry if more than the interval lies between it and the batch of the last entry. So only the batch that was found and
 	// the one before it may be large. If the walk has gone over more than that, entries are missing.
 	if gap := w.pos - pos - b.size - before; !passed && gap > indexGap && gap > 8*int64(s.log.options.Load().IndexIntervalBytes) {
-		s.rejectIndex(fmt.Errorf("no entry within %d bytes before offset %d", gap, offset))
+		s.rejectIndex(fmt.Errorf("no index entry within %d bytes before offset %d", gap, offset))
 	}
 	if err != nil {
 		defer w.close()
@@ -414,7 +414,7 @@ const indexGap = 256 << 10
 
 // misplaced returns the error of an index entry that does not fit the data.
 func (s *segment) misplaced(e offsetEntry) error {
-	return fmt.Errorf("no batch that ends with offset %d at position %d", s.base+int64(e.rel), e.pos)
+	return fmt.Errorf("no batch ending with offset %d at position %d", s.base+int64(e.rel), e.pos)
 }
 
 // rejectIndex takes the segment's index out of use, and has the checkpointer rebuild it.
@@ -427,7 +427,7 @@ func (s *segment) rejectIndex(why error) {
 		return
 	}
 	s.log.dir.metrics.indexRebuilds.Inc()
-	s.log.dir.logger.Warn("index cannot be relied upon; it is made anew", "segment", s.path(indexSuffix), "reason", why)
+	s.log.dir.logger.Warn("index is invalid; rebuilding it", "segment", s.path(indexSuffix), "reason", why)
 	s.log.checkpointing.brokenIndex.Store(true)
 	s.log.dir.checkpoints.enqueue(s.log)
 }

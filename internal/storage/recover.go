@@ -36,10 +36,10 @@ func (d *Directory) Recover(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
-	if err := d.cleaner.points.load("compacted logs are cleaned from their begin"); err != nil {
+	if err := d.cleaner.points.load("compaction restarts from the start of each log"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
-	if err := d.watermarks.load("the replicas of partitions ask each other for their high watermarks"); err != nil {
+	if err := d.watermarks.load("replicas recover their high watermarks from each other"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
 	if err := d.inheritedPurges.load("purge offsets are estimated from clean points and high watermarks"); err != nil {
@@ -85,14 +85,14 @@ func (d *Directory) Recover(ctx context.Context) error {
 	d.recovered = true
 	took := time.Since(p.began)
 	d.metrics.recoverySeconds.Set(took.Seconds())
-	d.logger.Info("logs are open", "logs", d.count(), "clean", d.clean, "scanned_bytes", p.bytes.Load(), "took", took.Round(time.Millisecond))
+	d.logger.Info("opened logs", "logs", d.count(), "clean", d.clean, "scanned_bytes", p.bytes.Load(), "took", took.Round(time.Millisecond))
 	return nil
 }
 
 // keepRecoveryPoints goes on without a new file of recovery points: the old one is still true. The node has to start on a full
 // disk, because only then can topics be deleted from it.
 func (d *Directory) keepRecoveryPoints(err error) {
-	d.logger.Warn("the disk is full: the recovery points are written when there is space; a recovery before that takes as long as this one", "error", err)
+	d.logger.Warn("cannot write recovery points: disk full; a restart repeats this recovery until space is freed", "error", err)
 	d.checkpoints.enqueueAll(d.Logs())
 	if d.loaded == nil {
 		return
@@ -149,10 +149,10 @@ func (d *Directory) report(p *recoveryProgress, done <-chan struct{}) {
 		case <-ticker.C:
 		}
 		n, elapsed := p.logs.Load(), time.Since(p.began)
-		attrs := []any{"logs", n, "of", p.total, "scanned_bytes", p.bytes.Load(), "elapsed", elapsed.Round(time.Second)}
+		attrs := []any{"logs", n, "total", p.total, "scanned_bytes", p.bytes.Load(), "elapsed", elapsed.Round(time.Second)}
 		if n > 0 {
 			left := time.Duration(float64(elapsed) / float64(n) * float64(int64(p.total)-n))
-			attrs = append(attrs, "left", left.Round(time.Second))
+			attrs = append(attrs, "remaining", left.Round(time.Second))
 		}
 		d.logger.Info("recovering logs", attrs...)
 	}
@@ -174,13 +174,15 @@ func (d *Directory) recoverLog(name string, p *recoveryProgress) {
 	p.bytes.Add(r.scanned)
 	if !opened {
 		if err != nil {
-			d.logger.Error("what a log has left cannot be removed", "directory", l.dirPath(), "error", err)
+			d.logger.Error("cannot remove leftover log directory", "directory", l.dirPath(), "error", err)
 		}
 		return
 	}
 	if err != nil {
-		d.logger.Error("log is offline: it could not be recovered; restore its files from a backup, or stop this node and see with 'chronik-server repair-log DATA-DIR' what can be kept, or delete its topic",
-			"log", name, "directory", l.dirPath(), "error", err, "readable_to", l.End())
+		d.logger.Error("log is offline: recovery failed",
+			"log", name, "directory", l.dirPath(), "error", err, "readable_to", l.End(),
+			"advice", "restore its files from a backup, stop this node and run 'chronik-server repair-log DATA-DIR' to see what can be "+
+				"kept, or delete the topic")
 	}
 	if !l.recovered.intact {
 		p.scanned.Add(1)
@@ -226,6 +228,7 @@ func (d *Directory) findMissing(removed map[string]bool) {
 		d.mu.Lock()
 		d.missing[name] = e
 		d.mu.Unlock()
-		d.logger.Error("the directory of a log is gone: is another disk mounted, was it moved?", "log", name, "had_records_to", e.point.offset)
+		d.logger.Error("log directory is missing", "log", name, "recovery_point", e.point.offset,
+			"advice", "check that the right disk is mounted and that the directory was not moved")
 	}
 }

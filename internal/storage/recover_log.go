@@ -198,7 +198,7 @@ func (r *recovery) ownFiles() ([]vfs.FileInfo, error) {
 
 // leave leaves a directory alone that is no log's, although it has the name of one.
 func (r *recovery) leave() error {
-	r.log.dir.logger.Warn("a directory has the name of a log, and is none; it stays as it is", "directory", r.log.dirPath(), "has", r.others)
+	r.log.dir.logger.Warn("ignoring directory that is named like a log but is not one", "directory", r.log.dirPath(), "contents", r.others)
 	return nil
 }
 
@@ -217,7 +217,7 @@ func (r *recovery) removeCreated() error {
 // remove unlinks one of the log's files.
 func (r *recovery) remove(name string) {
 	if err := r.log.dir.fs.Remove(r.log.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.log.dir.logger.Warn("cannot remove a file that recovery has no use for", "file", r.log.file(name), "error", err)
+		r.log.dir.logger.Warn("cannot remove obsolete file during recovery", "file", r.log.file(name), "error", err)
 	}
 }
 
@@ -241,17 +241,17 @@ func (r *recovery) identify() (bool, error) {
 	case !r.known && len(r.files) == 0 && r.others == "":
 		return false, r.removeCreated()
 	case !r.known && r.strict && len(r.files) > 0:
-		return true, fmt.Errorf("it is not known which topic the log belongs to: %w; write its topic id into %s, or restore that file from a backup", err, l.file(partitionName))
+		return true, fmt.Errorf("cannot determine the log's topic: %w; write its topic id to %s, or restore that file from a backup", err, l.file(partitionName))
 	case !r.known && r.others != "":
 		return false, r.leave()
 	case !r.known: // it has no flushed records; but an operator may have changed the files, and can look at them
-		l.dir.logger.Warn("a log without partition.metadata is set aside", "log", l.id.String(), "error", err)
+		l.dir.logger.Warn("moving aside log without partition.metadata", "log", l.id.String(), "error", err)
 		path := filepath.Join(l.dir.path, removedName(l.id, strayDirSuffix))
 		l.dir.remover.add(l.dir.strayDelay, true, path)
 		return false, l.dir.fs.Rename(l.dirPath(), path)
 	}
 	l.id.TopicID = r.entry.id.TopicID
-	l.dir.logger.Info("partition.metadata had not been flushed, or is damaged; it is written anew from the recovery points", "log", l.id.String(), "error", err)
+	l.dir.logger.Info("partition.metadata is unflushed or corrupt; restoring it from the recovery points", "log", l.id.String(), "error", err)
 	return true, l.dir.replaceFile(l.file(partitionName), encodePartitionMetadata(l.id.TopicID))
 }
 
@@ -352,7 +352,7 @@ func (r *recovery) loadEpochs(offset int64) error {
 			l.mu.checkpoint.epochsCut = len(all) != len(r.epochs)
 			return nil
 		}
-		l.dir.logger.Warn("leader-epoch-checkpoint is damaged; it is made anew", "log", l.id.String(), "error", err)
+		l.dir.logger.Warn("leader-epoch-checkpoint is corrupt; rebuilding it", "log", l.id.String(), "error", err)
 	}
 	l.mu.checkpoint.epochsCut = true
 	for _, s := range *l.segments.Load() {

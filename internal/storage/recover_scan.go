@@ -12,7 +12,7 @@ import (
 )
 
 // errDropping: segments below the start of the log are missing or not whole. Retention was about to remove them, and flushes leave them out.
-var errDropping = errors.New("retention was about to remove segments")
+var errDropping = errors.New("retention was about to delete segments")
 
 // scan opens a log whose last stop was not clean. Segments below the start of the log may still be there, because the stop came
 // before retention removed them. If none is missing they are read like the others, because the producer state may depend on
@@ -132,7 +132,7 @@ func (r *recovery) begin(start int64) (int, point, error) {
 			continue
 		}
 		if f.size < p.pos {
-			return i, p, r.lost(f, fmt.Errorf("the file has %d bytes, %d were durable", f.size, p.pos))
+			return i, p, r.lost(f, fmt.Errorf("the file has %d bytes, but %d were durable", f.size, p.pos))
 		}
 		return i, p, nil
 	}
@@ -214,7 +214,7 @@ func (r *recovery) scanFrom(first int, from point, start int64) (int64, error) {
 				return end, errDropping
 			}
 			if f.base != end {
-				return end, r.cut(i, f, fmt.Errorf("%w: the segment begins at offset %d, the log before it ends at %d", record.ErrCorrupt, f.base, end))
+				return end, r.cut(i, f, fmt.Errorf("%w: the segment starts at offset %d, but the previous segment ends at %d", record.ErrCorrupt, f.base, end))
 			}
 			sealing := l.active()
 			sealing.index.addTime()
@@ -372,21 +372,21 @@ func (r *recovery) cutSegment(s *segment, h *handle, f segmentFiles, pos, end in
 			e.Err = fmt.Errorf("%w; records up to offset %d had been flushed", e.Err, r.flushed)
 		}
 		if followed {
-			e.Err = fmt.Errorf("%w; an intact batch follows at position %d (offset %d), so it was not the end of the log", e.Err, at, base)
+			e.Err = fmt.Errorf("%w; an intact batch follows at position %d (offset %d), so this is not a torn write", e.Err, at, base)
 		}
 		return e
 	}
 	attrs := []any{"segment", s.path(logSuffix), "position", pos, "bytes", f.size - pos, "end", end, "reason", bad}
 	if followed {
-		attrs = append(attrs, "intact_batch_behind_at", at, "with_offset", base)
+		attrs = append(attrs, "intact_batch_position", at, "intact_batch_offset", base)
 	}
-	l.dir.logger.Warn("recovered: what follows the last intact batch was not flushed and is cut off", attrs...)
+	l.dir.logger.Warn("truncating unflushed data after the last intact batch", attrs...)
 	l.dir.metrics.recoveryCut.Add(float64(f.size - pos))
 	if err := h.Truncate(pos); err != nil {
-		return fmt.Errorf("cut %s to %d: %w", f.name(), pos, err)
+		return fmt.Errorf("truncate %s to %d: %w", f.name(), pos, err)
 	}
 	if err := h.Datasync(); err != nil {
-		return fmt.Errorf("cut %s to %d: %w", f.name(), pos, err)
+		return fmt.Errorf("truncate %s to %d: %w", f.name(), pos, err)
 	}
 	s.synced = pos
 	return nil
@@ -404,11 +404,11 @@ func (r *recovery) cut(i int, before segmentFiles, bad error) error {
 		l.dir.metrics.corruptions.Inc()
 		return &CorruptionError{
 			Path: l.file(before.name()), Position: before.size, Offset: l.active().end,
-			Err: fmt.Errorf("%w; the log went on, so it was not its end", bad),
+			Err: fmt.Errorf("%w; the log continues after it, so this is not a torn write", bad),
 		}
 	}
 	for j := len(r.files) - 1; j >= i; j-- { // the newest first, so that a crash leaves a prefix
-		l.dir.logger.Warn("recovered: a segment that does not continue the log was not flushed and is removed",
+		l.dir.logger.Warn("removing unflushed segment that is not contiguous with the log",
 			"segment", l.file(r.files[j].name()), "bytes", r.files[j].size, "end", l.active().end, "reason", bad)
 		l.dir.metrics.recoveryCut.Add(float64(r.files[j].size))
 		r.drop(r.files[j])

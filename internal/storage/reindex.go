@@ -53,7 +53,7 @@ func (s *segment) reindex(f io.ReaderAt) error {
 	x := newIndex()
 	if err != nil {
 		s.log.dir.metrics.indexRebuilds.Inc()
-		s.log.dir.logger.Warn("index does not fit the data; it is made anew", "segment", s.path(indexSuffix), "reason", err)
+		s.log.dir.logger.Warn("index does not match the segment; rebuilding it", "segment", s.path(indexSuffix), "reason", err)
 		offsets, times = nil, nil
 	}
 	x.nOffset, x.nTime = min(nOffset, len(offsets)), min(nTime, len(times))
@@ -182,7 +182,7 @@ func (l *Log) rebuildBroken() {
 			continue
 		}
 		if err := s.rebuildIndex(); err != nil {
-			l.dir.logger.Warn("index could not be made anew; look-ups in the segment are slow", "segment", s.path(logSuffix), "error", err)
+			l.dir.logger.Warn("cannot rebuild index; lookups in the segment are slow", "segment", s.path(logSuffix), "error", err)
 			if tooManyFiles(err) { // it is tried again
 				l.checkpointing.brokenIndex.Store(true)
 				l.dir.checkpoints.enqueue(l)

@@ -112,7 +112,7 @@ func (r *remover) remove(ctx context.Context, due []removal) {
 	}
 	// Recovery knows by the name of the directory that a log was deleted, and is not lost. So the names must be durable before the files go.
 	if err := r.dir.fs.SyncDir(r.dir.path); err != nil {
-		r.again("the data directory cannot be synced, so the files of deleted logs stay; it is tried again every minute", err, logs...)
+		r.again("cannot sync data directory; keeping the files of deleted logs and retrying every minute", err, logs...)
 		return
 	}
 	for _, d := range logs {
@@ -127,7 +127,7 @@ func (r *remover) remove(ctx context.Context, due []removal) {
 	}
 	// The directories themselves stay until the logs are not in the recovery points. On a full disk there may be room to write them only now.
 	if err := r.dir.checkpoints.save(true); err != nil {
-		r.again("recovery points not written, so the empty directories of deleted logs stay; it is tried again every minute", err, logs...)
+		r.again("cannot write recovery points; keeping the empty directories of deleted logs and retrying every minute", err, logs...)
 		return
 	}
 	for _, d := range logs {
@@ -138,7 +138,7 @@ func (r *remover) remove(ctx context.Context, due []removal) {
 // unlink removes a file or an empty directory.
 func (r *remover) unlink(d removal) {
 	if err := r.dir.fs.Remove(d.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.again("cannot remove; it is tried again every minute", err, d)
+		r.again("cannot remove deleted files; retrying every minute", err, d)
 	}
 	r.dir.reserve.ReportFreed()
 }
@@ -216,7 +216,7 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 		return nil // the files have gone already
 	}
 	if err != nil {
-		return fmt.Errorf("%w: set log %s aside: %w", ErrStorage, l.id, err)
+		return fmt.Errorf("%w: move log %s aside: %w", ErrStorage, l.id, err)
 	}
 	d.remover.add(keep, true, path)
 	d.checkpoints.enqueue(l)

@@ -30,7 +30,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	d.flushed.passOn(old, l)
 	r := &recovery{log: l, entry: old.checkpointEntry(), known: true, sameBoot: true, flushed: old.Flushed()}
 	if opened, err := d.open(r, false); !opened {
-		d.logger.Warn("nothing is left of a log that has failed", "log", l.id.String(), "error", err)
+		d.logger.Warn("no data could be recovered from failed log", "log", l.id.String(), "error", err)
 		d.unregister(old)
 		return nil
 	}

@@ -129,14 +129,14 @@ func (d *Damage) scan(fsys vfs.FS, dir string, known bool) error {
 	}
 	for i, s := range d.files {
 		if d.intact() && s.base != d.End && (s.base < d.End || s.base > d.holes.base) {
-			d.damaged(i, 0, fmt.Errorf("%s begins at offset %d, the log before it ends at %d", s.name(), s.base, d.End))
+			d.damaged(i, 0, fmt.Errorf("%s starts at offset %d, but the previous segment ends at %d", s.name(), s.base, d.End))
 		}
 		if err := d.scanSegment(fsys, filepath.Join(dir, s.name()), i); err != nil {
 			return err
 		}
 	}
 	if d.intact() && max(d.End, d.Start) < d.Lost {
-		d.Reason = cmp.Or(d.Reason, fmt.Errorf("records up to offset %d had been flushed, the log ends at %d", d.Lost, d.End))
+		d.Reason = cmp.Or(d.Reason, fmt.Errorf("records up to offset %d had been flushed, but the log ends at %d", d.Lost, d.End))
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (d *Damage) Repair(fsys vfs.FS, dir string) error {
 			err = move(name, to)
 		}
 		if err != nil {
-			return fmt.Errorf("cut %s: %w", name, err)
+			return fmt.Errorf("truncate %s: %w", name, err)
 		}
 	}
 	if err := fsys.SyncDir(at); err != nil {

@@ -33,11 +33,11 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 	if err := fsys.Rename(name+cleanedSuffix, name+swapSuffix); err != nil {
 		s.open.release()
 		_ = fsys.Remove(name + cleanedSuffix)
-		return fmt.Errorf("storage: clean %s: %w", l.id, err)
+		return fmt.Errorf("storage: compact %s: %w", l.id, err)
 	}
 	if err := retryTooManyFiles(r.ctx, func() error { return fsys.SyncDir(l.dirPath()) }); err != nil {
 		s.open.release()
-		return l.fence("replace segments by a cleaned one", err)
+		return l.fence("swap in compacted segment", err)
 	}
 	s.pinned.Store(true) // its file cannot be opened by its name yet
 	l.dir.files.opened(s)
@@ -55,7 +55,7 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 		err = retryTooManyFiles(r.ctx, func() error { return fsys.SyncDir(l.dirPath()) })
 	}
 	if err != nil {
-		return l.fence("replace segments by a cleaned one", err)
+		return l.fence("swap in compacted segment", err)
 	}
 	l.dir.checkpoints.enqueue(l) // the producer snapshots at the begins of segments that are gone may go, too
 	return nil
@@ -70,7 +70,7 @@ func (s *segment) writeCleanedIndex() {
 	}
 	fsys := s.log.dir.fs
 	_, _ = fsys.Remove(s.path(indexSuffix)), fsys.Remove(s.path(timeIndexSuffix))
-	s.log.dir.logger.Warn("index of a cleaned segment could not be written; it is made anew", "segment", s.path(logSuffix), "error", err)
+	s.log.dir.logger.Warn("cannot write index of compacted segment; rebuilding it", "segment", s.path(logSuffix), "error", err)
 }
 
 // hasRun reports whether the log still has these segments, one behind the other.
@@ -144,7 +144,7 @@ func (r *recovery) finishReplacement(swap int64, bases map[int64]bool) error {
 	if err := fsys.Rename(name+swapSuffix, name); err != nil {
 		return err
 	}
-	l.dir.logger.Info("a cleaned segment has taken the place of those it was made from", "segment", name, "end", s.end)
+	l.dir.logger.Info("completed interrupted swap of compacted segment", "segment", name, "end", s.end)
 	return fsys.SyncDir(l.dirPath())
 }
 

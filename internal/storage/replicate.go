@@ -11,8 +11,8 @@ import (
 
 // Why an append has to wait for a change that is durable first. It is tried again after that.
 var (
-	errFirstHole  = errors.New("storage: the log has no holes yet")
-	errBelowStart = errors.New("storage: the first batch begins below the start of the log")
+	errFirstHole  = errors.New("storage: the log has no offset gaps yet")
+	errBelowStart = errors.New("storage: the first batch starts below the log start offset")
 )
 
 // Replicated is what one log is to append as a follower.
@@ -145,9 +145,9 @@ func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 		spansStart := i == 0 && base < next && last >= next && l.offsets.start.Load() == next
 		switch {
 		case base < next && !spansStart, last-next > math.MaxInt32: // no segment holds a longer hole
-			return fmt.Errorf("%w: batch from %d to %d, the log ends at %d", ErrNotContiguous, base, last, next)
+			return fmt.Errorf("%w: the batch has offsets %d to %d, but the log ends at %d", ErrNotContiguous, base, last, next)
 		case b.LeaderEpoch() < epoch:
-			return fmt.Errorf("%w: batch at %d has epoch %d after %d", ErrNotContiguous, base, b.LeaderEpoch(), epoch)
+			return fmt.Errorf("%w: the batch at offset %d has epoch %d after epoch %d", ErrNotContiguous, base, b.LeaderEpoch(), epoch)
 		case spansStart && !l.emptyFromLocked(base):
 			wait = errBelowStart
 		case base > next && wait == nil && !l.cleaning.holes.Load():

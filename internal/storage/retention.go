@@ -35,7 +35,7 @@ func (w *clockWatch) reliable() bool {
 	w.wall, w.last = now, at
 	if jump.Abs() > clockTolerance {
 		w.until = at.Add(w.dir.retentionEvery)
-		w.dir.logger.Warn("the wall clock has jumped; retention and compaction wait", "by", jump, "for", w.dir.retentionEvery)
+		w.dir.logger.Warn("wall clock jumped; pausing retention and compaction", "jump", jump, "pause", w.dir.retentionEvery)
 	}
 	return !at.Before(w.until)
 }
@@ -90,14 +90,14 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 		return
 	}
 	if err := d.checkpoints.save(true); err != nil {
-		d.logger.Warn("retention cannot write the new log start offsets; the files stay until it can", "error", err)
+		d.logger.Warn("cannot write new log start offsets; retention keeps the segment files for now", "error", err)
 		return
 	}
 	for _, c := range cuts {
 		switch err := c.log.endTrim(c.trimmed, c.reason); {
 		case errors.Is(err, ErrClosed): // it was deleted meanwhile
 		case err != nil:
-			d.logger.Warn("retention could not drop all segments", "log", c.log.id.String(), "error", err)
+			d.logger.Warn("cannot delete all expired segments", "log", c.log.id.String(), "error", err)
 		default:
 			d.logger.Info("retention deleted records", "log", c.log.id.String(), "start", c.log.Start(), "reason", c.reason)
 		}
@@ -192,7 +192,7 @@ func (l *Log) seal(s *segment, now int64, due func() bool) (sealed bool) {
 	l.mu.Lock()
 	if size, _ := s.extent(); size > 0 && l.writableLocked() == nil && s == l.active() && due() {
 		if err := l.rollLocked(l.offsets.end.Load(), now); err != nil {
-			l.dir.logger.Warn("could not begin a new segment; it is tried again", "log", l.id.String(), "error", err)
+			l.dir.logger.Warn("cannot roll segment; retrying later", "log", l.id.String(), "error", err)
 		} else {
 			l.needsSyncLocked(l.active())
 			sealed = true

@@ -196,7 +196,7 @@ func (s *scanner) checkCRC(b *batchAt) error {
 
 func matchCRC(h record.Batch, sum uint32) error {
 	if sum != h.CRC() {
-		return fmt.Errorf("%w: CRC-32C is %08x, the header says %08x", record.ErrCorrupt, sum, h.CRC())
+		return fmt.Errorf("%w: CRC-32C is %08x, but the header has %08x", record.ErrCorrupt, sum, h.CRC())
 	}
 	return nil
 }

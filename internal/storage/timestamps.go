@@ -235,7 +235,7 @@ func (s *segment) checkTime(f io.ReaderAt, v indexView, size int64, e timeEntry)
 		}
 	}
 	if b.header.LastOffset() != at || greatest != e.ts {
-		return 0, fmt.Errorf("time index: no batch that ends with offset %d has timestamp %d", at, e.ts)
+		return 0, fmt.Errorf("time index: no batch ending with offset %d has timestamp %d", at, e.ts)
 	}
 	return at, nil
 }

@@ -30,7 +30,7 @@ func (d *Directory) TrimBefore(trims []Trim) {
 		switch {
 		case t.Err != nil || !raised[i].unsaved:
 		case err != nil:
-			t.Err = fmt.Errorf("%w: %s: make the log start %d durable: %w", ErrStorage, t.Log.id, t.Offset, err)
+			t.Err = fmt.Errorf("%w: %s: persist log start offset %d: %w", ErrStorage, t.Log.id, t.Offset, err)
 		default:
 			t.Err = t.Log.endTrim(raised[i], deletedByStart)
 		}
@@ -139,7 +139,7 @@ func (l *Log) dropBelowStart(reason string) error {
 	err := l.dropSegments(drop, reason)
 	l.dropSnapshots(func(at int64) bool { return at < first })
 	if err != nil {
-		return fmt.Errorf("%w: %s: drop segments below %d: %w", ErrStorage, l.id, start, err)
+		return fmt.Errorf("%w: %s: delete segments below offset %d: %w", ErrStorage, l.id, start, err)
 	}
 	return nil
 }

@@ -209,7 +209,7 @@ func (cut *truncation) abandon(err error) {
 	}
 	l.mu.Unlock()
 	l.dir.committer.enqueue(l) // it has left the log out meanwhile
-	cut.err = fmt.Errorf("%w: %s: lower the recovery point before a truncation: %w", ErrStorage, l.id, err)
+	cut.err = fmt.Errorf("%w: %s: lower the recovery point before truncation: %w", ErrStorage, l.id, err)
 }
 
 // limitDurableIndex has the recovery points count no index entries of batches from a position on: the files keep such entries
@@ -282,7 +282,7 @@ func (s *segment) positionOf(offset int64) (pos, after int64, err error) {
 	case base >= offset:
 		return b.pos, b.after, nil
 	default:
-		return 0, 0, fmt.Errorf("%w: truncation to %d, inside the batch from %d to %d", ErrNotContiguous, offset, base, next-1)
+		return 0, 0, fmt.Errorf("%w: cannot truncate to offset %d, which is inside the batch from %d to %d", ErrNotContiguous, offset, base, next-1)
 	}
 }
 

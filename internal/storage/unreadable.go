@@ -101,14 +101,15 @@ func (c *readChecks) logError(l *Log, from int64, err error) {
 	if !ok {
 		return
 	}
-	advice := "consumers get an error until they go on behind the damaged records: chronik-server group reset; chronik-server dump-log shows what is left"
+	advice := "consumers get an error until they skip the corrupt records ('chronik-server group reset'); " +
+		"'chronik-server dump-log' shows the intact records"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		advice = "give the files in the data directory to the user that runs this node: consumers wait, and go on by themselves"
+		advice = "make the user that runs this node the owner of the files in the data directory; consumers wait and resume automatically"
 	case !errors.Is(err, ErrCorrupt):
-		advice = "look after the disk: consumers wait, and go on by themselves once it can be read"
+		advice = "check the disk; consumers wait and resume automatically when it is readable"
 	}
-	c.dir.logger.Error("records of a partition cannot be read", "log", l.id.String(), "offset", from, "error", err, "advice", advice, "more_not_logged", suppressed)
+	c.dir.logger.Error("cannot read partition records", "log", l.id.String(), "offset", from, "error", err, "advice", advice, "suppressed", suppressed)
 }
 
 // run tries unreadable logs again, every readAgain as long as there is one, until ctx ends.
@@ -174,7 +175,7 @@ func (l *Log) recheck() bool {
 			return false
 		}
 		if u.err != nil {
-			l.dir.logger.Info("records of a partition can be read again, or have been deleted", "log", l.id.String(), "offset", u.from)
+			l.dir.logger.Info("unreadable partition records are readable again or were deleted", "log", l.id.String(), "offset", u.from)
 		}
 	}
 	if (errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO)) && l.replicated.Load() && l.dir.onDamage != nil {

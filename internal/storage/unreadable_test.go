@@ -134,7 +134,7 @@ func TestUnreadableRecords(t *testing.T) {
 				return nil
 			},
 			heal: func() error { faults.Heal(); return nil },
-			kind: ErrStorage, cannot: []int64{8, 9, 10, 11}, advice: "to the user that runs this node",
+			kind: ErrStorage, cannot: []int64{8, 9, 10, 11}, advice: "the owner of the files",
 		},
 		{
 			what: "a segment that was deleted",
@@ -148,7 +148,7 @@ func TestUnreadableRecords(t *testing.T) {
 			fs:   func() vfs.FS { disk = &badDisk{FS: mem}; return disk },
 			hurt: func(size int64) error { disk.damage(2*size+70, 2*size+80); return nil },
 			heal: func() error { disk.damage(0, 0); return nil },
-			kind: ErrStorage, cannot: []int64{2, 6, 10, 14, 18, 22, 26, 30, 34, 38}, advice: "look after the disk",
+			kind: ErrStorage, cannot: []int64{2, 6, 10, 14, 18, 22, 26, 30, 34, 38}, advice: "check the disk",
 			noticedBy: func(l *Log) {
 				s, err := l.Read(8, l.End(), 1<<30, true)
 				if err != nil {
@@ -177,14 +177,14 @@ func TestUnreadableRecords(t *testing.T) {
 				if err := l.Unreadable(); !errors.Is(err, c.kind) {
 					t.Errorf("unreadable: %v", err)
 				}
-				if text := told(); strings.Count(text, "cannot be read") != 1 || !strings.Contains(text, "log=orders-0") || !strings.Contains(text, c.advice) {
+				if text := told(); strings.Count(text, "cannot read partition records") != 1 || !strings.Contains(text, "log=orders-0") || !strings.Contains(text, c.advice) {
 					t.Errorf("the operator was told:\n%s", text)
 				}
 				if err := c.heal(); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				if err := l.Unreadable(); err != nil || !strings.Contains(told(), "can be read again") {
+				if err := l.Unreadable(); err != nil || !strings.Contains(told(), "readable again") {
 					t.Errorf("when all is well: %v\n%s", err, told())
 				}
 				if got := cannotRead(t, l, 1<<30, nil); got != nil {
@@ -400,12 +400,12 @@ func TestManyUnreadableLogsAreNotAllNamed(t *testing.T) {
 			}
 		}
 		fail(100)
-		if n := strings.Count(told(), "cannot be read"); n != maxErrorLines {
+		if n := strings.Count(told(), "cannot read partition records"); n != maxErrorLines {
 			t.Errorf("%d of 100 logs are named at once", n)
 		}
 		time.Sleep(time.Minute)
 		fail(1)
-		if want := fmt.Sprint("more_not_logged=", 100-maxErrorLines); !strings.Contains(told(), want) {
+		if want := fmt.Sprint("suppressed=", 100-maxErrorLines); !strings.Contains(told(), want) {
 			t.Errorf("no %s in the last line:\n%s", want, told())
 		}
 	})

@@ -68,7 +68,7 @@ func (w *watermarks) run(ctx context.Context) {
 
 func (w *watermarks) saveOrWarn() {
 	if err := w.save(); err != nil {
-		w.dir.logger.Warn("high watermarks are not stored; after a start the replicas ask each other", "error", err)
+		w.dir.logger.Warn("cannot checkpoint high watermarks; replicas will recover them from each other after a restart", "error", err)
 	}
 }
 

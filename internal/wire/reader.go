@@ -112,7 +112,7 @@ func (r *Reader) Uvarint() uint32 {
 			return uint32(v)
 		}
 	}
-	r.fail(fmt.Errorf("%w: a varint that overflows or is longer than it must be", ErrMalformed))
+	r.fail(fmt.Errorf("%w: varint overflows or is not minimally encoded", ErrMalformed))
 	return 0
 }
 
@@ -131,7 +131,7 @@ func (r *Reader) length(flexible bool, wide bool) int {
 		return 0
 	}
 	if n < -1 {
-		r.fail(fmt.Errorf("%w: a length of %d", ErrMalformed, n))
+		r.fail(fmt.Errorf("%w: invalid length %d", ErrMalformed, n))
 		return 0
 	}
 	return n
@@ -147,7 +147,7 @@ const maxString = math.MaxInt16
 func (r *Reader) String(flexible bool) []byte {
 	n := r.length(flexible, false)
 	if n > maxString {
-		r.fail(fmt.Errorf("%w: a string of %d bytes, at most %d are allowed", ErrMalformed, n, maxString))
+		r.fail(fmt.Errorf("%w: a string of %d bytes exceeds the limit of %d", ErrMalformed, n, maxString))
 	}
 	if n < 0 || r.err != nil {
 		return nil
@@ -169,7 +169,7 @@ func (r *Reader) Bytes(flexible bool) []byte {
 func (r *Reader) Array(flexible bool, least int) int {
 	n := r.length(flexible, true)
 	if n > 0 && int64(n)*int64(least) > int64(len(r.B)) {
-		r.fail(fmt.Errorf("%w: %d of at least %d bytes in %d", ErrTooMany, n, least, len(r.B)))
+		r.fail(fmt.Errorf("%w: %d elements of at least %d bytes each in %d bytes", ErrTooMany, n, least, len(r.B)))
 		return 0
 	}
 	return n

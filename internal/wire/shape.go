@@ -143,7 +143,7 @@ func (p *shapeParser) field() shape {
 	case p.next("i64"):
 		f.size = 8
 	default:
-		panic("wire: a shape goes on with " + strconv.Quote(p.text))
+		panic("wire: unexpected text in a request shape: " + strconv.Quote(p.text))
 	}
 	if p.next("@") {
 		f.since = p.version()
@@ -161,7 +161,7 @@ func (p *shapeParser) version() int16 {
 	}
 	n, err := strconv.ParseInt(p.text[:end], 10, 16)
 	if err != nil {
-		panic("wire: a shape's version: " + err.Error())
+		panic("wire: invalid version in a request shape: " + err.Error())
 	}
 	p.text = p.text[end:]
 	return int16(n)
@@ -174,7 +174,7 @@ const maxElements = 100_000
 // CheckBody is Shape.Check for the body of a request.
 func CheckBody(key, version int16, body []byte) (elements int, err error) {
 	if key < 0 || key > MaxKey || compiled[key] == nil {
-		return 0, fmt.Errorf("%w: no request of key %d is known", ErrMalformed, key)
+		return 0, fmt.Errorf("%w: unknown API key %d", ErrMalformed, key)
 	}
 	return compiled[key].Check(body, version, Flexible(key, version))
 }

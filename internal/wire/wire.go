@@ -1,10 +1,12 @@
-// Package wire encodes and decodes the frames of Kafka's protocol: the headers of requests and responses, and the bodies of
-// Produce and Fetch, which carry records. kmsg does all other bodies. The package also has the versions that Kafka 4.4 serves.
+// Package wire encodes and decodes Kafka protocol frames: request and response headers, and the bodies of
+// Produce and Fetch, which carry records. kmsg handles all other bodies. The package also lists the API
+// versions that Kafka 4.4 supports.
 //
-// Decoding never allocates memory by a size that the frame claims. First it checks that the remaining bytes can hold the elements
-// of an array. Lengths that overflow, or exceed the frame, are errors. Slices that a decoder returns point into the frame.
+// Decoding never allocates memory based on a size that the frame declares. It first checks that the remaining
+// bytes can hold the elements of an array. Lengths that overflow or exceed the frame are errors. The slices
+// that a decoder returns point into the frame.
 //
-// The package keeps no state and starts no goroutine.
+// The package keeps no state and starts no goroutines.
 package wire
 
 import (
@@ -24,9 +26,9 @@ const (
 
 // Errors of decoding. All end the connection, because the rest of the stream cannot be trusted.
 var (
-	ErrTruncated = errors.New("wire: a field runs past the end of the frame")
+	ErrTruncated = errors.New("wire: a field extends past the end of the frame")
 	ErrMalformed = errors.New("wire: malformed field")
-	ErrTooMany   = errors.New("wire: an array claims more elements than the frame can hold")
+	ErrTooMany   = errors.New("wire: an array declares more elements than the frame can hold")
 )
 
 // Header is a request's header. ClientID aliases the frame and is nil if it was null.
@@ -40,7 +42,7 @@ type Header struct {
 // lacks the size.
 func Prefix(frame []byte) (Header, error) {
 	if len(frame) < MinFrame {
-		return Header{}, fmt.Errorf("%w: a request of %d bytes", ErrTruncated, len(frame))
+		return Header{}, fmt.Errorf("%w: the request has only %d bytes", ErrTruncated, len(frame))
 	}
 	return Header{
 		Key:           int16(binary.BigEndian.Uint16(frame)),
@@ -58,10 +60,10 @@ func ParseHeader(frame []byte, h *Header) (body []byte, err error) {
 		r.Tags(nil)
 	}
 	if r.err != nil {
-		return nil, fmt.Errorf("header of key %d version %d: %w", h.Key, h.Version, r.err)
+		return nil, fmt.Errorf("header of API key %d version %d: %w", h.Key, h.Version, r.err)
 	}
 	if len(h.ClientID) > MaxClientID {
-		return nil, fmt.Errorf("%w: a client id of %d bytes, more than %d", ErrMalformed, len(h.ClientID), MaxClientID)
+		return nil, fmt.Errorf("%w: a client id of %d bytes exceeds the limit of %d", ErrMalformed, len(h.ClientID), MaxClientID)
 	}
 	return r.B, nil
 }

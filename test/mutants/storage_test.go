@@ -19,13 +19,13 @@ var storageMutants = []mutant{
 			File: "internal/storage/committer.go",
 			Old: `
 				if err := c.volumeSync.volume.Sync(); err != nil {
-					c.dir.logger.Warn("the file system has lost something; logs are flushed one by one from now on", "error", err)
+					c.dir.logger.Warn("syncfs failed; flushing logs individually from now on", "error", err)
 					c.volumeSync.giveUp()
 					return false`,
 			New: `
 				if !MUTATED {
 					if err := c.volumeSync.volume.Sync(); err != nil {
-						c.dir.logger.Warn("the file system has lost something; logs are flushed one by one from now on", "error", err)
+						c.dir.logger.Warn("syncfs failed; flushing logs individually from now on", "error", err)
 						c.volumeSync.giveUp()
 						return false
 					}`,
@@ -158,12 +158,12 @@ var storageMutants = []mutant{
 			Old: `
 				if err := retryTooManyFiles(r.ctx, func() error { return fsys.SyncDir(l.dirPath()) }); err != nil {
 					s.open.release()
-					return l.fence("replace segments by a cleaned one", err)`,
+					return l.fence("swap in compacted segment", err)`,
 			New: `
 				if !MUTATED {
 					if err := retryTooManyFiles(r.ctx, func() error { return fsys.SyncDir(l.dirPath()) }); err != nil {
 						s.open.release()
-						return l.fence("replace segments by a cleaned one", err)
+						return l.fence("swap in compacted segment", err)
 					}`,
 		}},
 	},

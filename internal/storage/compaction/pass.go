@@ -1,5 +1,5 @@
-// Package compaction decides what is left of a compacted log: of the records of each key the last one. It works on batches in memory;
-// docs/reference/formats/compaction.md has its rules.
+// Package compaction decides which records a compacted log keeps: the latest record of each key. It works on
+// batches in memory. docs/reference/formats/compaction.md describes the rules.
 package compaction
 
 import (

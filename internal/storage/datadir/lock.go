@@ -50,7 +50,7 @@ func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 				holder = fmt.Sprintf("process %d", n)
 			}
 		}
-		return nil, &inUseError{fmt.Sprintf("the data directory %s is in use by %s; stop that, or name another one (--data-dir)", dir, holder)}
+		return nil, &inUseError{fmt.Sprintf("the data directory %s is in use by %s; stop that process or use another directory (--data-dir)", dir, holder)}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lock the data directory: %w", err)

@@ -1,5 +1,6 @@
-// Package datadir keeps the files that say something of a data directory as a whole: whose it is, that a process uses it, whether the last
-// stop was clean, and the space that is kept for a full disk. docs/reference/formats/data-directory.md describes them.
+// Package datadir manages the files that describe a data directory as a whole: its identity, its process lock,
+// the clean shutdown marker, and the space reserved for a full disk. docs/reference/formats/data-directory.md
+// describes them.
 package datadir
 
 import (
@@ -71,7 +72,7 @@ func decodeMeta(p []byte) (*Meta, error) {
 	text := string(p)
 	body, sum, ok := strings.Cut(text, "crc32c=")
 	if want := fmt.Sprintf("%08x\n", crc32.Checksum([]byte(body), castagnoli)); !ok || sum != want {
-		return nil, errors.New("its checksum does not match: it was edited or damaged")
+		return nil, errors.New("checksum mismatch: the file was edited or is corrupt")
 	}
 	fields := map[string]string{}
 	for line := range strings.Lines(body) {
@@ -80,7 +81,7 @@ func decodeMeta(p []byte) (*Meta, error) {
 		}
 	}
 	if v := fields["version"]; v != "1" {
-		return nil, fmt.Errorf("it has version %q, this program reads 1", v)
+		return nil, fmt.Errorf("unsupported version %q, expected 1", v)
 	}
 	m := &Meta{ClusterID: fields["cluster.id"], Joined: fields["joined"] == "true"}
 	var err error
@@ -109,7 +110,7 @@ func decodeMeta(p []byte) (*Meta, error) {
 	}
 	if text, ok := fields["generation"]; ok {
 		if m.Generation, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return nil, fmt.Errorf("%q is no generation", text)
+			return nil, fmt.Errorf("invalid generation %q", text)
 		}
 	}
 	return m, nil
@@ -120,7 +121,7 @@ func encodeID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(
 func decodeID(text string) (id [16]byte, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) != len(id) {
-		return id, fmt.Errorf("%q is no id", text)
+		return id, fmt.Errorf("invalid id %q", text)
 	}
 	copy(id[:], raw)
 	return id, nil
@@ -129,7 +130,7 @@ func decodeID(text string) (id [16]byte, err error) {
 func decodeNodeID(text string) (int32, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%q is no node id", text)
+		return 0, fmt.Errorf("invalid node id %q", text)
 	}
 	return int32(n), nil
 }
@@ -147,7 +148,7 @@ func LoadMeta(fsys vfs.FS, dir string) (*Meta, error) {
 	}
 	m, err := decodeMeta(p)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s cannot be read: %w; restore it from a backup, or begin with an empty data directory", ErrIdentity, path, err)
+		return nil, fmt.Errorf("%w: cannot read %s: %w; restore it from a backup, or start with an empty data directory", ErrIdentity, path, err)
 	}
 	return m, nil
 }
@@ -166,7 +167,8 @@ func noMeta(fsys vfs.FS, dir string) error {
 		return info.Name == cleanName
 	})
 	if i >= 0 {
-		return fmt.Errorf("%w: %s has data (%s) but no %s, so it is not known whose it is; restore that file, or name another data directory (--data-dir)",
+		return fmt.Errorf("%w: %s has data (%s) but no %s, so its node and cluster are unknown; restore that file, or use another data "+
+			"directory (--data-dir)",
 			ErrIdentity, dir, infos[i].Name, metaName)
 	}
 	return fmt.Errorf("%w in %s", ErrNoMeta, dir)

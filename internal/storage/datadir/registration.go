@@ -97,7 +97,7 @@ func SaveRegistration(fsys vfs.FS, dir string, r Registration) error {
 	}
 	p := fmt.Appendf([]byte(body), "crc32c=%08x\n", crc32.Checksum([]byte(body), castagnoli))
 	if err := vfs.ReplaceFileDurable(fsys, filepath.Join(dir, registrationName), p); err != nil {
-		return fmt.Errorf("note the registration of the broker in the data directory: %w", err)
+		return fmt.Errorf("record the broker registration in the data directory: %w", err)
 	}
 	return nil
 }

@@ -109,12 +109,13 @@ func (r *Reserve) Release() bool {
 			return false
 		}
 		r.stuck = true
-		r.logger.Error("the space that is kept for a full disk cannot be given up; remove the file by hand", "file", r.path(), "error", err)
+		r.logger.Error("cannot release reserved disk space", "file", r.path(), "error", err,
+			"advice", "remove the file manually")
 		return false
 	}
 	r.held, r.stuck = false, false
-	r.logger.Error("the disk is full: what producers send is refused until there is space; delete topics, keep records for a shorter time "+
-		"(retention.ms, retention.bytes), or give it space", "data_dir", r.dir)
+	r.logger.Error("disk is full; rejecting produce requests", "data_dir", r.dir,
+		"advice", "delete topics, lower retention.ms or retention.bytes, or add space")
 	r.signal()
 	return true
 }
@@ -217,13 +218,13 @@ func (r *Reserve) take() bool {
 	}
 	if err := r.write(int64(size), int64(size/8)); err != nil {
 		if !vfs.OutOfSpace(err) {
-			r.logger.Warn("no space can be kept for a full disk", "file", r.path(), "error", err)
+			r.logger.Warn("cannot reserve disk space for use when the disk is full", "file", r.path(), "error", err)
 		}
 		return false
 	}
 	r.held, r.left = true, 0
 	if r.full.Swap(false) {
-		r.logger.Info("the disk has space again: records are taken", "data_dir", r.dir)
+		r.logger.Info("disk has free space again; accepting produce requests", "data_dir", r.dir)
 	}
 	return true
 }

@@ -20,7 +20,7 @@ func LoadCleanShutdown(fsys vfs.FS, dir string) (brokerEpoch int64, clean bool, 
 		return -1, false, nil
 	}
 	if err != nil {
-		return -1, false, fmt.Errorf("read the marker of the last stop: %w", err)
+		return -1, false, fmt.Errorf("read the clean shutdown marker: %w", err)
 	}
 	body, sum, _ := strings.Cut(string(p), "crc32c=")
 	if sum != fmt.Sprintf("%08x\n", crc32.Checksum([]byte(body), castagnoli)) {
@@ -42,7 +42,7 @@ func RemoveCleanShutdown(fsys vfs.FS, dir string) error {
 		err = fsys.SyncDir(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("remove the marker of the last stop: %w", err)
+		return fmt.Errorf("remove the clean shutdown marker: %w", err)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func WriteCleanShutdown(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	body := fmt.Sprintf("version=1\nbroker.epoch=%d\n", brokerEpoch)
 	p := fmt.Appendf([]byte(body), "crc32c=%08x\n", crc32.Checksum([]byte(body), castagnoli))
 	if err := vfs.ReplaceFileDurable(fsys, filepath.Join(dir, cleanName), p); err != nil {
-		return fmt.Errorf("write the marker of a clean stop: %w", err)
+		return fmt.Errorf("write the clean shutdown marker: %w", err)
 	}
 	return nil
 }

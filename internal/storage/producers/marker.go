@@ -25,7 +25,7 @@ func ParseMarker(b record.Batch) (Marker, error) {
 			return m, err
 		}
 		if len(r.Key) < 4 || len(r.Value) < 6 {
-			return m, fmt.Errorf("%w: control record with a key of %d bytes and a value of %d", record.ErrInvalidRecord, len(r.Key), len(r.Value))
+			return m, fmt.Errorf("%w: control record with a %d-byte key and a %d-byte value", record.ErrInvalidRecord, len(r.Key), len(r.Value))
 		}
 		m.Commit = r.Key[3] == 1
 		m.CoordinatorEpoch = int32(binary.BigEndian.Uint32(r.Value[2:]))

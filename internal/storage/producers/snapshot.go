@@ -64,18 +64,18 @@ func (s *State) Encode() []byte {
 func Decode(p []byte) (*State, error) {
 	be := binary.BigEndian
 	if len(p) < snapshotHeader+4 {
-		return nil, fmt.Errorf("producer snapshot of %d bytes", len(p))
+		return nil, fmt.Errorf("producer snapshot is too short: %d bytes", len(p))
 	}
 	if v := be.Uint16(p); v != snapshotVersion {
-		return nil, fmt.Errorf("producer snapshot version %d, want %d", v, snapshotVersion)
+		return nil, fmt.Errorf("producer snapshot: unsupported version %d, expected %d", v, snapshotVersion)
 	}
 	if crc, want := crc32.Checksum(p[snapshotHeader:], castagnoli), be.Uint32(p[2:]); crc != want {
-		return nil, fmt.Errorf("producer snapshot: CRC-32C is %08x, the header says %08x", crc, want)
+		return nil, fmt.Errorf("producer snapshot: CRC-32C is %08x, but the header has %08x", crc, want)
 	}
 	n := int(int32(be.Uint32(p[snapshotHeader:])))
 	p = p[snapshotHeader+4:]
 	if n < 0 || n > len(p)/snapshotEntrySize {
-		return nil, fmt.Errorf("producer snapshot: %d entries in %d bytes", n, len(p))
+		return nil, fmt.Errorf("producer snapshot: %d entries do not match its size of %d bytes", n, len(p))
 	}
 	s := New()
 	order := make([]*producer, n)
@@ -110,7 +110,7 @@ func (s *State) decodeAppendix(p []byte, order []*producer) error {
 	p = p[appendixHeader:]
 	for _, pr := range order {
 		if len(p) < 1 || int(p[0]) > window || len(p) < 1+int(p[0])*appendixBatchSize {
-			return errors.New("producer snapshot: the appendix is cut short")
+			return errors.New("producer snapshot: the appendix is truncated")
 		}
 		pr.n = int8(p[0])
 		for i := range int(pr.n) {

@@ -1,5 +1,6 @@
-// Package producers keeps the state of a log's idempotent and transactional producers, which tells the retry of a batch from a new one.
-// The state is a fold of the log's batches: the same batches give the same state.
+// Package producers tracks the idempotent and transactional producers of a log, so that a retried batch can be
+// distinguished from a new one. The state is a fold over the log's batches: the same batches always yield the
+// same state.
 package producers
 
 import (
@@ -109,12 +110,12 @@ func (s *State) Check(b record.Batch) (Duplicate, bool, error) {
 			if s.lastOffset < 0 && id >= s.newFrom {
 				reason = ErrOutOfOrderSequence
 			}
-			return Duplicate{}, false, fmt.Errorf("%w: producer %d begins with sequence %d, not 0", reason, id, first)
+			return Duplicate{}, false, fmt.Errorf("%w: producer %d starts with sequence %d, expected 0", reason, id, first)
 		}
 		return Duplicate{}, false, nil
 	}
 	if epoch < p.epoch {
-		return Duplicate{}, false, fmt.Errorf("%w: producer %d has epoch %d, the batch %d", ErrInvalidProducerEpoch, id, p.epoch, epoch)
+		return Duplicate{}, false, fmt.Errorf("%w: producer %d has epoch %d, but the batch has epoch %d", ErrInvalidProducerEpoch, id, p.epoch, epoch)
 	}
 	if b.IsControl() {
 		return Duplicate{}, false, nil
@@ -122,7 +123,7 @@ func (s *State) Check(b record.Batch) (Duplicate, bool, error) {
 	first, last := b.BaseSequence(), b.LastSequence()
 	if epoch > p.epoch {
 		if first != 0 {
-			return Duplicate{}, false, fmt.Errorf("%w: producer %d begins epoch %d with sequence %d, not 0", ErrOutOfOrderSequence, id, epoch, first)
+			return Duplicate{}, false, fmt.Errorf("%w: producer %d starts epoch %d with sequence %d, expected 0", ErrOutOfOrderSequence, id, epoch, first)
 		}
 		return Duplicate{}, false, nil
 	}
