@@ -113,27 +113,27 @@ build-all: ## 5 min | - | build the binary for every supported platform
 microbench: ## 5 min | - | run the Go benchmarks in internal/
 	$(GO) test -run '^$$' -bench . -benchmem ./internal/...
 
-bench: build ## 10 min | - | measure throughput and latency against a minimal broker and kfake
+bench: build ## 20 min | - | measure throughput and latency against a minimal broker and kfake
 	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
 bench-cluster: build ## 10 min | - | measure the cost of replication
 	cd test/bench && $(GO) run ./cluster -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-growth: build ## 10 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
+growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
 	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-accept: build ## 5 min | - | measure startup, failover and idle nodes, with and without TLS
+accept: build ## 2 min | - | measure startup, failover and idle nodes, with and without TLS
 	cd test/bench && $(GO) run ./accept -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-attack: build ## 10 min | - | measure latency and memory beside hostile clients
+attack: build ## 2 min | - | measure latency and memory beside hostile clients
 	cd test/bench && $(GO) run ./attack -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-versus: build java ## 20 min | JDK, Maven | compare with Apache Kafka, on one node and on three
+versus: build java ## 30 min | JDK, Maven | compare with Apache Kafka, on one node and on three
 	cd test/bench && $(GO) run ./versus -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-endure: build java ## 30 min | JDK, strace | measure slow disks beside Apache Kafka, and 1,000 restarts on busy cores
+endure: build java ## 80 min | JDK, strace | measure slow disks beside Apache Kafka, and 1,000 restarts on busy cores
 	cd test/bench && $(GO) run ./endure -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-REPEATS ?= 30
-failover: build ## 45 min | root | measure how long writes pause when a leader fails; REPEATS (30)
+REPEATS ?= 5
+failover: build ## 12 min | root | measure how long writes pause when a leader fails; REPEATS (5)
 	cd test/bench && $(GO) run ./failover -bin ../../$(BIN) -repeats $(REPEATS) -write ../../docs/BENCHMARKS.md

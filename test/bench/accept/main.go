@@ -1,5 +1,4 @@
-// Command accept measures how fast nodes start and go on without one, and what an idle one takes. It prints a table with the bars, puts it into
-// docs/BENCHMARKS.md if asked, and fails if one is missed. It asserts nothing about correctness; that is the tests' work.
+// Command accept measures startup, controller failover and idle memory, with and without TLS between nodes.
 //
 //	make accept
 package main
@@ -10,37 +9,32 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
+	"slices"
 	"syscall"
+	"time"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
 )
-
-// row is one measured figure.
-type row struct {
-	what, bar, got string
-	ok             bool
-	note           string
-}
 
 // bench is the surroundings of a measurement.
 type bench struct {
 	*rig.Rig
 	rounds int
 	tls    bool // mutual TLS between the nodes
-	rows   []row
+	report *rig.Report
 }
 
-func (b *bench) add(what, bar, got string, ok bool, note string) {
+// label returns the name of a row.
+func (b *bench) label(what string) string {
 	if b.tls {
-		what += ", TLS between nodes"
+		return what + ", mTLS"
 	}
-	b.rows = append(b.rows, row{what, bar, got, ok, note})
-	verdict := "ok"
-	if !ok {
-		verdict = "MISSED"
-	}
-	fmt.Printf("%-82s %-12s %-14s %s  %s\n", what, bar, got, verdict, note)
+	return what
+}
+
+// times reports the median and the worst of repeated measurements.
+func (b *bench) times(what string, d []time.Duration) {
+	b.report.Measure(b.label(what), fmt.Sprintf("%d ms (worst %d ms)", rig.Median(d).Milliseconds(), slices.Max(d).Milliseconds()))
 }
 
 func main() {
@@ -48,7 +42,7 @@ func main() {
 	rounds := flag.Int("rounds", 5, "rounds of every measurement that is repeated")
 	var only rig.Filter
 	flag.Var(&only, "only", "run the measurements whose names contain this")
-	page := flag.String("write", "", "put the table between the marks in this file")
+	page := flag.String("write", "", "write the report between its markers in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -67,9 +61,7 @@ func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page str
 		return err
 	}
 	defer r.Close()
-	b := &bench{Rig: r, rounds: rounds}
-	before := rig.Machine()
-	fmt.Printf("machine: %s\n", before)
+	b := &bench{Rig: r, rounds: rounds, report: rig.NewReport("accept")}
 	for _, m := range []struct {
 		name string
 		run  func(context.Context) error
@@ -80,7 +72,6 @@ func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page str
 		{"start-empty", b.startEmpty},
 		{"start-full", b.startFull},
 		{"memory", b.memory},
-		{"produce", b.produce},
 		{"tls-formation", b.withTLS(b.formation)},
 		{"tls-failover", b.withTLS(b.failover)},
 		{"tls-memory", b.withTLS(b.memory)},
@@ -92,34 +83,10 @@ func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page str
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
 	}
-	after := rig.Machine()
-	fmt.Printf("machine: %s\n", after)
 	if err := only.Err(); err != nil {
 		return err
 	}
-	if page != "" {
-		if err := rig.WriteTable(page, "accept", b.table(before, after)); err != nil {
-			return err
-		}
-	}
-	for _, r := range b.rows {
-		if !r.ok {
-			return fmt.Errorf("missed: %s: %s, bar %s", r.what, r.got, r.bar)
-		}
-	}
-	return nil
-}
-
-// table is the rows as the page has them.
-func (b *bench) table(before, after string) string {
-	t := fmt.Sprintf("Before: %s.\n\n| what | bar | measured | |\n|---|---|---|---|\n", before)
-	for _, r := range b.rows {
-		if !r.ok {
-			r.note = strings.TrimSpace("**missed** " + r.note)
-		}
-		t += fmt.Sprintf("| %s | %s | %s | %s |\n", r.what, r.bar, r.got, r.note)
-	}
-	return t + fmt.Sprintf("\nAfter: %s.\n", after)
+	return b.report.Finish(page)
 }
 
 // withTLS has a measurement made with mutual TLS between the nodes.

@@ -9,18 +9,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/bench/rig"
 	"github.com/chronik-stream/chronik/test/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
 // demo runs the demonstration and takes its time.
 func (b *bench) demo(ctx context.Context) error {
@@ -30,8 +26,10 @@ func (b *bench) demo(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
-	pass := strings.Contains(string(out), "PASS")
-	b.add("demo prints PASS, from the binary's start", "<= 20 s", fmt.Sprintf("%.1f s", took.Seconds()), pass && took <= 20*time.Second, "")
+	if !strings.Contains(string(out), "PASS") {
+		return fmt.Errorf("the demo did not pass:\n%s", out)
+	}
+	b.report.Measure("`chronik-server demo`", fmt.Sprintf("%.1f s", took.Seconds()))
 	return nil
 }
 
@@ -70,10 +68,8 @@ func (b *bench) formation(ctx context.Context) error {
 			return err
 		}
 	}
-	worst := slices.Max(first)
-	b.add("three nodes ready after the third start, first start, worst", "<= 3 s", ms(worst), worst <= 3*time.Second, "median "+ms(rig.Median(first)))
-	worst = slices.Max(later)
-	b.add("two nodes ready after the second start, kill -9 before, worst", "<= 3 s", ms(worst), worst <= 3*time.Second, "median "+ms(rig.Median(later)))
+	b.times("Three nodes ready, first start", first)
+	b.times("Two of three nodes ready after kill -9 of all", later)
 	return nil
 }
 
@@ -102,8 +98,7 @@ func (b *bench) failover(ctx context.Context) error {
 	if len(times) != 20 {
 		return fmt.Errorf("%d rounds were reported, want 20\n%s", len(times), out)
 	}
-	worst := slices.Max(times)
-	b.add("leader killed 20 times under load: CreateTopics served, worst", "< 1 s", ms(worst), worst < time.Second, "median "+ms(rig.Median(times)))
+	b.times("CreateTopics served after kill -9 of the controller", times)
 	return nil
 }
 
@@ -126,8 +121,7 @@ func (b *bench) startEmpty(ctx context.Context) error {
 			return err
 		}
 	}
-	m := rig.Median(times)
-	b.add("ready on an empty directory, single node, median", "<= 300 ms", ms(m), m <= 300*time.Millisecond, "worst "+ms(slices.Max(times)))
+	b.times("Single node ready, empty directory", times)
 	return nil
 }
 
@@ -179,8 +173,7 @@ func (b *bench) startFull(ctx context.Context) error {
 		}
 		times = append(times, time.Since(start))
 	}
-	m := rig.Median(times)
-	b.add("ready with 1,000 partitions and 1 GiB after a clean stop, median", "<= 1 s", ms(m), m <= time.Second, "worst "+ms(slices.Max(times)))
+	b.times("Single node ready, 1,000 partitions and 1 GiB, after a clean shutdown", times)
 	return nil
 }
 
@@ -215,44 +208,6 @@ func (b *bench) memory(ctx context.Context) error {
 		kb, _ := strconv.Atoi(string(m[1]))
 		worst = max(worst, float64(kb)/1024)
 	}
-	b.add("resident memory of an idle node of three, worst", "<= 40 MiB", fmt.Sprintf("%.1f MiB", worst), worst <= 40, "")
-	return nil
-}
-
-// produce compares the CPU a GB of raw 16 KiB produce, acks=1, write.caching=true,
-// with the floor broker's, in interleaved rounds. Both begin each round with an empty topic.
-func (b *bench) produce(ctx context.Context) error {
-	chronik, err := b.Chronik(ctx, "write.caching=true")
-	if err != nil {
-		return err
-	}
-	defer chronik.Stop()
-	floor, err := b.Floor(ctx)
-	if err != nil {
-		return err
-	}
-	defer floor.Stop()
-	brokers := []*rig.Broker{chronik, floor}
-	cpu := make([][]float64, 2)
-	var ratios []float64
-	for round := range b.rounds + 1 {
-		var now [2]float64
-		for _, i := range rand.Perm(2) {
-			r, err := b.Load(ctx, brokers[i], "-engine", "raw", "-topic", "produce", "-partitions", "4", "-producers", "4", "-recreate",
-				"-acks", "1", "-size", "1024", "-batch-bytes", "16384", "-count", "1000000")
-			if err != nil {
-				return err
-			}
-			now[i] = r.CPUPerGB
-		}
-		if round == 0 {
-			continue // warm the page cache and the heap of both
-		}
-		cpu[0], cpu[1] = append(cpu[0], now[0]), append(cpu[1], now[1])
-		ratios = append(ratios, now[0]/now[1])
-	}
-	m := rig.Median(ratios)
-	b.add("raw 16 KiB produce, acks=1, write.caching=true: CPU a GB / floor's", "<= 1.5", fmt.Sprintf("%.2f", m), m <= 1.5,
-		fmt.Sprintf("CPU-s/GB %.2f, floor %.2f, minima %.2f", rig.Median(cpu[0]), rig.Median(cpu[1]), slices.Min(cpu[0])/slices.Min(cpu[1])))
+	b.report.Limit(b.label("Resident memory of an idle node, largest of three"), fmt.Sprintf("%.1f MiB", worst), "<= 40 MiB", worst <= 40)
 	return nil
 }

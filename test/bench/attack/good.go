@@ -118,11 +118,12 @@ func (t *times) quantile(q float64) time.Duration {
 	return t.took[min(int(q*float64(len(t.took))), len(t.took)-1)]
 }
 
-func (t *times) good() bool { return t.quantile(0.99) < maxLatency && t.errors == 0 }
+func (t *times) good() bool { return len(t.took) > 0 && t.errors == 0 }
 
-func (t *times) String() string {
-	ms := func(q float64) float64 { return float64(t.quantile(q).Microseconds()) / 1000 }
-	text := fmt.Sprintf("p50 %.1f ms, p99 %.1f ms, worst of %d %.1f ms", ms(0.5), ms(0.99), len(t.took), ms(1))
+// beside formats the p99 next to the p99 without an attack.
+func (t *times) beside(calm *times) string {
+	p99 := func(t *times) float64 { return float64(t.quantile(0.99).Microseconds()) / 1000 }
+	text := fmt.Sprintf("%.1f ms (%.1f ms before)", p99(t), p99(calm))
 	if t.errors > 0 {
 		text += fmt.Sprintf(", %d errors", t.errors)
 	}

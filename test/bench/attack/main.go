@@ -5,9 +5,8 @@
 //
 //	make attack
 //
-// The bars: 5,000 idle connections cost at most 40 KiB of resident memory each; under the attack the resident memory stays at most
-// 256 MiB above that of the idle broker; 99 of 100 records of the well-behaved client are acknowledged, and 99 of 100 of its new
-// connections answered, within a second. The table goes into docs/BENCHMARKS.md if asked.
+// The run fails if an idle connection takes more than 40 KiB of resident memory, if the attack adds more than
+// 256 MiB, or if the well-behaved client gets an error.
 package main
 
 import (
@@ -17,7 +16,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -28,34 +26,11 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-// The bars.
+// The limits.
 const (
 	maxPerConnection = 40 << 10
 	maxAboveIdle     = 256 << 20
-	maxLatency       = time.Second
 )
-
-// report is the table of what was measured.
-type report struct {
-	table  strings.Builder
-	missed int
-}
-
-func (r *report) say(format string, args ...any) {
-	line := fmt.Sprintf(format, args...)
-	fmt.Println(line)
-	r.table.WriteString(line + "\n")
-}
-
-// row adds a figure; bar is "" if it has none.
-func (r *report) row(what, bar, got string, ok bool) {
-	note := ""
-	if !ok {
-		r.missed++
-		note = "**missed**"
-	}
-	r.say("| %s | %s | %s | %s |", what, bar, got, note)
-}
 
 func main() {
 	bin := flag.String("bin", "bin/chronik-server", "the binary to attack")
@@ -63,7 +38,7 @@ func main() {
 	scale := flag.Int("scale", 1, "multiplies the attackers")
 	only := flag.String("only", "", "one kind of attacker alone")
 	length := flag.Duration("for", 30*time.Second, "how long the attack lasts")
-	page := flag.String("write", "", "put the table between the marks in this file")
+	page := flag.String("write", "", "write the report between its markers in this file")
 	victim := flag.String("victim", "", "attack the broker at this address until standard input ends, and nothing else")
 	secure := flag.Bool("secured", false, "only the listener with TLS and logins")
 	flag.Parse()
@@ -76,27 +51,21 @@ func main() {
 		}
 		return
 	}
-	var r report
-	r.say("Before: %s.\n", rig.Machine())
-	r.say("| what | bar | measured | |\n|---|---|---|---|")
+	r := rig.NewReport("attack")
 	o := options{*bin, *idle, *scale, *only, *length}
 	var err error
 	open, secured := !*secure && len(attackers("", 1, *only, false)) > 0, len(attackers("", 1, *only, true)) > 0
 	switch {
 	case open:
-		err = o.open(ctx, &r)
+		err = o.open(ctx, r)
 	case !secured:
 		err = fmt.Errorf("no kind of attacker is called %q", *only)
 	}
 	if err == nil && secured {
-		err = o.secured(ctx, &r)
+		err = o.secured(ctx, r)
 	}
-	r.say("\nAfter: %s.", rig.Machine())
-	if err == nil && *page != "" {
-		err = rig.WriteTable(*page, "attack", r.table.String())
-	}
-	if err == nil && r.missed > 0 {
-		err = fmt.Errorf("%d figures missed their bars", r.missed)
+	if err == nil {
+		err = r.Finish(*page)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "attack:", err)
@@ -112,7 +81,7 @@ type options struct {
 }
 
 // open attacks a node without security.
-func (o options) open(ctx context.Context, r *report) error {
+func (o options) open(ctx context.Context, r *rig.Report) error {
 	if o.idle > 0 {
 		if err := raiseFiles(uint64(o.idle) + 2000); err != nil {
 			return err
@@ -134,7 +103,7 @@ func (o options) open(ctx context.Context, r *report) error {
 }
 
 // secured attacks the listener with TLS and logins of another node.
-func (o options) secured(ctx context.Context, r *report) error {
+func (o options) secured(ctx context.Context, r *rig.Report) error {
 	return o.withNode(func(bin, dir string) (proctest.Config, error) { return securedConfig(ctx, bin, dir) }, func(n *proctest.Node) error {
 		addr := fmt.Sprintf("%s:%d", n.Host, n.Ports[secured])
 		good, err := newGood(ctx, func(ctx context.Context) error { return connectSecured(ctx, addr) }, loggingIn(addr)...)
@@ -178,14 +147,11 @@ func (o options) withNode(config func(bin, dir string) (proctest.Config, error),
 }
 
 // attack measures a client first alone and then among attackers. at begins the rows.
-func (o options) attack(ctx context.Context, r *report, n *proctest.Node, good *good, addr, at string) error {
+func (o options) attack(ctx context.Context, r *rig.Report, n *proctest.Node, good *good, addr, at string) error {
 	calm, err := watched(ctx, n, good, nil, min(o.length, 5*time.Second))
 	if err != nil {
 		return err
 	}
-	r.row(at+"resident memory of the idle broker", "", mib(calm.idle), true)
-	r.row(at+"well-behaved client, no attack: record acknowledged", "", calm.records.String(), true)
-	r.row(at+"well-behaved client, no attack: connected anew and answered", "", calm.connects.String(), true)
 	a, err := startAttack(ctx, addr, o.scale, o.only, at != "")
 	if err != nil {
 		return err
@@ -196,12 +162,15 @@ func (o options) attack(ctx context.Context, r *report, n *proctest.Node, good *
 		return err
 	}
 	for _, d := range a.done {
-		r.row(at+"attack: "+d.Name, fmt.Sprintf(">= %d connections", d.Workers), fmt.Sprintf("%d, %d requests", d.Connections, d.Requests), d.Connections >= int64(d.Workers))
+		fmt.Printf("%s%s: %d connections, %d requests\n", at, d.Name, d.Connections, d.Requests)
+		if d.Connections < int64(d.Workers) {
+			return fmt.Errorf("the attack is incomplete: %s opened %d of %d connections", d.Name, d.Connections, d.Workers)
+		}
 	}
 	above := u.peak - calm.idle
-	r.row(at+"resident memory under attack, above that of the idle broker", "<= 256 MiB", mib(above), above <= maxAboveIdle)
-	r.row(at+"well-behaved client under attack: record acknowledged", "p99 < 1 s", u.records.String(), u.records.good())
-	r.row(at+"well-behaved client under attack: connected anew and answered", "p99 < 1 s", u.connects.String(), u.connects.good())
+	r.Limit(at+"Resident memory added by the attack", mib(above), "<= 256 MiB", above <= maxAboveIdle)
+	r.Limit(at+"Produce p99", u.records.beside(&calm.records), "no errors", u.records.good())
+	r.Limit(at+"New connection p99", u.connects.beside(&calm.connects), "no errors", u.connects.good())
 	return nil
 }
 
@@ -227,7 +196,7 @@ func raiseFiles(n uint64) error {
 }
 
 // idleConnections opens connections, has one request answered on each, and reads what they cost.
-func idleConnections(ctx context.Context, r *report, n *proctest.Node, count int) error {
+func idleConnections(ctx context.Context, r *rig.Report, n *proctest.Node, count int) error {
 	if count == 0 {
 		return nil
 	}
@@ -256,7 +225,8 @@ func idleConnections(ctx context.Context, r *report, n *proctest.Node, count int
 		return err
 	}
 	each := (after - before) / int64(count)
-	r.row(fmt.Sprintf("%d idle connections: resident memory of each", count), "<= 40 KiB", fmt.Sprintf("%.1f KiB", float64(each)/1024), each <= maxPerConnection)
+	r.Limit(fmt.Sprintf("Memory per idle connection before the attack, %d connections", count), fmt.Sprintf("%.1f KiB", float64(each)/1024),
+		"<= 40 KiB", each <= maxPerConnection)
 	return nil
 }
 

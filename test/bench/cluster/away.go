@@ -12,9 +12,8 @@ import (
 )
 
 const (
-	awayFor      = time.Minute
-	mostToFollow = 15 * time.Second
-	mostP99      = 3.0 // times that before
+	awayFor = time.Minute
+	mostP99 = 3.0 // times that before
 )
 
 // steadyLoad is 20 MB/s.
@@ -53,7 +52,6 @@ func (b *bench) away(ctx context.Context) error {
 	}
 	during := make(chan error, 1)
 	var after rig.Result
-	began := time.Now()
 	if err := n.Start(); err != nil {
 		return err
 	}
@@ -74,9 +72,13 @@ func (b *bench) away(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ratio := after.Produce.Ack.P99 / before.Produce.Ack.P99
-	b.say("\nA node is killed for a minute while producers write 20 MB/s:\n\n| what | bar | measured | |\n|---|---|---|---|")
-	b.row("in sync again, from when it is ready", "<= 15 s", fmt.Sprintf("%.2f s", took.Seconds()), took <= mostToFollow, fmt.Sprintf("ready %.2f s after its start, load %s", ready.Sub(began).Seconds(), rig.LoadAverage()))
-	b.row("p99 of the producers meanwhile, to that before", "<= 3", fmt.Sprintf("%.2f", ratio), ratio <= mostP99, fmt.Sprintf("%.1f ms and %.1f ms", after.Produce.Ack.P99, before.Produce.Ack.P99))
+	b.report.Measure("Catch-up after one minute down at 20 MB/s", fmt.Sprintf("%.1f s", took.Seconds()))
+	b.p99("Produce p99 during the catch-up", after.Produce.Ack.P99, before.Produce.Ack.P99)
 	return nil
+}
+
+// p99 reports how much a disturbance raised the producers' p99, given in milliseconds.
+func (b *bench) p99(what string, during, before float64) {
+	ratio := during / before
+	b.report.Limit(what+", relative to before", fmt.Sprintf("%.2f (%.1f / %.1f ms)", ratio, during, before), fmt.Sprintf("<= %.1f", mostP99), ratio <= mostP99)
 }

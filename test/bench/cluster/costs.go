@@ -28,24 +28,24 @@ type comparison struct {
 
 var comparisons = []comparison{
 	{
-		"produce-16k", "16 KiB batches, write.caching", true, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 16384 -count 250000", 4,
-		"CPU-s a GB, all nodes", "%.2f", cpuPerGB, 3.5,
+		"produce-16k", "Produce 16 KiB batches, cached", true, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 16384 -count 250000", 4,
+		"CPU-s/GB", "%.2f", cpuPerGB, 3.5,
 	},
 	{
-		"produce-1m", "1 MiB batches, write.caching", true, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 1000000 -count 400000", 4,
-		"CPU-s a GB, all nodes", "%.2f", cpuPerGB, 5,
+		"produce-1m", "Produce 1 MiB batches, cached", true, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 1000000 -count 400000", 4,
+		"CPU-s/GB", "%.2f", cpuPerGB, 5,
 	},
 	{
-		"durable-16k", "16 KiB batches, flushed", false, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 16384 -count 200000", 3,
-		"CPU-s a GB, all nodes", "%.2f", cpuPerGB, 4,
+		"durable-16k", "Produce 16 KiB batches, flushed", false, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 16384 -count 200000", 3,
+		"CPU-s/GB", "%.2f", cpuPerGB, 4,
 	},
 	{
-		"record-cached", "one record of 100 B at a time, write.caching, franz-go", true, "-size 100 -sync -count 5000", 1,
-		"round trip p50, us", "%.0f", ackP50, 4,
+		"record-cached", "Produce 100 B synchronously, cached", true, "-size 100 -sync -count 5000", 1,
+		"p50 µs", "%.0f", ackP50, 4,
 	},
 	{
-		"record-durable", "one record of 100 B at a time, flushed, franz-go", false, "-size 100 -sync -count 3000", 1,
-		"round trip p50, us", "%.0f", ackP50, 3,
+		"record-durable", "Produce 100 B synchronously, flushed", false, "-size 100 -sync -count 3000", 1,
+		"p50 µs", "%.0f", ackP50, 3,
 	},
 }
 
@@ -64,9 +64,6 @@ func (b *bench) costs(ctx context.Context) error {
 		defer cl.Stop()
 		clusters[nodes] = cl
 	}
-	b.say("acks=all, min.insync.replicas=2; 64 producers over 8 partitions, but where one record is sent at a time:\n")
-	b.say("| load | figure | bar | ratio, median of %d | three nodes | one node | load of the machine | |", b.rounds)
-	b.say("|---|---|---|---|---|---|---|---|")
 	for _, c := range wanted {
 		if err := b.compare(ctx, &c, clusters); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
@@ -99,16 +96,8 @@ func (b *bench) compare(ctx context.Context, c *comparison, clusters map[int]*ri
 		}
 		ratios = append(ratios, got[3]/got[1])
 	}
-	ratio, verdict := rig.Median(ratios), ""
-	if ratio > c.limit {
-		b.missed++
-		verdict = "**missed**"
-	}
-	b.say("| %s | %s | <= %.1f | %.2f | %s | %s | %s | %s |", c.what, c.figure, c.limit, ratio, spread(c.format, values[3]), spread(c.format, values[1]), rig.LoadAverage(), verdict)
+	ratio := rig.Median(ratios)
+	result := fmt.Sprintf("%.2f ("+c.format+" / "+c.format+" %s)", ratio, rig.Median(values[3]), rig.Median(values[1]), c.figure)
+	b.report.Limit(c.what+": three nodes relative to one", result, fmt.Sprintf("<= %.1f", c.limit), ratio <= c.limit)
 	return nil
-}
-
-// spread is the median and the least.
-func spread(format string, v []float64) string {
-	return fmt.Sprintf(format+" ("+format+")", rig.Median(v), slices.Min(v))
 }

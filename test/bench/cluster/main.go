@@ -1,5 +1,5 @@
 // Command cluster measures what replication costs: three nodes with three replicas of each partition beside a single node with one, under the same
-// load in interleaved rounds. It prints a table with the bars, puts it into docs/BENCHMARKS.md if asked, and fails if one is missed.
+// load in interleaved rounds. It also measures idle partitions, catching up and reassignment.
 //
 //	make bench-cluster
 package main
@@ -22,8 +22,7 @@ type bench struct {
 	rounds  int
 	only    rig.Filter
 	options []string
-	table   strings.Builder
-	missed  int
+	report  *rig.Report
 }
 
 func main() {
@@ -32,7 +31,7 @@ func main() {
 	flag.IntVar(&b.rounds, "rounds", 5, "rounds of every comparison")
 	flag.Var(&b.only, "only", "run the measurements whose names contain this")
 	options := flag.String("o", "", "further options of every node, as of -o, with commas")
-	page := flag.String("write", "", "put the table between the marks in this file")
+	page := flag.String("write", "", "write the report between its markers in this file")
 	flag.Parse()
 	b.options = strings.FieldsFunc(*options, func(r rune) bool { return r == ',' })
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -51,7 +50,7 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 		return err
 	}
 	defer b.Close()
-	b.say("Before: %s.\n", rig.Machine())
+	b.report = rig.NewReport("bench-cluster")
 	for _, m := range []struct {
 		name string
 		run  func(context.Context) error
@@ -68,34 +67,10 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
 	}
-	b.say("\nAfter: %s.", rig.Machine())
 	if err := b.only.Err(); err != nil {
 		return err
 	}
-	if page != "" {
-		if err := rig.WriteTable(page, "bench-cluster", b.table.String()); err != nil {
-			return err
-		}
-	}
-	if b.missed > 0 {
-		return fmt.Errorf("%d figures missed their bars", b.missed)
-	}
-	return nil
-}
-
-func (b *bench) say(format string, args ...any) {
-	line := fmt.Sprintf(format, args...)
-	fmt.Println(line)
-	b.table.WriteString(line + "\n")
-}
-
-// row adds a figure to a table of four columns.
-func (b *bench) row(what, bar, got string, ok bool, note string) {
-	if !ok {
-		b.missed++
-		note = strings.TrimSpace("**missed** " + note)
-	}
-	b.say("| %s | %s | %s | %s |", what, bar, got, note)
+	return b.report.Finish(page)
 }
 
 // start starts a cluster with the options of the command line.

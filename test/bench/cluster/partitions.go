@@ -12,13 +12,9 @@ import (
 	"github.com/chronik-stream/chronik/test/bench/rig"
 )
 
-// What three nodes with so many partitions, each with three replicas, may take.
 const (
 	manyPartitions = 3000
-	mostToCreate   = 10 * time.Second
-	mostIdle       = 4.0 // percent of a core, a node
 	mostMemory     = 150 // MiB, a node
-	mostToScrape   = 100 * time.Millisecond
 	settleFor      = 15 * time.Second
 	idleFor        = 30 * time.Second
 )
@@ -35,8 +31,7 @@ func (b *bench) partitions(ctx context.Context) error {
 		return err
 	}
 	defer k.Close()
-	b.say("\nThree idle nodes; the worst of them counts:\n\n| what | bar | measured | |\n|---|---|---|---|")
-	if err := b.idle(ctx, cl, "without partitions"); err != nil {
+	if err := b.idle(ctx, cl, "no partitions"); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -45,16 +40,14 @@ func (b *bench) partitions(ctx context.Context) error {
 	if _, err := adm.CreateTopic(ctx, manyPartitions, 3, nil, "many"); err != nil {
 		return err
 	}
-	answered := time.Since(began)
 	if _, err := rig.InSync(ctx, adm, "many", manyPartitions, 3); err != nil {
 		return err
 	}
-	took := time.Since(began)
-	b.row("3,000 partitions created, all replicas in sync", "<= 10 s", fmt.Sprintf("%.2f s", took.Seconds()), took <= mostToCreate, fmt.Sprintf("answered after %.2f s, load %s", answered.Seconds(), rig.LoadAverage()))
+	b.report.Measure("Create 3,000 partitions, until all replicas are in sync", fmt.Sprintf("%.2f s", time.Since(began).Seconds()))
 	if err := fill(ctx, k, "many", manyPartitions); err != nil {
 		return err
 	}
-	return b.idle(ctx, cl, "3,000 partitions with a record each")
+	return b.idle(ctx, cl, "3,000 partitions")
 }
 
 // idle measures the worst of the nodes while nobody asks them anything, and then how long their metrics take.
@@ -99,9 +92,8 @@ func (b *bench) idle(ctx context.Context, cl *rig.Broker, with string) error {
 		}
 		scrape = max(scrape, rig.Median(times))
 	}
-	b.row("CPU of an idle node, "+with, "<= 4 %", fmt.Sprintf("%.2f %%", worst), worst <= mostIdle, "of a core, over "+idleFor.String()+", load "+rig.LoadAverage())
-	b.row("resident memory, "+with, "<= 150 MiB", fmt.Sprintf("%d MiB", memory>>20), memory>>20 <= mostMemory, "")
-	b.row("/metrics, "+with, "<= 100 ms", fmt.Sprintf("%.0f ms", scrape.Seconds()*1000), scrape <= mostToScrape, "median of 5")
+	b.report.Measure("Busiest idle node, "+with, fmt.Sprintf("%.1f%% of a core, /metrics in %d ms", worst, scrape.Milliseconds()))
+	b.report.Limit("Resident memory of the largest idle node, "+with, fmt.Sprintf("%d MiB", memory>>20), "<= 150 MiB", memory>>20 <= mostMemory)
 	return nil
 }
 

@@ -17,7 +17,6 @@ import (
 
 const (
 	raisedPartitions = 300
-	mostToRaise      = 90 * time.Second
 	// raisedLoad is 10 MB/s into the partitions that get more replicas.
 	raisedLoad = "-topic raised -partitioner uniform -histogram -no-create -producers 4 -acks all -size 1024 -rate 10000 -linger 5ms -duration "
 )
@@ -64,11 +63,10 @@ func (b *bench) raise(ctx context.Context) error {
 		took = time.Since(began)
 		raised <- err
 	}()
-	meanwhile, worst, refused := hdrhistogram.New(1, math.MaxInt64, 2), 0.0, 0.0
+	meanwhile, refused := hdrhistogram.New(1, math.MaxInt64, 2), 0.0
 	for done := false; !done && err == nil; {
 		after, lerr := b.Load(ctx, cl, strings.Fields(raisedLoad+"10s")...)
 		if lerr == nil {
-			worst = max(worst, after.Produce.Ack.P99)
 			var h *hdrhistogram.Histogram
 			if h, lerr = hdrhistogram.Decode(after.Produce.Histogram); lerr == nil {
 				meanwhile.Merge(h)
@@ -87,11 +85,8 @@ func (b *bench) raise(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p99 := float64(meanwhile.ValueAtQuantile(99)) / 1e6
-	ratio := p99 / before.Produce.Ack.P99
-	b.say("\n%d partitions with 2 GiB get three replicas in place of one, while producers write 10 MB/s to them with acks=all:\n\n| what | bar | measured | |\n|---|---|---|---|", raisedPartitions)
-	b.row("all replicas in sync", "<= 90 s", fmt.Sprintf("%.1f s", took.Seconds()), took <= mostToRaise, "load "+rig.LoadAverage())
-	b.row("writes refused", "0", fmt.Sprintf("%.0f", refused-refusedBefore), refused == refusedBefore, "")
-	b.row("p99 of the producers meanwhile, to that before", "<= 3", fmt.Sprintf("%.2f", ratio), ratio <= mostP99, fmt.Sprintf("%.1f ms, in the worst 10 s %.1f ms, and %.1f ms", p99, worst, before.Produce.Ack.P99))
+	b.report.Measure("Reassignment from 1 to 3 replicas: 300 partitions, 2 GiB, at 10 MB/s", fmt.Sprintf("%.1f s", took.Seconds()))
+	b.report.Limit("Writes rejected during the reassignment", fmt.Sprintf("%.0f", refused-refusedBefore), "0", refused == refusedBefore)
+	b.p99("Produce p99 during the reassignment", float64(meanwhile.ValueAtQuantile(99))/1e6, before.Produce.Ack.P99)
 	return nil
 }

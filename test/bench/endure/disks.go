@@ -16,23 +16,23 @@ import (
 const worse = 2
 
 // slowDisks lets clusters work whose flushes all take the same time, ours and Kafka's in turn.
-func slowDisks(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)) (missed int, err error) {
-	say("| a flush takes | nodes | a topic is created in, median of %d | Kafka | leaders lost | records written and read | commits | errors | |\n|---|---|---|---|---|---|---|---|---|\n", creations)
+func slowDisks(ctx context.Context, r *rig.Rig, o options, report *rig.Report) error {
+	columns := []string{"Flush time", "Nodes", "Topic creation", "With Kafka", "Raft leaders lost", "Client errors"}
 	for _, d := range strings.Split(o.delays, ",") {
 		delay, err := time.ParseDuration(d)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		for _, n := range strings.Split(o.nodes, ",") {
 			nodes, err := strconv.Atoi(n)
 			if err != nil {
-				return 0, err
+				return err
 			}
 			ours, lost, err := chronikOnSlowDisks(ctx, r, nodes, delay, o.duration)
 			if err != nil {
-				return 0, fmt.Errorf("%v, %d nodes: %w", delay, nodes, err)
+				return fmt.Errorf("%v, %d nodes: %w", delay, nodes, err)
 			}
-			theirs, bar := "not measured", true
+			theirs, keepsUp := "not measured", true
 			if o.kafka {
 				k, err := kafkaOnSlowDisks(ctx, r, nodes, delay, o.duration)
 				if err != nil { // it is no fault of ours
@@ -40,14 +40,12 @@ func slowDisks(ctx context.Context, r *rig.Rig, o options, say func(string, ...a
 				}
 				if theirs = "no topic"; k != nil && len(k.created) > 0 {
 					theirs = fmt.Sprintf("%d ms", rig.Median(k.created).Milliseconds())
-					bar = rig.Median(ours.created) <= worse*rig.Median(k.created)
+					keepsUp = rig.Median(ours.created) <= worse*rig.Median(k.created)
 				}
 			}
-			ok := bar && lost == 0 && len(ours.errors) == 0
-			if !ok {
-				missed++
-			}
-			say("| %v | %d | %d ms | %s | %d | %d | %d | %d | %s |\n", delay, nodes, rig.Median(ours.created).Milliseconds(), theirs, lost, ours.records, ours.commits, len(ours.errors), verdict(ok))
+			report.Row(columns, delay.String(), n, report.Check(fmt.Sprintf("%d ms", rig.Median(ours.created).Milliseconds()), keepsUp), theirs,
+				report.Check(strconv.Itoa(lost), lost == 0), report.Check(strconv.Itoa(len(ours.errors)), len(ours.errors) == 0))
+			fmt.Printf("   %d records, %d commits\n", ours.records, ours.commits)
 			for i, e := range ours.errors {
 				if i < 5 {
 					fmt.Println("  ", e)
@@ -55,7 +53,7 @@ func slowDisks(ctx context.Context, r *rig.Rig, o options, say func(string, ...a
 			}
 		}
 	}
-	return missed, nil
+	return nil
 }
 
 // slowly runs a command with every flush prolonged. The tracer is a grandchild (-D), so that signals reach the command itself.

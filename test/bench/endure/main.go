@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -38,7 +37,7 @@ func main() {
 	flag.IntVar(&o.restarts, "restarts", 1000, "how often a node is restarted")
 	flag.DurationVar(&o.steady, "steady", 30*time.Minute, "how long three nodes are under full load; a tenth of that with hostile clients, and a third beside a build")
 	flag.Var(&o.phase, "phase", "run the phases of full load whose names contain this: alone, hostile, build")
-	write := flag.String("write", "", "the page whose table is written")
+	write := flag.String("write", "", "write the report between its markers in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -54,16 +53,10 @@ func run(ctx context.Context, bin string, o options, page string) error {
 		return err
 	}
 	defer r.Close()
-	var text strings.Builder
-	say := func(format string, args ...any) {
-		line := fmt.Sprintf(format, args...)
-		fmt.Print(line)
-		text.WriteString(line)
-	}
-	missed := 0
+	report := rig.NewReport("endure")
 	for _, m := range []struct {
 		name string
-		run  func(context.Context, *rig.Rig, options, func(string, ...any)) (int, error)
+		run  func(context.Context, *rig.Rig, options, *rig.Report) error
 	}{
 		{"disks", slowDisks},
 		{"restarts", restarts},
@@ -72,24 +65,12 @@ func run(ctx context.Context, bin string, o options, page string) error {
 		if !o.only.Selects(m.name) {
 			continue
 		}
-		say("Before: %s.\n\n", rig.Machine())
-		n, err := m.run(ctx, r, o, say)
-		if err != nil {
+		if err := m.run(ctx, r, o, report); err != nil {
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
-		missed += n
-		say("\n")
 	}
 	if err := o.only.Err(); err != nil {
 		return err
 	}
-	if page != "" {
-		if err := rig.WriteTable(page, "endure", text.String()); err != nil {
-			return err
-		}
-	}
-	if missed > 0 {
-		return fmt.Errorf("%d rows missed their bar", missed)
-	}
-	return nil
+	return report.Finish(page)
 }

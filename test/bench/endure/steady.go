@@ -21,30 +21,29 @@ const steadyLoad = "-engine raw -topic steady -partitions 8 -replication 3 -prod
 // quiet are the series that must not change while a cluster is busy, and nothing is wrong with it.
 var quiet = []struct{ what, series string }{
 	{"ISR changes", "chronik_replica_isr_"},
-	{"brokers fenced", "chronik_session_ended_total"},
-	{"elections of a Raft leader", "chronik_raft_elections_won_total"},
+	{"Brokers fenced", "chronik_session_ended_total"},
+	{"Raft elections", "chronik_raft_elections_won_total"},
 }
 
 // steady keeps three nodes busy: alone, with hostile clients at one of them, and beside a build that wants every core.
-func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)) (missed int, err error) {
+func steady(ctx context.Context, r *rig.Rig, o options, report *rig.Report) error {
 	cl, err := r.Cluster(ctx, 3, "log.retention.check.interval.ms=1000")
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer cl.Stop()
-	say("| three nodes under full load | for | batches of 16 KiB |")
+	columns := []string{"Three nodes", "Duration", "16 KiB batches", "Worst CPU steal"}
 	for _, q := range quiet {
-		say(" %s |", q.what)
+		columns = append(columns, q.what)
 	}
-	say(" load of the machine | taken by its host, worst second | |\n|---|---|---|%s---|---|---|\n", strings.Repeat("---|", len(quiet)))
 	for _, phase := range []struct {
 		name   string
 		lasts  time.Duration
 		beside func(context.Context, *rig.Rig, *rig.Broker) (end func() error, err error)
 	}{
-		{"alone", o.steady, nil},
-		{"and hostile clients at one of them", o.steady / 10, attackers},
-		{"beside a build", o.steady / 3, builds},
+		{"Full load alone", o.steady, nil},
+		{"Full load and hostile clients", o.steady / 10, attackers},
+		{"Full load and a build", o.steady / 3, builds},
 	} {
 		if !o.phase.Selects(phase.name) {
 			continue
@@ -53,14 +52,14 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		for _, q := range quiet {
 			n, err := cl.Sum(ctx, q.series)
 			if err != nil {
-				return missed, err
+				return err
 			}
 			before = append(before, n)
 		}
 		end := func() error { return nil }
 		if phase.beside != nil {
 			if end, err = phase.beside(ctx, r, cl); err != nil {
-				return missed, err
+				return err
 			}
 		}
 		steal := rig.WatchSteal()
@@ -68,24 +67,23 @@ func steady(ctx context.Context, r *rig.Rig, o options, say func(string, ...any)
 		steal.Stop()
 		if err := errors.Join(err, end()); err != nil {
 			printLogs(phase.name, cl)
-			return missed, fmt.Errorf("%s (taken by the machine's host, worst second: %s): %w", phase.name, steal.Worst(), err)
+			return fmt.Errorf("%s (worst CPU steal %s): %w", phase.name, steal.Worst(), err)
 		}
-		cells, ok := "", true
+		cells, ok := []string{phase.name, phase.lasts.String(), fmt.Sprint(res.Produce.Batches), steal.Worst()}, true
 		for i, q := range quiet {
 			n, err := cl.Sum(ctx, q.series)
 			if err != nil {
-				return missed, err
+				return err
 			}
 			ok = ok && n == before[i]
-			cells += fmt.Sprintf(" %.0f |", n-before[i])
+			cells = append(cells, report.Check(fmt.Sprintf("%.0f", n-before[i]), n == before[i]))
 		}
 		if !ok {
-			missed++
 			printLogs(phase.name, cl)
 		}
-		say("| %s | %v | %d |%s %s | %s | %s |\n", phase.name, phase.lasts, res.Produce.Batches, cells, rig.LoadAverage(), steal.Worst(), verdict(ok))
+		report.Row(columns, cells...)
 	}
-	return missed, o.phase.Err()
+	return o.phase.Err()
 }
 
 // printLogs shows the end of the nodes' logs. They go with the cluster, and a miss is too rare to wait for another.

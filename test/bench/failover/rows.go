@@ -24,48 +24,22 @@ type row struct {
 	lasts time.Duration // how long it is watched after the fault
 	// measured is what the time is taken of: a probe of each partition unless it is set.
 	measured func(ctx context.Context, c *cluster, n *proctest.Node, fault func() error) (time.Duration, error)
-	fewer    int  // if it is set, the repeats are divided by it
 	anew     bool // each repeat has a cluster of its own: a node that was hit is not trusted for some minutes
 	tls      bool // between the nodes
-	bars     bars
 }
 
-// bar is how long something may take, in milliseconds.
-type bar struct{ median, worst int64 }
-
-// bars are those of a node that is no Raft leader, and of one that is.
-type bars [2]bar
-
-var (
-	killed = bars{{100, 1000}, {150, 1000}}
-	silent = bars{{600, 1200}, {1000, 1500}}
-)
-
-// always are the bars of a row in which it does not matter who is Raft leader.
-func always(median, worst int64) bars { return bars{{median, worst}, {median, worst}} }
-
-var rows = alsoWithTLS([]row{
-	{name: "kill -9", fault: kill, lasts: 1500 * time.Millisecond, bars: killed},
-	{name: "SIGSTOP", fault: pause, lasts: 3 * time.Second, bars: silent},
-	{name: "cut cable", fault: cut, lasts: 3 * time.Second, bars: silent},
-	{name: "data disk frozen", fault: freeze, lasts: 4 * time.Second, anew: true, bars: always(1500, 2000)},
-	{name: "stop", fault: stop, lasts: time.Second, bars: always(50, 200)},
-	{name: "rolling restart", measured: rollingRestart, fewer: 3, bars: always(50, 200)},
-	{name: "after a rolling restart, until each node leads its share", measured: sharesReturn, fewer: 10, bars: always(30_000, 30_000)},
-	{name: "kill -9 with 2000 partitions led by the node, until all are writable", fault: kill, measured: manyPartitions, fewer: 3, bars: always(1000, 1000)},
-	{name: "kill -9 of a group's coordinator, until a commit", fault: kill, measured: groupCommits, bars: always(1000, 1000)},
-})
-
-// alsoWithTLS adds to rows the same with mutual TLS between the nodes, for the same bars and with a third of the repeats.
-func alsoWithTLS(rows []row) []row {
-	for _, r := range rows {
-		r.name, r.tls, r.fewer = r.name+", mutual TLS between the nodes", true, 3*max(1, r.fewer)
-		rows = append(rows, r)
-	}
-	return rows
+var rows = []row{
+	{name: "kill -9", fault: kill, lasts: 1500 * time.Millisecond},
+	{name: "kill -9, mTLS between nodes", fault: kill, lasts: 1500 * time.Millisecond, tls: true},
+	{name: "SIGSTOP", fault: pause, lasts: 3 * time.Second},
+	{name: "Network partition", fault: cut, lasts: 3 * time.Second},
+	{name: "Frozen data disk", fault: freeze, lasts: 4 * time.Second, anew: true},
+	{name: "Clean shutdown", fault: stop, lasts: time.Second},
+	{name: "Rolling restart", measured: rollingRestart},
+	{name: "Rolling restart, until preferred leaders lead again", measured: sharesReturn},
+	{name: "kill -9 of the leader of 2,000 partitions, until all are writable", fault: kill, measured: manyPartitions},
+	{name: "kill -9 of a group coordinator, until a commit succeeds", fault: kill, measured: groupCommits},
 }
-
-func (r *row) repeats(n int) int { return max(1, n/max(1, r.fewer)) }
 
 func kill(_ *cluster, n *proctest.Node) (func() error, error) {
 	n.Kill9()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -32,8 +33,8 @@ type slowness struct {
 }
 
 var slownesses = []slowness{
-	{"its link has 16 Mbit/s", func(c *cluster, n *proctest.Node) (func() error, error) { return c.Net.Slow(c.Host(n), 16_000) }},
-	{"its disk stands still for 1.5 s again and again", stutter},
+	{"16 Mbit/s link", func(c *cluster, n *proctest.Node) (func() error, error) { return c.Net.Slow(c.Host(n), 16_000) }},
+	{"Disk stalls of 1.5 s", stutter},
 }
 
 // stutter freezes the disk of a node for most of the time.
@@ -55,30 +56,21 @@ func stutter(c *cluster, n *proctest.Node) (undo func() error, err error) {
 }
 
 // slowFollowers measures what producers notice of a follower that is too slow, and how often it leaves the in-sync sets.
-func slowFollowers(ctx context.Context, bin, logs string, say func(string, ...any)) (missed int, err error) {
-	say("\n| a follower is too slow for 10 MB/s | left each in-sync set | after | p99 of the producers then | with two replicas | ratio, <= 2 | in sync, once it is well, after | load | |")
-	say("|---|---|---|---|---|---|---|---|---|")
+func slowFollowers(ctx context.Context, bin, logs string, report *rig.Report) error {
+	columns := []string{"Slow follower", "Leaves the ISR after", "Times it leaves (limit 1)", "Produce p99 relative to two replicas (limit 2)", "Rejoins after"}
 	for _, s := range slownesses {
 		r, err := s.measure(ctx, bin, logs)
 		if err != nil {
-			return missed, fmt.Errorf("%s: %w", s.name, err)
+			return fmt.Errorf("%s: %w", s.name, err)
 		}
-		ratio, verdict := float64(r.p99)/float64(r.two), ""
-		if r.left != 1 || ratio > mostSlowP99 {
-			missed++
-			verdict = "**missed**"
-		}
-		say("| %s | %s | %s | %s | %s | %.2f | %s | %s | %s |", s.name, times(r.left), text(r.after), text(r.p99), text(r.two), ratio, text(r.back), rig.LoadAverage(), verdict)
+		ratio := float64(r.p99) / float64(r.two)
+		report.Row(columns, s.name, seconds(r.after), report.Check(strconv.Itoa(r.left), r.left == 1),
+			report.Check(fmt.Sprintf("%.2f (%d / %d ms)", ratio, r.p99.Milliseconds(), r.two.Milliseconds()), ratio <= mostSlowP99), seconds(r.back))
 	}
-	return missed, nil
+	return nil
 }
 
-func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("up to %d times", n)
-}
+func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
 // slowResult is what one slow follower has caused.
 type slowResult struct {

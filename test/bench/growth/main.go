@@ -1,6 +1,5 @@
 // Command growth measures what stays small as a node grows: creating, starting with and keeping 5,000 partitions,
-// fetch sessions over a thousand of them, and __consumer_offsets after ten million commits. It prints a table with the
-// bars, puts it into docs/BENCHMARKS.md if asked, and fails if one is missed.
+// fetch sessions over a thousand of them, and __consumer_offsets after ten million commits.
 //
 //	make growth
 package main
@@ -12,7 +11,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -26,8 +24,7 @@ import (
 type bench struct {
 	bin, dir string
 	made     int // nodes so far, for the names of their directories
-	table    strings.Builder
-	missed   int
+	report   *rig.Report
 }
 
 func main() {
@@ -35,7 +32,7 @@ func main() {
 	flag.StringVar(&b.bin, "bin", "../../bin/chronik-server", "the binary to measure")
 	var only rig.Filter
 	flag.Var(&only, "only", "run the measurements whose names contain this")
-	page := flag.String("write", "", "put the table between the marks in this file")
+	page := flag.String("write", "", "write the report between its markers in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -53,8 +50,7 @@ func (b *bench) run(ctx context.Context, only *rig.Filter, page string) (err err
 		return err
 	}
 	defer os.RemoveAll(b.dir)
-	b.say("Before: %s.\n", rig.Machine())
-	b.say("| what | bar | measured | |\n|---|---|---|---|")
+	b.report = rig.NewReport("growth")
 	for _, m := range []struct {
 		name string
 		run  func(context.Context) error
@@ -70,34 +66,10 @@ func (b *bench) run(ctx context.Context, only *rig.Filter, page string) (err err
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
 	}
-	b.say("\nAfter: %s.", rig.Machine())
 	if err := only.Err(); err != nil {
 		return err
 	}
-	if page != "" {
-		if err := rig.WriteTable(page, "growth", b.table.String()); err != nil {
-			return err
-		}
-	}
-	if b.missed > 0 {
-		return fmt.Errorf("%d figures missed their bars", b.missed)
-	}
-	return nil
-}
-
-func (b *bench) say(format string, args ...any) {
-	line := fmt.Sprintf(format, args...)
-	fmt.Println(line)
-	b.table.WriteString(line + "\n")
-}
-
-// row adds a figure, with what is to be known of it.
-func (b *bench) row(what, bar, got string, ok bool, note string) {
-	if !ok {
-		b.missed++
-		note = strings.TrimSpace("**missed** " + note)
-	}
-	b.say("| %s | %s | %s | %s |", what, bar, got, note)
+	return b.report.Finish(page)
 }
 
 // node starts a single node with options as of -o, and a client of it.

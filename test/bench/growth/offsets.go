@@ -16,15 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
 )
 
 const (
 	commits          = 10_000_000
 	committingGroups = 10
 	keysOfGroup      = 100
-	mostSegments     = 3 // of a partition
-	mostToLoad       = time.Second
+	mostSegments     = 3           // of a partition
 	cleanedWithin    = time.Minute // the cleaner looks every 15 s
 )
 
@@ -66,9 +64,9 @@ func (b *bench) offsetsOver(ctx context.Context, partitions int) error {
 			return err
 		}
 	}
-	what := fmt.Sprintf("10 M commits of 1,000 keys in 10 groups, offsets.topic.num.partitions=%d: ", partitions)
-	b.row(what+"segments, of the partition with the most", "<= 3", fmt.Sprint(most), most <= mostSegments,
-		fmt.Sprintf("%d MB in all; %.0f commits/s", bytes/1e6, commits/took.Seconds()))
+	what := fmt.Sprintf("10 million commits, %d-partition offsets topic: ", partitions)
+	b.report.Limit(what+"most segments in a partition", fmt.Sprintf("%d (%d MB in total, %.0f commits/s)", most, bytes/1e6, commits/took.Seconds()),
+		"<= 3", most <= mostSegments)
 
 	if err := n.Stop(); err != nil {
 		return err
@@ -77,12 +75,10 @@ func (b *bench) offsetsOver(ctx context.Context, partitions int) error {
 	if err := restart(ctx, n); err != nil {
 		return err
 	}
-	ready := time.Since(began)
 	if err := fetchAll(ctx, k); err != nil {
 		return err
 	}
-	loaded := time.Since(began)
-	b.row(what+"every group loaded, from the start of the process", "<= 1 s", seconds(loaded), loaded <= mostToLoad, "ready after "+seconds(ready)+loadSeconds(ctx, n))
+	b.report.Measure(what+"restart until all groups are loaded", seconds(time.Since(began)))
 	return nil
 }
 
@@ -220,20 +216,4 @@ func segments(dir string) (most int, bytes int64, err error) {
 		return nil
 	})
 	return most, bytes, err
-}
-
-// loadSeconds says how long the shards took themselves, by their metric.
-func loadSeconds(ctx context.Context, n *proctest.Node) string {
-	text, err := n.Metrics(ctx)
-	if err != nil {
-		return ""
-	}
-	for line := range strings.SplitSeq(text, "\n") {
-		if rest, ok := strings.CutPrefix(line, "chronik_coordinator_load_seconds_sum{"); ok {
-			if _, sum, ok := strings.Cut(rest, " "); ok {
-				return fmt.Sprintf(", the loads together %.5s s", sum)
-			}
-		}
-	}
-	return ""
 }

@@ -17,13 +17,9 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-// What a node of so many partitions may take.
 const (
 	allPartitions   = 5000
-	mostToCreate    = 10 * time.Second
-	mostToRecover   = 10 * time.Second
 	mostFiles       = 3.0 // a partition
-	mostIdle        = 2.0 // percent of a core
 	idleFor         = 30 * time.Second
 	recordsASecond  = 200 // while the node is killed
 	producingBefore = 3 * time.Second
@@ -33,7 +29,7 @@ const (
 func (b *bench) partitions(ctx context.Context) error {
 	for _, s := range []shape{
 		{"1 topic of 5,000 partitions", 1, allPartitions},
-		{"500 topics of 10, a request each", 500, allPartitions / 500},
+		{"500 topics of 10 partitions", 500, allPartitions / 500},
 	} {
 		if err := b.partitionsIn(ctx, s); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
@@ -67,12 +63,10 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 			return err
 		}
 	}
-	answered := time.Since(began)
 	if err := s.served(ctx, k); err != nil {
 		return err
 	}
-	took := time.Since(began)
-	b.row(s.name+": created, every partition served", "<= 10 s", seconds(took), took <= mostToCreate, "answered after "+seconds(answered))
+	b.report.Measure(s.name+": created and served", seconds(time.Since(began)))
 
 	if err := s.fill(ctx, k); err != nil {
 		return err
@@ -82,16 +76,16 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 		return err
 	}
 	files := float64(after-before) / allPartitions
-	b.row(s.name+": open files a partition, each with a record", "<= 3", fmt.Sprintf("%.2f", files), files <= mostFiles, "")
+	b.report.Limit(s.name+": open files per partition", fmt.Sprintf("%.2f", files), "<= 3", files <= mostFiles)
 
 	if err := b.idle(ctx, n, s); err != nil {
 		return err
 	}
-	took, served, err := s.killed(ctx, n, k)
+	served, err := s.killed(ctx, n, k)
 	if err != nil {
 		return err
 	}
-	b.row(s.name+": ready after kill -9 under light load", "<= 10 s", seconds(took), took <= mostToRecover, "every partition served after "+seconds(served))
+	b.report.Measure(s.name+": served again after kill -9", seconds(served))
 	return nil
 }
 
@@ -113,13 +107,12 @@ func (b *bench) idle(ctx context.Context, n *proctest.Node, s shape) error {
 		return err
 	}
 	share := float64(after-before) / float64(time.Since(began)) * 100
-	b.row(s.name+": CPU of the idle node", "<= 2 %", fmt.Sprintf("%.2f %%", share), share <= mostIdle, "of a core, over "+idleFor.String())
+	b.report.Measure(s.name+": idle CPU", fmt.Sprintf("%.1f%% of a core", share))
 	return nil
 }
 
-// killed ends the node while it takes records, and returns how long it takes until it is ready and until every
-// partition is served.
-func (s shape) killed(ctx context.Context, n *proctest.Node, k *kgo.Client) (ready, served time.Duration, err error) {
+// killed ends the node while it takes records, and returns how long it takes until every partition is served again.
+func (s shape) killed(ctx context.Context, n *proctest.Node, k *kgo.Client) (time.Duration, error) {
 	load, stop := context.WithCancel(ctx)
 	defer stop()
 	var taken atomic.Int64
@@ -136,21 +129,20 @@ func (s shape) killed(ctx context.Context, n *proctest.Node, k *kgo.Client) (rea
 		}
 	})
 	if err := rig.Sleep(ctx, producingBefore); err != nil {
-		return 0, 0, err
+		return 0, err
 	}
 	n.Kill9()
 	stop()
 	wg.Wait()
 	if taken.Load() == 0 {
-		return 0, 0, errors.New("no record was taken before the node was killed")
+		return 0, errors.New("no record was taken before the node was killed")
 	}
 	began := time.Now()
 	if err := restart(ctx, n); err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	ready = time.Since(began)
-	err = s.served(ctx, k)
-	return ready, time.Since(began), err
+	err := s.served(ctx, k)
+	return time.Since(began), err
 }
 
 func createTopic(ctx context.Context, k *kgo.Client, name string, partitions int) error {

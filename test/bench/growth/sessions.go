@@ -46,8 +46,8 @@ func (b *bench) sessions(ctx context.Context) error {
 		what string
 		run  func(*session, context.Context) error
 	}{
-		{"record produced and fetched", (*session).wakeUp},
-		{"fetch that finds nothing", (*session).poll},
+		{"delivered record", (*session).wakeUp},
+		{"empty fetch", (*session).poll},
 	} {
 		var ratios, costs, least []float64
 		for round := range sessionRounds + 1 {
@@ -63,8 +63,8 @@ func (b *bench) sessions(ctx context.Context) error {
 			}
 		}
 		r := rig.Median(ratios)
-		b.row(fmt.Sprintf("fetch session over 1,000 idle partitions: CPU of a %s, to one over 10", m.what), "<= 2", fmt.Sprintf("%.2f", r), r <= mostSession,
-			fmt.Sprintf("%.0f us and %.0f us, median of %d rounds", rig.Median(costs), rig.Median(least), sessionRounds))
+		b.report.Limit(fmt.Sprintf("Fetch session: CPU per %s with 1,000 idle partitions, relative to 10", m.what),
+			fmt.Sprintf("%.2f (%.0f / %.0f µs)", r, rig.Median(costs), rig.Median(least)), "<= 2", r <= mostSession)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (f *Filter) Selects(name string) bool {
 	return selected
 }
 
-// Err is an error if no name was selected: a run that has measured nothing must not pass for one in which all bars held.
+// Err is an error if no name was selected: a run that has measured nothing must not pass for one that met all limits.
 func (f *Filter) Err() error {
 	if f.matched {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 // Kafka is a cluster of Apache Kafka, each node broker and controller in one.
 type Kafka struct {
 	*Broker
+	Version   string
 	Bootstrap []string
 	Processes []*KafkaNode // in the order of their ids, from 1 on
 
@@ -33,6 +35,8 @@ type KafkaNode struct {
 	cmd       *exec.Cmd
 }
 
+var kafkaJar = regexp.MustCompile(`kafka-server-([\d.]+)\.jar`)
+
 // kafkaJVM is what Kafka's own start scripts set.
 var kafkaJVM = []string{
 	"-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
@@ -46,8 +50,12 @@ func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration) (*Kafka
 	if err != nil {
 		return nil, fmt.Errorf("%w; make java fetches Kafka", err)
 	}
+	version := kafkaJar.FindSubmatch(jars)
+	if version == nil {
+		return nil, errors.New("the class path has no Kafka; run make java")
+	}
 	dir := r.newDir("kafka")
-	k := &Kafka{slow: filepath.Join(dir, "slow")}
+	k := &Kafka{Version: string(version[1]), slow: filepath.Join(dir, "slow")}
 	k.Broker = &Broker{Name: "kafka", dir: dir, data: filepath.Join(dir, "data-*"), stop: k.kill, pids: func() []int { return running(k.Processes) }}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err

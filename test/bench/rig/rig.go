@@ -299,13 +299,3 @@ func LoadAverage() string {
 	first, _, _ := strings.Cut(string(load), " ")
 	return first
 }
-
-// Machine names what is measured on, with its load: a figure of a busy machine is no figure of the broker.
-func Machine() string {
-	load, _ := os.ReadFile("/proc/loadavg")
-	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	cores, _ := exec.Command("nproc").Output()
-	version, _ := exec.Command("go", "version").Output()
-	return fmt.Sprintf("%s cores, Linux %s, %s, load %s, %s", strings.TrimSpace(string(cores)), strings.TrimSpace(string(kernel)),
-		strings.TrimSpace(string(version)), strings.Join(strings.Fields(string(load))[:3], " "), time.Now().UTC().Format(time.RFC3339))
-}

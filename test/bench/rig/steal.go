@@ -40,7 +40,7 @@ func (s *Steal) Worst() string {
 	if s.err != nil {
 		return fmt.Sprintf("not measured: %v", s.err)
 	}
-	return fmt.Sprintf("%d %%", s.worst)
+	return fmt.Sprintf("%d%%", s.worst)
 }
 
 // Stop ends the watch, and waits for that.

@@ -14,8 +14,8 @@ func TestSteal(t *testing.T) {
 		stats []string // one a second; the last one stays
 		want  string
 	}{
-		{"the worst second counts", []string{first, "cpu  220 0 0 0 0 0 0 130 99 0", "cpu  400 0 0 0 0 0 0 150 99 0"}, "40 %"},
-		{"nothing is stolen", []string{first, "cpu  300 0 0 0 0 0 0 50 7 0"}, "0 %"},
+		{"the worst second counts", []string{first, "cpu  220 0 0 0 0 0 0 130 99 0", "cpu  400 0 0 0 0 0 0 150 99 0"}, "40%"},
+		{"nothing is stolen", []string{first, "cpu  300 0 0 0 0 0 0 50 7 0"}, "0%"},
 		{"no such column", []string{"cpu  1 2 3 4"}, "not measured"},
 		{"no number", []string{first, "cpu  1 2 3 4 5 6 7 x"}, "not measured"},
 	} {

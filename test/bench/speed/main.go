@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
@@ -23,7 +22,7 @@ func main() {
 	rounds := flag.Int("rounds", 5, "rounds of every comparison")
 	var only rig.Filter
 	flag.Var(&only, "only", "run the comparisons whose names contain this")
-	page := flag.String("write", "", "put the table between the marks in this file")
+	page := flag.String("write", "", "write the report between its markers in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
@@ -42,16 +41,8 @@ func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page str
 		return err
 	}
 	defer r.Close()
-	var table strings.Builder
-	say := func(format string, args ...any) {
-		line := fmt.Sprintf(format, args...)
-		fmt.Println(line)
-		table.WriteString(line + "\n")
-	}
-	say("Before: %s.\n", rig.Machine())
-	say("| load | figure | bar | ratio, median of %d | chronik | floor | kfake, files | |", rounds)
-	say("|---|---|---|---|---|---|---|---|")
-	missed := 0
+	report := rig.NewReport("bench")
+	columns := []string{"Workload", "Metric", "Chronik", "Floor", "kfake", "Ratio to floor", "Limit"}
 	for _, c := range slices.Concat(comparisons, overTLS()) {
 		if !only.Selects(c.name) {
 			continue
@@ -61,41 +52,22 @@ func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page str
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 		for _, g := range got {
-			if g.verdict != "" {
-				missed++
-			}
-			say("| %s | %s | %s | %.2f | %s | %s | %s | %s |", c.what, g.figure.name, g.figure.bar(), g.ratio, g.chronik, g.floor, g.kfake, g.verdict)
+			report.Row(columns, c.what, g.figure.name, g.chronik, g.floor, report.Check(g.kfake, !g.kfakeWins),
+				report.Check(fmt.Sprintf("%.2f", g.ratio), !g.figure.better(g.figure.limit, g.ratio)), g.figure.bound())
 		}
 	}
 	for _, g := range growths {
 		if !only.Selects(g.name) {
 			continue
 		}
-		lines, err := g.run(ctx, r, rounds)
-		if err != nil {
+		if err := g.run(ctx, r, rounds, report); err != nil {
 			return fmt.Errorf("%s: %w", g.name, err)
 		}
-		say("\n%s\n", g.what)
-		for _, l := range lines {
-			if strings.Contains(l, "**missed**") {
-				missed++
-			}
-			say("%s", l)
-		}
 	}
-	say("\nAfter: %s.", rig.Machine())
 	if err := only.Err(); err != nil {
 		return err
 	}
-	if page != "" {
-		if err := rig.WriteTable(page, "bench", table.String()); err != nil {
-			return err
-		}
-	}
-	if missed > 0 {
-		return fmt.Errorf("%d figures missed their bars", missed)
-	}
-	return nil
+	return report.Finish(page)
 }
 
 // figure is one number of a run.
@@ -107,12 +79,14 @@ type figure struct {
 	more   bool
 }
 
-func (f *figure) bar() string {
+func (f *figure) bound() string {
 	if f.more {
 		return fmt.Sprintf(">= %.2f", f.limit)
 	}
 	return fmt.Sprintf("<= %.2f", f.limit)
 }
+
+func (f *figure) median(v []float64) string { return fmt.Sprintf(f.format, rig.Median(v)) }
 
 // better reports whether a beats b.
 func (f *figure) better(a, b float64) bool {
@@ -127,7 +101,7 @@ type outcome struct {
 	figure                *figure
 	ratio                 float64
 	chronik, floor, kfake string
-	verdict               string
+	kfakeWins             bool
 }
 
 // comparison is one load on the brokers.
@@ -189,20 +163,15 @@ func (c *comparison) run(ctx context.Context, r *rig.Rig, rounds int) ([]outcome
 	var out []outcome
 	for j := range c.figures {
 		f := &c.figures[j]
-		o := outcome{figure: f, chronik: spread(f, values[0][j]), floor: spread(f, values[1][j])}
+		o := outcome{figure: f, chronik: f.median(values[0][j]), floor: f.median(values[1][j])}
 		var ratios []float64
 		for k, v := range values[0][j] {
 			ratios = append(ratios, v/values[1][j][k])
 		}
 		o.ratio = rig.Median(ratios)
-		if f.better(f.limit, o.ratio) {
-			o.verdict = "**missed**"
-		}
 		if c.kfake {
-			o.kfake = spread(f, values[2][j])
-			if !f.better(rig.Median(values[0][j]), rig.Median(values[2][j])) {
-				o.verdict += " **kfake is better**"
-			}
+			o.kfake = f.median(values[2][j])
+			o.kfakeWins = !f.better(rig.Median(values[0][j]), rig.Median(values[2][j]))
 		}
 		out = append(out, o)
 	}
@@ -238,13 +207,4 @@ func (c *comparison) round(ctx context.Context, r *rig.Rig, brokers []*rig.Broke
 		}
 	}
 	return means, nil
-}
-
-// spread is the median and the best.
-func spread(f *figure, v []float64) string {
-	best := slices.Min(v)
-	if f.more {
-		best = slices.Max(v)
-	}
-	return fmt.Sprintf(f.format+" ("+f.format+")", rig.Median(v), best)
 }

@@ -11,37 +11,33 @@ import (
 
 // minimums reads a backlog with different minimums of a fetch, all larger ones beyond what a partition may return. There are more records than are read: the
 // last fetch of a log rightly waits for its minimum.
-func minimums(ctx context.Context, r *rig.Rig, rounds int) ([]string, error) {
+func minimums(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) error {
 	sizes := []int{1, 1 << 20, 8 << 20}
-	lines := []string{"| segments | 1 byte | 1 MiB | 8 MiB | slowest to fastest | bar |", "|---|---|---|---|---|---|"}
 	for _, segment := range []struct {
 		name  string
 		bytes int
-	}{{"1", 1 << 30}, {"30", 4 << 20}} {
+	}{{"1 segment", 1 << 30}, {"30 segments", 4 << 20}} {
 		b, err := r.Chronik(ctx, append(slices.Clone(caching), fmt.Sprintf("log.segment.bytes=%d", segment.bytes))...)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		defer b.Stop()
 		if _, err := r.Load(ctx, b, args("-engine raw -topic m -acks 1 -size 1024 -batch-bytes 16384 -count 120000")...); err != nil {
-			return nil, err
+			return err
 		}
 		took := make([][]float64, len(sizes))
 		for range rounds {
 			for _, i := range rand.Perm(len(sizes)) {
 				res, err := r.Load(ctx, b, args(fmt.Sprintf("-engine raw -topic m -no-create -mode consume -count 100000 -fetch-bytes 1048576 -fetch-min-bytes %d", sizes[i]))...)
 				if err != nil {
-					return nil, err
+					return err
 				}
 				took[i] = append(took[i], 1000*res.Consume.Seconds)
 			}
 		}
 		medians := []float64{rig.Median(took[0]), rig.Median(took[1]), rig.Median(took[2])}
-		ratio, verdict := slices.Max(medians)/slices.Min(medians), ""
-		if ratio > 1.3 {
-			verdict = " **missed**"
-		}
-		lines = append(lines, fmt.Sprintf("| %s | %.0f ms | %.0f ms | %.0f ms | %.2f | <= 1.30%s |", segment.name, medians[0], medians[1], medians[2], ratio, verdict))
+		ratio := slices.Max(medians) / slices.Min(medians)
+		report.Limit("Read time with `fetch.min.bytes` from 1 B to 8 MiB, slowest relative to fastest, "+segment.name, fmt.Sprintf("%.2f", ratio), "<= 1.30", ratio <= 1.3)
 	}
-	return lines, nil
+	return nil
 }

@@ -12,39 +12,38 @@ import (
 	"github.com/chronik-stream/chronik/test/bench/rig"
 )
 
-// overTLS are the loads whose bars are for TLS: the floor broker has it from crypto/tls, with the same certificate and cipher.
+// overTLS returns the workloads that also run over TLS: the floor broker has it from crypto/tls, with the same certificate and cipher.
 func overTLS() (list []comparison) {
-	bars := map[string]float64{"produce-16k": 1.3, "produce-1m": 1.3, "requests": 1.4, "fetch-64k": 1.3, "fetch-1m": 1.3, "round-trip": 1.5}
+	limits := map[string]float64{"produce-16k": 1.3, "produce-1m": 1.3, "requests": 1.4, "fetch-64k": 1.3, "fetch-1m": 1.3, "round-trip": 1.5}
 	for _, c := range comparisons {
-		bar, ok := bars[c.name]
+		limit, ok := limits[c.name]
 		if !ok {
 			continue
 		}
 		c.name, c.what, c.tls, c.kfake = "tls-"+c.name, "TLS: "+c.what, true, false
 		c.figures = slices.Clone(c.figures)
-		c.figures[0].limit = bar
+		c.figures[0].limit = limit
 		list = append(list, c)
 	}
 	return append(list, comparison{
-		name: "tls-handshake", what: "TLS: a full handshake, ApiVersions, and the end of the connection, 4 clients", tls: true, floor: args("-rbuf 4096"),
+		name: "tls-handshake", what: "TLS: Full handshake and ApiVersions", tls: true, floor: args("-rbuf 4096"),
 		load:    args("-mode connect -producers 4 -count 2000"),
-		figures: []figure{{"CPU-us a connection", "%.0f", cpuPerBatch, 1.3, false}},
+		figures: []figure{{"CPU-µs/connection", "%.0f", cpuPerBatch, 1.3, false}},
 	})
 }
 
 // tlsConnections is connections with TLS.
-func tlsConnections(ctx context.Context, r *rig.Rig, _ int) ([]string, error) {
+func tlsConnections(ctx context.Context, r *rig.Rig, _ int, report *rig.Report) error {
 	b, err := r.Secure(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer b.Stop()
-	return idle(b, 40, func() (net.Conn, error) { return tls.Dial("tcp", b.Addr, &tls.Config{InsecureSkipVerify: true}) })
+	return idle(b, report, "TLS: ", func() (net.Conn, error) { return tls.Dial("tcp", b.Addr, &tls.Config{InsecureSkipVerify: true}) })
 }
 
 // costOfTLS compares this broker with itself.
-func costOfTLS(ctx context.Context, r *rig.Rig, rounds int) ([]string, error) {
-	lines := []string{"| CPU-s a GB on the wire | plaintext | TLS | ratio |", "|---|---|---|---|"}
+func costOfTLS(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) error {
 	var brokers []*rig.Broker
 	defer func() {
 		for _, b := range brokers {
@@ -54,11 +53,11 @@ func costOfTLS(ctx context.Context, r *rig.Rig, rounds int) ([]string, error) {
 	for _, start := range []func(context.Context, ...string) (*rig.Broker, error){r.Chronik, r.Secure} {
 		b, err := start(ctx, caching...)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		brokers = append(brokers, b)
 		if _, err := r.Load(ctx, b, args("-engine raw -topic fetched -partitions 4 -producers 4 -acks 1 -size 1024 -batch-bytes 16384 -count 600000")...); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for _, c := range comparisons {
@@ -70,13 +69,13 @@ func costOfTLS(ctx context.Context, r *rig.Rig, rounds int) ([]string, error) {
 			for _, i := range rand.Perm(len(brokers)) {
 				res, err := r.Load(ctx, brokers[i], c.load...)
 				if err != nil {
-					return nil, err
+					return err
 				}
 				cpu[i] = append(cpu[i], cpuPerWireGB(&res))
 			}
 			ratios = append(ratios, last(cpu[1])/last(cpu[0]))
 		}
-		lines = append(lines, fmt.Sprintf("| %s | %.3f | %.3f | %.1f |", c.what, rig.Median(cpu[0]), rig.Median(cpu[1]), rig.Median(ratios)))
+		report.Measure("TLS: "+c.what+", CPU relative to plaintext", fmt.Sprintf("%.1f", rig.Median(ratios)))
 	}
-	return lines, nil
+	return nil
 }

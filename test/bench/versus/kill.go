@@ -62,13 +62,9 @@ func (b *bench) kill(ctx context.Context) error {
 		}
 	}
 	a, k := rig.Median(gaps[0]), rig.Median(gaps[1])
-	ratio, verdict := float64(a)/float64(k), ""
-	if ratio > mostOfGap {
-		b.worse++
-		verdict = "**missed**"
-	}
-	b.say("\n| three nodes, kill -9 of a partition's leader | chronik | Kafka | ratio | bar | load of the machine | |\n|---|---|---|---|---|---|---|")
-	b.say("| time without an acknowledged write, median of %d | %d ms | %d ms | %.3f | <= %.2f | %s | %s |", b.rounds, a.Milliseconds(), k.Milliseconds(), ratio, mostOfGap, rig.LoadAverage(), verdict)
+	ratio := float64(a) / float64(k)
+	b.report.Limit("Write pause after kill -9 of a partition leader, relative to Kafka",
+		fmt.Sprintf("%.3f (%d / %d ms)", ratio, a.Milliseconds(), k.Milliseconds()), fmt.Sprintf("<= %.2f", mostOfGap), ratio <= mostOfGap)
 	return nil
 }
 

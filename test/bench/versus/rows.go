@@ -27,14 +27,14 @@ type row struct {
 const one = "-acks all -size 100 -sync -duration 3s"
 
 var rows = []row{
-	{"record", "one record of 100 B at a time, cached", 8, false, "", one, ""},
-	{"record-flushed", "one record of 100 B at a time, flushed", 8, true, "", one, ""},
-	fetch("fetch-64k", "fetch 64 KiB at a time", 64<<10),
-	fetch("fetch-1m", "fetch 1 MiB at a time", 1<<20),
-	fetch("fetch-5m", "fetch 5 MiB at a time", 5<<20),
-	produce("produce-16k-flushed", "16 KiB batches, 64 producers, flushed; p99 at 10 MB/s", true, 16<<10, 100_000, 10),
-	produce("produce-16k", "16 KiB batches, 64 producers, cached; p99 at 50 MB/s", false, 16<<10, 250_000, 50),
-	produce("produce-1m", "1 MiB batches, 64 producers, cached; p99 at 50 MB/s", false, 1_000_000, 400_000, 50),
+	{"record", "Produce 100 B synchronously, cached", 8, false, "", one, ""},
+	{"record-flushed", "Produce 100 B synchronously, flushed", 8, true, "", one, ""},
+	fetch("fetch-64k", "Fetch 64 KiB", 64<<10),
+	fetch("fetch-1m", "Fetch 1 MiB", 1<<20),
+	fetch("fetch-5m", "Fetch 5 MiB", 5<<20),
+	produce("produce-16k-flushed", "Produce 16 KiB batches, flushed; p99 at 10 MB/s", true, 16<<10, 100_000, 10),
+	produce("produce-16k", "Produce 16 KiB batches, cached; p99 at 50 MB/s", false, 16<<10, 250_000, 50),
+	produce("produce-1m", "Produce 1 MiB batches, cached; p99 at 50 MB/s", false, 1_000_000, 400_000, 50),
 }
 
 // produce writes the same number of MB/s to both brokers, for the p99, and then so many records as fast as they are taken: at full speed requests wait for
@@ -139,16 +139,16 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 			}
 		}
 	}
-	line, verdict := fmt.Sprintf("| %d | %s |", nodes, r.what), ""
+	cells := []string{strconv.Itoa(nodes), r.what}
 	for j := range values[0] {
 		ours, kafkas := rig.Median(values[0][j]), rig.Median(values[1][j])
-		line += fmt.Sprintf(" %s | %s | %.2f |", text(ours), text(kafkas), ours/kafkas)
+		cell := text(ours) + " / " + text(kafkas)
 		if ours >= kafkas {
-			b.worse++
-			verdict = "**not better**; taken by the machine's host, worst second: " + steal.Worst()
+			cell += " (worst CPU steal " + steal.Worst() + ")"
 		}
+		cells = append(cells, b.report.Check(cell, ours < kafkas))
 	}
-	b.say("%s %s | %s |", line, rig.LoadAverage(), verdict)
+	b.report.Row([]string{"Nodes", "Workload", "CPU-s/GB", "p99 ms", "Resident MB"}, cells...)
 	return nil
 }
 
