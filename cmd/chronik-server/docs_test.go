@@ -15,19 +15,15 @@ import (
 // dotted is a name in backticks that may be a property.
 var dotted = regexp.MustCompile("`(-o )?([a-z]+(\\.[a-z]+)+)(=[^`]*)?`")
 
+var generatedPages = []string{"CLI.md", "COMPATIBILITY.md", "CONFIGURATION.md", "MUTANTS.md", "PROTOCOL.md"}
+
 // Properties that the documents name exist.
 func TestDocumentsNameRealProperties(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(top, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	files = append(files, filepath.Join(top, "README.md"), filepath.Join(top, "deploy", "README.md"))
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
+	for file, text := range documents(t) {
+		if strings.Contains(file, "formats") || slices.Contains(generatedPages, filepath.Base(file)) {
+			continue // they name the fields of files, or come from the table of properties
 		}
-		for _, m := range dotted.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range dotted.FindAllStringSubmatch(text, -1) {
 			name := m[2]
 			if !isProperty(name) && !isFileOrCode(name) {
 				t.Errorf("%s names %s, which is no property; did it mean %q?", file, m[0], config.Nearest(name, names()))
@@ -36,13 +32,17 @@ func TestDocumentsNameRealProperties(t *testing.T) {
 	}
 }
 
+var listenerPrefix = regexp.MustCompile(`^listener\.name\.[a-z]+\.`)
+
 func isProperty(name string) bool {
+	name = listenerPrefix.ReplaceAllString(name, "")
 	for _, k := range []config.Kind{config.KindTopic, config.KindBroker, config.KindGroup, config.KindClientMetrics} {
 		if k.Lookup(name) != nil {
 			return true
 		}
 	}
-	return slices.Contains(properties.Names(), name)
+	ofClients := []string{"fetch.min.bytes", "retry.backoff.ms"}
+	return slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
 }
 
 // isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.

@@ -24,7 +24,7 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("the commands are written for sh, which is not here")
 	}
-	all := blocks(t, "docs/SECURITY.md", "From nothing to a secured cluster")
+	all := blocks(t, "docs/SECURITY.md", "Set up a secured cluster")
 	commands := 0
 	for _, b := range all {
 		commands += strings.Count(hereDocument.ReplaceAllString(b.text, "\n"), "\n")
@@ -48,8 +48,29 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 		"! exec chronik-server user list", billing,
 		"env CHRONIK_BOOTSTRAP_SERVER=localhost:9092\nenv CHRONIK_COMMAND_CONFIG=admin.properties\n", examples,
 	}, "")
+	runSecured(t, ports, documentScript(all, ports.replacer(), ports.replacer().Replace(check))+ports.replacer().Replace(client))
+}
+
+const mutualTLSSection = "Enable mutual TLS (mTLS)"
+
+func TestMutualTLSExample(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole nodes: not with -short")
+	}
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("the commands are written for sh, which is not here")
+	}
+	ports := freePorts(t)
+	const list = "exec chronik-server topic list -b localhost:9092 -X ssl.ca.location=ca.pem"
+	const check = "! " + list + "\nstderr certificate\n" + list + " -X ssl.keystore.location=billing.pem\nstdout orders\n"
+	runSecured(t, ports, documentScript(blocks(t, "docs/SECURITY.md", mutualTLSSection), ports.replacer(), ports.replacer().Replace(check)))
+}
+
+// runSecured runs a script made of the examples of docs/SECURITY.md.
+func runSecured(t *testing.T, ports ports, script string) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "secured.txtar")
-	writeFile(t, file, documentScript(all, ports.replacer(), ports.replacer().Replace(check))+ports.replacer().Replace(client))
+	writeFile(t, file, script)
 	testscript.Run(t, testscript.Params{
 		Files: []string{file},
 		Setup: func(env *testscript.Env) error {
@@ -68,10 +89,10 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 func otherExamples(t *testing.T, first []block) (script, files string) {
 	t.Helper()
 	here := strings.NewReplacer("broker-1", "localhost", "/etc/chronik/", "")
-	open := blocks(t, "docs/SECURITY.md", "Securing an open cluster")
+	elsewhere := slices.Concat(first, blocks(t, "docs/SECURITY.md", mutualTLSSection), blocks(t, "docs/SECURITY.md", "Secure a running cluster"))
 	var b strings.Builder
 	for _, example := range blocks(t, "docs/SECURITY.md", "") {
-		if slices.Contains(first, example) || slices.Contains(open, example) {
+		if slices.Contains(elsewhere, example) {
 			continue
 		}
 		switch example.lang {

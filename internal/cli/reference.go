@@ -28,7 +28,7 @@ func WriteReference(w io.Writer) error {
 		"Commands connect to the nodes in `-b host:port,...` or `CHRONIK_BOOTSTRAP_SERVER`. The node flags `--kafka-port`, `--bind-addr`,\n" +
 		"`--advertised-addr` and `--config` also select the bootstrap node, and take precedence over the environment. The default is\n" +
 		"the local port in `CHRONIK_KAFKA_PORT` or `CHRONIK_CONFIG`, or else localhost:9092. For TLS and authentication, see\n" +
-		"[SECURITY.md](../SECURITY.md#commands).\n\n" +
+		"[Security details](SECURITY-DETAILS.md#client-properties).\n\n" +
 		"Shell completion includes the names of topics, groups and configurations: `source <(chronik-server completion bash)`. It also\n" +
 		"supports `zsh`, `fish` and `powershell`.\n")
 	for _, group := range root.Groups() {

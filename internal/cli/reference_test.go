@@ -60,12 +60,16 @@ var commandInText = regexp.MustCompile("(?m)`(chronik-server [^`\n]*)`|^ *(chron
 
 // The commands that the manual names are there, with their flags. CLI.md is made from them.
 func TestManualNamesRealCommands(t *testing.T) {
-	files, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	var files []string
+	for _, pattern := range []string{"*.md", "deploy/*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
+		matches, err := filepath.Glob("../../" + pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, matches...)
 	}
 	found := 0
-	for _, file := range append(files, "../../deploy/README.md") {
+	for _, file := range files {
 		if filepath.Base(file) == "CLI.md" {
 			continue
 		}

@@ -104,7 +104,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings, commands := steps(t, "SECURITY.md", "Securing an open cluster")
+	settings, commands := steps(t, "SECURITY.md", "Secure a running cluster")
 	restart := func(i int, settings string) {
 		t.Helper()
 		n := cl.Nodes[i]

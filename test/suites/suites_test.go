@@ -43,16 +43,16 @@ type patch struct{ file, old, new, why string }
 var (
 	franzGo = suite{
 		name: "franz-go", module: "github.com/twmb/franz-go", pkg: "github.com/twmb/franz-go/pkg/kgo",
-		how: "three nodes, three replicas; with `KGO_TEST_RECORDS=5000` once in plaintext and once by TLS, and with `KGO_TEST_RECORDS=100000` while a node is restarted every 30 s, until each had two restarts",
+		how: "three nodes and three replicas; `KGO_TEST_RECORDS=5000` with and without TLS, and `KGO_TEST_RECORDS=100000` with a restart every 30 s until each node has restarted twice",
 	}
 	kafkaGo = suite{
 		name: "kafka-go", module: "github.com/segmentio/kafka-go", pkg: "github.com/segmentio/kafka-go",
-		how: "one node, as its tests expect partitions on broker 1 alone, with `message.max.bytes=200000000` and `group.initial.rebalance.delay.ms=0` on localhost:9092, where everybody may do what no ACL is about, " +
-			"its own fixture's users on localhost:9093, in a network namespace of its own; `KAFKA_VERSION=4.0.0`",
+		how: "one node in a network namespace, because the tests expect all partitions on broker 1; `message.max.bytes=200000000`, `group.initial.rebalance.delay.ms=0`; open access on localhost:9092 unless an ACL matches, " +
+			"and the fixture's users on localhost:9093; `KAFKA_VERSION=4.0.0`",
 		patch: []patch{
-			{"reader_test.go", `ConfigName:  "segment.bytes"`, `ConfigName:  "segment.ms"`, "Kafka takes no segments of less than 1 MiB since 4.0, and neither do we"},
-			{"reader_test.go", `ConfigValue: "200"`, `ConfigValue: "1"`, "the same"},
-			{"reader_test.go", "\t\tpartitions = 2\n", "\t\tpartitions = 3\n", "the topic has three; with records for two, a reader that has one partition cannot read what it should, with Kafka 4.3.1 neither"},
+			{"reader_test.go", `ConfigName:  "segment.bytes"`, `ConfigName:  "segment.ms"`, "like Kafka 4.0 and later, Chronik rejects segments smaller than 1 MiB"},
+			{"reader_test.go", `ConfigValue: "200"`, `ConfigValue: "1"`, "same reason"},
+			{"reader_test.go", "\t\tpartitions = 2\n", "\t\tpartitions = 3\n", "the topic has three partitions; with records in only two, the test also fails against Kafka 4.3.1"},
 			{"reader_test.go", "conn, err := cg.coordinator()", "cg.config.Topics = []string{config.Topic}; _ = cg.config.Validate(); conn, err := cg.coordinator()", "without its defaults a ConsumerGroup has no dial function, and panics"},
 		},
 	}
@@ -61,8 +61,8 @@ var (
 	}
 	saramaFunctional = suite{
 		name: "sarama", module: "github.com/IBM/sarama", pkg: "github.com/IBM/sarama", flags: []string{"-tags", "functional"},
-		how: "five nodes, set as in its own fixture, behind proxies, in a network namespace of their own; `KAFKA_VERSION=4.3.1`; " +
-			"a [stand-in](../../test/suites/testdata/docker) for docker stops and starts the nodes and runs Kafka's own tools",
+		how: "five nodes with the fixture's settings, behind proxies, in a network namespace; `KAFKA_VERSION=4.3.1`; " +
+			"a [stand-in](../../test/suites/testdata/docker) for docker controls the nodes and runs Kafka's tools",
 	}
 	suites = []suite{franzGo, kafkaGo, kafkaGoSASL, saramaFunctional}
 )

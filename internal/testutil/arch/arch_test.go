@@ -245,7 +245,7 @@ func TestThePageNamesWhatIsThere(t *testing.T) {
 	named := 0
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 5 || !strings.Contains(cells[3], ".go") {
+		if len(cells) != 5 || !strings.HasPrefix(cells[2], " `internal/") || !strings.Contains(cells[3], ".go") {
 			continue
 		}
 		for _, where := range quoted.FindAllStringSubmatch(cells[3], -1) {
