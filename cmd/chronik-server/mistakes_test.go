@@ -60,7 +60,7 @@ func TestMistakesEndTheStart(t *testing.T) {
 		},
 		{
 			"listener.security.protocol.map=RAFT:SSL kafka.port=0 raft.addr=127.0.0.1:0 ssl.keystore.location=DIR/node-2.pem ssl.truststore.location=DIR/ca.pem",
-			"-o ssl.keystore.location=DIR/node-2.pem: the certificate is for node 2, and this is node 1, so the others would refuse it; take the file that 'chronik-server cert node --id 1' makes",
+			"-o ssl.keystore.location=DIR/node-2.pem: the certificate is for node 2, but this is node 1, so the other nodes would reject it; use the file that 'chronik-server cert node --id 1' creates",
 		},
 		{tls + " ssl.keystore.location=DIR/pipe", "-o ssl.keystore.location=DIR/pipe: cannot be read: not a regular file; use a file that this process has permission to read"},
 		{tls + " inter.broker.listener.name=INSIDE", "-o inter.broker.listener.name=INSIDE: no advertised listener is named INSIDE; add it to listeners, or use an existing listener: SSL"},

@@ -161,9 +161,7 @@ type Broker struct {
 
 // warnLimited logs a line that clients can cause as often as they like. It also logs how many such lines it has left out.
 func (b *Broker) warnLimited(msg string, args ...any) {
-	if suppressed, ok := b.warnings.Allow(msg); ok {
-		b.log.Warn(msg, append(args, "suppressed", suppressed)...)
-	}
+	b.warnings.Warn(b.log, msg, msg, args...)
 }
 
 // New makes a broker. It starts nothing; give it to a listener.

@@ -89,11 +89,15 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 		g.program.log.Store(logger)
 		defer g.program.log.Store(nil)
 	}
-	logger.Info("starting", "version", g.program.Version, "mode", mode.String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
-		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ))
-	if err := vfs.PinProgram(); err != nil {
-		logger.Info("cannot lock the binary in memory, so a busy disk can stall this node; allow 128 MiB with LimitMEMLOCK or ulimit -l", "error", err)
+	about := []any{
+		"version", g.program.Version, "mode", mode.String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
+		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ),
 	}
+	if err := vfs.PinProgram(); err != nil { // normal under the default ulimit of most systems, so not a line of its own
+		about = append(about, "memlock_error", err,
+			"advice", "allow 128 MiB of locked memory (LimitMEMLOCK or ulimit -l), or a busy disk can stall this node")
+	}
+	logger.Info("starting", about...)
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })
 	unwatch := context.AfterFunc(ctx, stopping)

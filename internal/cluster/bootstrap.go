@@ -119,7 +119,7 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 		for _, other := range all {
 			if other.Directory == f.Directory {
 				return nil, fatalf(ReasonFounders, "nodes %d and %d have the same directory id %s: one data directory is a copy of the other; "+
-					"delete the copy's and start it on an empty one", other.Node, f.Node, rpc.FormatUUID(f.Directory))
+					"delete the copy and start that node with an empty directory", other.Node, f.Node, rpc.FormatUUID(f.Directory))
 			}
 		}
 		all = append(all, f)
@@ -167,8 +167,8 @@ func differ(a, b []metadata.Founder) int {
 
 // errDuplicateNodeID is the error when one founder was met on two directories.
 func errDuplicateNodeID(one int32, a metadata.Founder, other int32, b metadata.Founder) error {
-	return fatalf(ReasonFounders, "node %d has met node %d on the data directory %s, and node %d on %s: "+
-		"two processes are started with --node-id %d: give one of them another, or stop it; if its directory was replaced, start the founders again",
+	return fatalf(ReasonFounders, "node %d saw node %d with data directory %s, but node %d saw it with %s: "+
+		"two processes use --node-id %d; stop one or give it another id. If its directory was replaced, restart the initial voters",
 		one, a.Node, rpc.FormatUUID(a.Directory), other, rpc.FormatUUID(b.Directory), a.Node)
 }
 
@@ -192,16 +192,17 @@ func (b *bootstrap) join(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.node })
 	switch {
 	case at < 0:
-		return nil, fatalf(ReasonUnwanted, "node %d is no founder of the cluster %s that its peer, node %d, belongs to (founders: %s); "+
-			"to add it to that cluster, start it with --join and the address of a member in place of --peers; else correct --node-id or --peers",
+		return nil, fatalf(ReasonUnwanted, "node %d is not an initial voter of cluster %s, to which its peer, node %d, belongs (initial "+
+			"voters: %s); to add it to that cluster, replace --peers with --join and the address of a member; "+
+			"otherwise correct --node-id or --peers",
 			b.node, h.GetClusterId(), h.GetNodeId(), idList(founderIDs(founders)))
 	case founders[at].Directory != b.directory:
-		return nil, fatalf(ReasonNotMember, "node %d founded the cluster %s with the data directory %s, and this one is %s, which is empty: "+
-			"if the volume is not mounted, mount it; if the disk is lost for good, start the node with --replace-disk",
+		return nil, fatalf(ReasonNotMember, "node %d bootstrapped cluster %s with data directory %s, but this is the empty directory %s; "+
+			"mount the volume or, if the disk is permanently lost, start the node with --replace-disk",
 			b.node, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.directory))
 	}
 	if id := clusterID(founders); id != h.GetClusterId() {
-		return nil, fatalf(ReasonFounders, "node %d says that it belongs to the cluster %s, but its founders make the cluster %s", h.GetNodeId(), h.GetClusterId(), id)
+		return nil, fatalf(ReasonFounders, "node %d reports cluster id %s, but its initial voters yield cluster id %s", h.GetNodeId(), h.GetClusterId(), id)
 	}
 	return founders, nil
 }
@@ -211,13 +212,13 @@ func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 	var parts []string
 	only := func(a, b []int32, who string) {
 		if extra := without(a, b); len(extra) > 0 {
-			parts = append(parts, fmt.Sprintf("only %s counts %s", who, idList(extra)))
+			parts = append(parts, fmt.Sprintf("only %s lists %s", who, idList(extra)))
 		}
 	}
 	only(b.founders, h.GetFounders(), fmt.Sprintf("node %d", b.node))
 	only(h.GetFounders(), b.founders, fmt.Sprintf("node %d", h.GetNodeId()))
-	return fatalf(ReasonFounders, "nodes %d and %d do not agree about who founds the cluster: node %d says %s, node %d says %s (%s); "+
-		"give every node the same set: its own --node-id and all others in --peers",
+	return fatalf(ReasonFounders, "nodes %d and %d disagree about the initial voters: node %d has %s, node %d has %s (%s); "+
+		"give every node the same set: its own --node-id plus all others in --peers",
 		b.node, h.GetNodeId(), b.node, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
 }
 
@@ -225,12 +226,12 @@ func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 func (b *bootstrap) missing() string {
 	var parts []string
 	for _, id := range b.founders {
-		why := "not asked yet"
+		why := "not contacted yet"
 		switch h, err := b.heard[id], b.silent[id]; {
 		case id == b.node, len(h.GetFoundingSet()) > 0, h != nil && b.met == nil:
 			continue
 		case h != nil:
-			why = "it has not met all of them yet"
+			why = "it has not reached all initial voters yet"
 		case err != nil:
 			why = errorText(err)
 		}

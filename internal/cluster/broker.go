@@ -127,15 +127,16 @@ func (c *Cluster) Drain(ctx context.Context) error {
 		}
 		select {
 		case <-c.lifecycle.mayShutdown:
-			c.log.Info("The controller and all active brokers know that this one stops", "node", c.o.NodeID, "took", time.Since(start).Round(time.Millisecond))
+			c.log.Info("controlled shutdown acknowledged by the controller and all active brokers", "node", c.o.NodeID, "took", time.Since(start).Round(time.Millisecond))
 			return nil
 		case <-leaderCtx.Done():
 		case <-leaderless:
-			return errors.New("cluster: no leader of the metadata log to tell of the stop: clients will find out when the connections close")
+			return errors.New("cluster: cannot announce the shutdown because the metadata log has no leader; " +
+				"clients will notice when their connections close")
 		case <-c.runCtx.Done():
 			return ErrStopped
 		case <-ctx.Done():
-			return fmt.Errorf("cluster: the stop is not known to all brokers after %s: %w", time.Since(start).Round(time.Millisecond), ctx.Err())
+			return fmt.Errorf("cluster: not all brokers acknowledged the shutdown within %s: %w", time.Since(start).Round(time.Millisecond), ctx.Err())
 		}
 	}
 }

@@ -352,8 +352,8 @@ func (c *Cluster) watchOwnDivergence(ctx context.Context) {
 func (c *Cluster) checkClusterID(img *metadata.Image) error {
 	id := c.identity()
 	if theirs := img.ClusterID(); theirs != "" && theirs != id.ClusterID && !slices.Contains(id.ForkedFrom, theirs) {
-		return fatalf(ReasonNotMember, "the metadata log is that of the cluster %s, and meta.properties of this directory says %s: "+
-			"files of two nodes were mixed; restore the directory as a whole", theirs, id.ClusterID)
+		return fatalf(ReasonNotMember, "the metadata log belongs to cluster %s, but meta.properties in this directory has cluster %s: "+
+			"files of two nodes were mixed; restore the whole directory", theirs, id.ClusterID)
 	}
 	return nil
 }
@@ -365,28 +365,29 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 	for _, s := range conf.Servers {
 		node, dir, err := raftrpc.ParseAddress(s.Address)
 		if err != nil {
-			return fatalf(ReasonStorage, "the Raft configuration of this directory: %w", err)
+			return fatalf(ReasonStorage, "invalid Raft configuration in this directory: %w", err)
 		}
 		members[node] = dir
 	}
 	if dir, ok := members[c.o.NodeID]; (!ok || dir != c.o.DirectoryID) && !c.identity().Joined { // one that has joined may have a part of the log only
-		return fatalf(ReasonNotMember, "the metadata log in this directory knows node %d as %s, and the directory's own id is %s: "+
-			"the log was copied here from another directory; restore the directory as a whole", c.o.NodeID, c.describeMember(members), rpc.FormatUUID(c.o.DirectoryID))
+		return fatalf(ReasonNotMember, "the metadata log in this directory lists node %d as %s, but this directory's id is %s: "+
+			"the log was copied from another directory; restore the whole directory", c.o.NodeID, c.describeMember(members), rpc.FormatUUID(c.o.DirectoryID))
 	}
 	ids := slices.Sorted(maps.Keys(members))
 	if len(members) > 1 && c.o.RaftListen == "" {
-		return fatalf(ReasonUnwanted, "the data directory is that of a member of the cluster %s, which has the nodes %s: start it with 'chronik-server raft-cluster'", c.ClusterID(), idList(ids))
+		return fatalf(ReasonUnwanted, "the data directory belongs to a member of cluster %s, which has nodes %s; "+
+			"start it with 'chronik-server raft-cluster'", c.ClusterID(), idList(ids))
 	}
 	if len(ids) == 0 {
 		return nil // the leader has not sent the log yet
 	}
 	if id := c.identity(); len(members) == 1 && len(id.Founders) == 1 && !id.Joined && id.Generation <= 1 && len(c.o.Peers) > 0 {
-		return fatalf(ReasonUnwanted, "the data directory is that of a single node, the cluster %s, which has none of the nodes of --peers: "+
-			"give another --data-dir to found a cluster with them; or start it without --peers, and add them with --join", c.ClusterID())
+		return fatalf(ReasonUnwanted, "the data directory belongs to the single-node cluster %s, which has none of the nodes in --peers; "+
+			"use another --data-dir to bootstrap a cluster with them, or start this node without --peers and add them with --join", c.ClusterID())
 	}
 	c.findAddresses(members)
 	if len(c.o.Peers) > 0 && !slices.Equal(ids, c.o.founders()) {
-		c.log.Warn("--peers differs from the members of the cluster; it is used for addresses only", "node", c.o.NodeID,
+		c.log.Warn("cluster members differ from --peers; using --peers only for addresses", "node", c.o.NodeID,
 			"members", idList(ids), "node_and_peers", idList(c.o.founders()))
 	}
 	c.book.SetMembers(members)
@@ -396,9 +397,9 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 // describeMember says what the members hold about this node.
 func (c *Cluster) describeMember(members map[int32][16]byte) string {
 	if dir, ok := members[c.o.NodeID]; ok {
-		return "standing on directory " + rpc.FormatUUID(dir)
+		return "a member with directory " + rpc.FormatUUID(dir)
 	}
-	return "no member"
+	return "a non-member"
 }
 
 // brokersChanged copies the addresses of registered brokers into the address book. On
@@ -431,18 +432,22 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 
 // logBrokerChanges logs a line for each broker that was registered, fenced or unfenced.
 func (c *Cluster) logBrokerChanges(from, img *metadata.Image) {
+	level := slog.LevelInfo
+	if len(img.Brokers()) == 1 {
+		level = slog.LevelDebug // a single node logs its own start and shutdown, and the controller warns of other causes
+	}
 	for _, b := range img.Brokers() {
 		old := from.Broker(b.ID)
 		var what string
 		switch {
 		case old == nil || old.Epoch != b.Epoch:
-			what = "Broker registered"
+			what = "broker registered"
 		case old.Fenced && !b.Fenced:
-			what = "Broker unfenced"
+			what = "broker unfenced"
 		case !old.Fenced && b.Fenced:
-			what = "Broker fenced"
+			what = "broker fenced"
 		case !old.InControlledShutdown && b.InControlledShutdown:
-			what = "Broker shuts down"
+			what = "broker is shutting down"
 		default:
 			continue
 		}
@@ -450,7 +455,7 @@ func (c *Cluster) logBrokerChanges(from, img *metadata.Image) {
 		if old != nil {
 			was = old.Epoch
 		}
-		c.log.Info(what, "broker", b.ID, "broker_epoch", b.Epoch, "broker_epoch_before", was, "index", img.Index(),
+		c.log.Log(context.Background(), level, what, "broker", b.ID, "broker_epoch", b.Epoch, "broker_epoch_before", was, "index", img.Index(),
 			"leads", img.BrokerPartitionCount(b.ID, metadata.RoleLeader))
 	}
 }

@@ -265,7 +265,7 @@ func TestControllerTellsWhatBecomesOfBrokers(t *testing.T) {
 		for start := 1; start <= 2; start++ {
 			w.startAll()
 			w.awaitReady(3 * time.Second)
-			for _, text := range []string{"Broker registered", "Broker unfenced"} {
+			for _, text := range []string{"broker registered", "broker unfenced"} {
 				if n := w.log.count(text); n != 2*start {
 					t.Errorf("%d lines %q after start %d, want one for each broker and start, by the controller", n, text, start)
 				}

@@ -39,7 +39,7 @@ func (m *member) keepCommitted(ctx context.Context, inst *instance) {
 			continue
 		}
 		if err := vfs.ReplaceFileDurable(m.o.FS, filepath.Join(m.o.Path, committedName), strconv.AppendUint(nil, index, 10)); err != nil {
-			m.log.Debug("It cannot be noted up to where the metadata log is committed", "error", err) // the store tells of a disk that fails
+			m.log.Debug("cannot record the commit index of the metadata log", "error", err) // the store tells of a disk that fails
 			continue
 		}
 		m.committed.Store(index)
@@ -52,9 +52,10 @@ func (m *member) mayDelete(from uint64) error {
 	if from > committed {
 		return nil
 	}
-	err := fatalf(ReasonUnwanted, "the leader lacks changes of the metadata from entry %d on, which this node knows to be committed up to %d: the disk of another node was "+
-		"replaced by an older copy of itself, and nodes without these changes have formed a majority. To keep the changes, stop those nodes, and have this one go on with "+
-		"'chronik-server recover-cluster'; to give them up, start this one on an empty data directory with --replace-disk", from, committed)
+	err := fatalf(ReasonUnwanted, "the leader lacks metadata changes from entry %d on, but this node knows that entries up to %d are "+
+		"committed: another node's disk was restored from an older copy, and nodes without these changes have formed a "+
+		"majority. To keep the changes, stop those nodes and run 'chronik-server recover-cluster' on this node. "+
+		"To discard them, start this node on an empty data directory with --replace-disk", from, committed)
 	m.fatal(err)
 	return err
 }

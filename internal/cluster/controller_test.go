@@ -368,7 +368,7 @@ func TestLeadersDiskHangs(t *testing.T) {
 		w.within(3*time.Second, "its command is done, once", func() bool { return leader.c.Image().TopicByName("hung") != nil })
 		w.awaitReady(3 * time.Second)
 		w.agree(time.Second)
-		if leader.c.member.m.restarts == nil || w.log.count("Restarting Raft in place") == 0 {
+		if leader.c.member.m.restarts == nil || w.log.count("restarting Raft in place") == 0 {
 			t.Error("raft was not restarted in place")
 		}
 	})
@@ -440,7 +440,7 @@ func TestDamagedEntry(t *testing.T) {
 		n.disk.Damage(index)
 		n.start()
 		w.within(time.Second, "the process ends", n.ended)
-		if f := n.fatal(); f.Reason != ReasonStorage || !strings.Contains(f.Error(), "checksum of entry") {
+		if f := n.fatal(); f.Reason != ReasonStorage || !strings.Contains(f.Error(), "checksum mismatch in entry") {
 			t.Errorf("ended with %v (%v)", f, f.Reason)
 		}
 		n.broker.Wait()
@@ -471,7 +471,7 @@ func TestDamagedEntryOnTheLeader(t *testing.T) {
 		leader.disk.Damage(damaged)
 		behind.start()
 		w.within(2*time.Second, "the process ends", leader.ended)
-		if f := leader.fatal(); f.Reason != ReasonStorage || !strings.Contains(f.Error(), "checksum of entry") {
+		if f := leader.fatal(); f.Reason != ReasonStorage || !strings.Contains(f.Error(), "checksum mismatch in entry") {
 			t.Errorf("ended with %v (%v)", f, f.Reason)
 		}
 		leader.broker.Wait()

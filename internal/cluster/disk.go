@@ -98,7 +98,7 @@ func (m *member) watchLateWrites(inst *instance) {
 				// Without a successor the followers would notice the loss only after their
 				// timeouts, and might then split their votes.
 				if err := inst.rpc.TransferLeadership(successor); err != nil {
-					m.log.Debug("The node that was to lead next did not take it", "address", successor, "error", err)
+					m.log.Debug("cannot transfer Raft leadership to successor", "address", successor, "error", err)
 				}
 			}
 		}

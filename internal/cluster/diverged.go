@@ -73,7 +73,7 @@ func (d *Divergence) Error() string {
 	fmt.Fprintf(&s, "the metadata image of node %d differs from the majority's at index %d (digest %016x, node %d has %016x)",
 		d.Node, d.Index, d.Digest, d.Other, d.OtherDigest)
 	if d.NotCompared != nil {
-		fmt.Fprintf(&s, "; the parts were not compared: %v", d.NotCompared)
+		fmt.Fprintf(&s, "; the shards were not compared: %v", d.NotCompared)
 	}
 	for n := range min(len(d.Shards), len(d.OtherShards)) {
 		if d.Shards[n] != d.OtherShards[n] {
@@ -81,9 +81,9 @@ func (d *Divergence) Error() string {
 		}
 	}
 	if d.DumpFile != "" {
-		fmt.Fprintf(&s, "; this node's image is kept in %s", d.DumpFile)
+		fmt.Fprintf(&s, "; this node's image was saved to %s", d.DumpFile)
 	}
-	s.WriteString(". This node stops: it would act on a cluster that does not exist. Check its memory and disk, and report this with the file")
+	s.WriteString(". This node is exiting because its metadata is wrong. Check its memory and disk, and report the problem with that file")
 	return s.String()
 }
 
@@ -104,7 +104,7 @@ func (c *Cluster) divergenceError(ctx context.Context, index uint64, other int32
 	}
 	name, err := c.dumpImage(index)
 	if err != nil {
-		c.log.Error("The differing metadata image could not be kept", "error", err)
+		c.log.Error("cannot save diverged metadata image", "error", err)
 	}
 	d.DumpFile = name
 	return &FatalError{Reason: ReasonDiverged, Err: d}

@@ -35,11 +35,11 @@ const (
 func (r Reason) String() string {
 	switch r {
 	case ReasonFounders:
-		return "founders disagree"
+		return "initial voters disagree"
 	case ReasonNotMember:
 		return "not a member"
 	case ReasonUnwanted:
-		return "not wanted"
+		return "rejected by the cluster"
 	case ReasonStorage:
 		return "metadata storage failed"
 	case ReasonDiverged:
@@ -47,7 +47,7 @@ func (r Reason) String() string {
 	case ReasonDuplicate:
 		return "node id in use"
 	case ReasonRecord:
-		return "metadata record not understood"
+		return "unknown metadata record"
 	default:
 		return fmt.Sprintf("reason %d", int(r))
 	}
@@ -79,7 +79,7 @@ var (
 	ErrStopped = loop.ErrStopped
 	// ErrTimedOut: no controller answered within the caller's deadline. The
 	// command may have been applied, or may still be.
-	ErrTimedOut = errors.New("cluster: no answer from the controller in time")
+	ErrTimedOut = errors.New("cluster: timed out waiting for the controller")
 )
 
 // errUnknownOutcome: leadership was lost while the entry was in flight. The next leader may still commit the entry.

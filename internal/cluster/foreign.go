@@ -60,6 +60,6 @@ func (s *foreignPeers) checkMajority(own string, peers []Peer) error {
 		return nil
 	}
 	slices.Sort(foreign)
-	return fatalf(ReasonNotMember, "this data directory belongs to the cluster %s, and of --peers node %s to another one, %s: "+
-		"give this node the --data-dir that it has in the cluster of the others, or correct --peers", own, idList(foreign), s.clusters[foreign[0]])
+	return fatalf(ReasonNotMember, "this data directory belongs to cluster %s, but node %s in --peers belongs to cluster %s; "+
+		"use this node's --data-dir for that cluster, or correct --peers", own, idList(foreign), s.clusters[foreign[0]])
 }

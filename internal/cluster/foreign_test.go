@@ -32,7 +32,7 @@ func TestPeersOfAnotherCluster(t *testing.T) {
 	}
 	step("a friend", 2, "own", false, "")
 	step("one of two", 3, "other", true, "")
-	step("both", 2, "other", true, "node 2, 3 to another one, other")
+	step("both", 2, "other", true, "node 2, 3 in --peers belongs to cluster other")
 	step("one has begun anew", 2, "", false, "")
 	if err := s.checkMajority("own", nil); err != nil {
 		t.Errorf("a single node: %v", err)
@@ -109,7 +109,7 @@ func (n *node) expectStrangers(t *testing.T) {
 	t.Helper()
 	_, err := n.c.Register(t.Context(), Broker{Directories: [][16]byte{n.directory}, PreviousEpoch: -1})
 	var f *FatalError
-	if !errors.As(err, &f) || f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "node 2, 3 to another one") {
+	if !errors.As(err, &f) || f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "node 2, 3 in --peers belongs to cluster") {
 		t.Errorf("it registers: %v", err)
 	}
 }

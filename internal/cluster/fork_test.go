@@ -42,7 +42,7 @@ func TestAForkRunsBesideItsOriginal(t *testing.T) {
 		defer copies.stopAll()
 		copies.nodes[1].start() // before the fork, by mistake
 		copies.nodes[1].exitsAsDuplicate()
-		refusals := w.log.count("Wrong identity")
+		refusals := w.log.count("identity mismatch")
 
 		clusterID := copies.fork()
 		copies.nodes[1].start()
@@ -68,7 +68,7 @@ func TestAForkRunsBesideItsOriginal(t *testing.T) {
 			}
 		}
 		w.checkUntouched()
-		if w.log.count("Wrong identity") != refusals || w.log.count("another cluster calls") > 0 {
+		if w.log.count("identity mismatch") != refusals || w.log.count("node of another cluster") > 0 {
 			t.Errorf("the fork has called the original:\n%s", w.log.tail(20))
 		}
 	})

@@ -99,7 +99,7 @@ func TestWaitingFounderSaysForWhomAndWhy(t *testing.T) {
 		w.nodes[1].startRaft()
 		w.nodes[3].startRaft()
 		time.Sleep(11 * time.Second)
-		if got := w.log.count("Waiting for the other founders"); got != 4 {
+		if got := w.log.count("waiting for the other initial voters"); got != 4 {
 			t.Errorf("%d lines in 11 s on two nodes, want 4", got)
 		}
 		log := w.log.String()
@@ -241,7 +241,7 @@ func TestFoundersThatDisagree(t *testing.T) {
 			n := w.nodes[id]
 			w.within(time.Second, "the process ends", n.ended)
 			f := n.fatal()
-			if f.Reason != ReasonFounders || !strings.Contains(f.Error(), "only node 3 counts 4") {
+			if f.Reason != ReasonFounders || !strings.Contains(f.Error(), "only node 3 lists 4") {
 				t.Errorf("node %d: %v (%v)", id, f, f.Reason)
 			}
 		}
@@ -330,7 +330,7 @@ func TestNodesAndDirectoriesThatAreNoMembers(t *testing.T) {
 		w.nodes[4] = stranger
 		stranger.startRaft()
 		w.within(time.Second, "the stranger ends", stranger.ended)
-		if f := stranger.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "node 4 is no founder") {
+		if f := stranger.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "node 4 is not an initial voter") {
 			t.Errorf("the stranger ended with %v (%v)", f, f.Reason)
 		}
 		stranger.c = nil
@@ -342,7 +342,7 @@ func TestNodesAndDirectoriesThatAreNoMembers(t *testing.T) {
 		n.disk = raftstore.NewMemory()
 		n.startRaft()
 		w.within(time.Second, "a node without its log ends", n.ended)
-		if f := n.fatal(); f.Reason != ReasonStorage || !strings.Contains(f.Error(), "is gone") {
+		if f := n.fatal(); f.Reason != ReasonStorage || !strings.Contains(f.Error(), "is missing") {
 			t.Errorf("the node without its log ended with %v (%v)", f, f.Reason)
 		}
 		n.disk = disk
@@ -351,7 +351,7 @@ func TestNodesAndDirectoriesThatAreNoMembers(t *testing.T) {
 		n.directory[11] = 9
 		n.startRaft()
 		w.within(time.Second, "a node on another directory ends", n.ended)
-		if f := n.fatal(); f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "copied here") {
+		if f := n.fatal(); f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "copied from another directory") {
 			t.Errorf("the node on another directory ended with %v (%v)", f, f.Reason)
 		}
 		n.directory = directory
@@ -368,7 +368,7 @@ func TestNodesAndDirectoriesThatAreNoMembers(t *testing.T) {
 		}
 		n.startRaft()
 		w.within(time.Second, "a node with a foreign log ends", n.ended)
-		if f := n.fatal(); f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "founding entry") {
+		if f := n.fatal(); f.Reason != ReasonNotMember || !strings.Contains(f.Error(), "bootstrap entry") {
 			t.Errorf("the node with a foreign log ended with %v (%v)", f, f.Reason)
 		}
 		n.identity, n.disk = identity, disk
@@ -437,14 +437,14 @@ func TestBootstrapDecision(t *testing.T) {
 		{name: "one missing", heard: []*clusterv1.Hello{hello(1, 1, 1, 2, 3)}},
 		{name: "all, and one has not met all", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3)}},
 		{name: "all", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3, 1, 2, 3)}, found: 3},
-		{name: "one has met another", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3, 1, 9, 3)}, reason: ReasonFounders, text: "two processes are started with --node-id 2"},
-		{name: "another set", heard: []*clusterv1.Hello{hello(1, 1, 1, 2)}, reason: ReasonFounders, text: "only node 2 counts 3"},
+		{name: "one has met another", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3, 1, 9, 3)}, reason: ReasonFounders, text: "two processes use --node-id 2"},
+		{name: "another set", heard: []*clusterv1.Hello{hello(1, 1, 1, 2)}, reason: ReasonFounders, text: "only node 2 lists 3"},
 		{name: "copied directory", heard: []*clusterv1.Hello{hello(1, 2, 1, 2, 3)}, reason: ReasonFounders, text: "same directory id"},
 		{name: "two peers with a copy", heard: []*clusterv1.Hello{hello(1, 1, 1, 2, 3), hello(3, 1, 1, 2, 3)}, reason: ReasonFounders, text: "nodes 1 and 3"},
 		{name: "one was quicker", heard: []*clusterv1.Hello{member(1, one, self, three)}, found: 3},
-		{name: "members without us", heard: []*clusterv1.Hello{member(1, one, three)}, reason: ReasonUnwanted, text: "no founder"},
+		{name: "members without us", heard: []*clusterv1.Hello{member(1, one, three)}, reason: ReasonUnwanted, text: "not an initial voter"},
 		{name: "members with another directory", heard: []*clusterv1.Hello{member(1, one, metadata.Founder{Node: 2, Directory: [16]byte{15: 9}}, three)}, reason: ReasonNotMember, text: "mount"},
-		{name: "an id that does not follow", heard: []*clusterv1.Hello{lying}, reason: ReasonFounders, text: "its founders make"},
+		{name: "an id that does not follow", heard: []*clusterv1.Hello{lying}, reason: ReasonFounders, text: "its initial voters yield"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			b := &bootstrap{node: 2, directory: self.Directory, founders: []int32{1, 2, 3}, heard: map[int32]*clusterv1.Hello{}}

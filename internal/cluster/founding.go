@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -79,7 +80,7 @@ func (c *Cluster) meetFounders(ctx context.Context) ([]metadata.Founder, error) 
 				b.heard[r.id] = r.hello
 			}
 		case <-progress.C:
-			c.log.Info("Waiting for the other founders: a first start needs each of them once", "node", c.o.NodeID,
+			c.log.Info("waiting for the other initial voters; the first start requires all of them", "node", c.o.NodeID,
 				"waiting_for", b.missing(), "waited", time.Since(start).Round(time.Second))
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -105,7 +106,7 @@ func (c *Cluster) poll(ctx context.Context, id int32, results chan<- pollResult)
 func (c *Cluster) found(founders []metadata.Founder) error {
 	entry := &raft.Log{Index: 1, Term: 0, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(founders))}
 	if err := c.member.stores.Log.StoreLog(entry); err != nil {
-		return fatalf(ReasonStorage, "write the founding entry: %w", err)
+		return fatalf(ReasonStorage, "write the bootstrap entry: %w", err)
 	}
 	return c.saveIdentity(founders)
 }
@@ -114,12 +115,16 @@ func (c *Cluster) found(founders []metadata.Founder) error {
 func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
 	id := Identity{ClusterID: clusterID(founders), Founders: founders, Generation: 1}
 	if err := c.o.SaveIdentity(id); err != nil {
-		return fatalf(ReasonStorage, "keep the cluster's id: %w", err)
+		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
 	c.setIdentity(id)
-	c.log.Info("Founded the cluster", "node", c.o.NodeID, "cluster_id", id.ClusterID, "founders", idList(founderIDs(founders)))
+	level := slog.LevelInfo
+	if len(founders) == 1 {
+		level = slog.LevelDebug // part of the normal first start of a single node
+	}
+	c.log.Log(context.Background(), level, "bootstrapped cluster", "node", c.o.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(founders)))
 	if len(configurationOf(founders).Servers) == 2 {
-		c.log.Warn("A cluster of two nodes tolerates no fault: the loss of either stops all changes of metadata")
+		c.log.Warn("a two-node cluster tolerates no failure; losing either node stops all metadata changes")
 	}
 	return nil
 }
@@ -129,15 +134,16 @@ func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
 func (c *Cluster) resumeFounding() error {
 	var entry raft.Log
 	if err := c.member.stores.Log.GetLog(1, &entry); err != nil || entry.Type != raft.LogConfiguration || entry.Term != 0 {
-		return fatalf(ReasonNotMember, "the data directory has a metadata log and no cluster id, and the log does not begin with a founding entry: "+
-			"meta.properties was lost, or the log was copied here from elsewhere; restore the directory as a whole (%v)", err)
+		return fatalf(ReasonNotMember, "the data directory has a metadata log but no cluster id, and the log does not start with a bootstrap "+
+			"entry: meta.properties was lost, or the log was copied from elsewhere; restore the whole directory (%v)", err)
 	}
 	founders, err := foundersOf(raft.DecodeConfiguration(entry.Data))
 	if err != nil {
-		return fatalf(ReasonStorage, "the founding entry of the metadata log: %w", err)
+		return fatalf(ReasonStorage, "invalid bootstrap entry in the metadata log: %w", err)
 	}
 	if !slices.Contains(founders, metadata.Founder{Node: c.o.NodeID, Directory: c.o.DirectoryID}) {
-		return fatalf(ReasonNotMember, "the metadata log in this directory belongs to another node: its founders are %s, and node %d on directory %s is none of them",
+		return fatalf(ReasonNotMember, "the metadata log in this directory belongs to another node: its initial voters are %s, and node %d "+
+			"with directory %s is not one of them",
 			idList(founderIDs(founders)), c.o.NodeID, rpc.FormatUUID(c.o.DirectoryID))
 	}
 	return c.saveIdentity(founders)
@@ -162,7 +168,7 @@ func (c *Cluster) campaignAtOnce(inst *instance) {
 		untouched = func() bool { return quiet() && inst.raft.CurrentTerm() == 0 }
 	}
 	if err := inst.rpc.Campaign(inst.ctx, raftrpc.CauseFounding, untouched); err != nil && inst.ctx.Err() == nil {
-		c.log.Debug("No campaign at once; the election timers do it", "error", err)
+		c.log.Debug("cannot start election immediately; waiting for the election timeout", "error", err)
 	}
 }
 
@@ -222,8 +228,8 @@ func (c *Cluster) form(ctx context.Context) error {
 	case has:
 		return c.resumeFounding()
 	case known:
-		return fatalf(ReasonStorage, "the data directory belongs to the cluster %s and its metadata log (%s) is gone: "+
-			"if the volume is not mounted, mount it; if it is lost, move the data directory away and start the node with --replace-disk", c.ClusterID(), c.o.Path)
+		return fatalf(ReasonStorage, "the data directory belongs to cluster %s, but its metadata log (%s) is missing; "+
+			"mount the volume or, if the log is lost, move the data directory away and start the node with --replace-disk", c.ClusterID(), c.o.Path)
 	}
 	founders, err := c.meetFounders(ctx)
 	if err != nil {

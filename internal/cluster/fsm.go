@@ -118,7 +118,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	img, err := metadata.ReadSnapshot(r)
 	if err != nil {
 		if errors.Is(err, metadata.ErrUnknown) || errors.Is(err, metadata.ErrCorrupt) {
-			f.fatal(fatalf(reasonOf(err), "a snapshot of the metadata log: %w", err))
+			f.fatal(fatalf(reasonOf(err), "metadata snapshot: %w", err))
 		}
 		return fmt.Errorf("restore the metadata image: %w", err)
 	}

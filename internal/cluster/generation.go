@@ -20,6 +20,6 @@ func (c *Cluster) checkGeneration(h *clusterv1.Hello) {
 	if id.ClusterID == "" || h.GetClusterId() != id.ClusterID || h.GetGeneration() <= id.Generation {
 		return
 	}
-	c.fail(fatalf(ReasonUnwanted, "the cluster %s was recovered without this node: node %d is of its generation %d, and the data directory here of generation %d, "+
-		"which counts no more: move it away, and start the node with --replace-disk", id.ClusterID, h.GetNodeId(), h.GetGeneration(), id.Generation))
+	c.fail(fatalf(ReasonUnwanted, "cluster %s was recovered without this node: node %d is at generation %d, but this data directory is at "+
+		"the obsolete generation %d; move it away and start the node with --replace-disk", id.ClusterID, h.GetNodeId(), h.GetGeneration(), id.Generation))
 }

@@ -14,7 +14,7 @@ type Check struct {
 	Run  func() error // nil: well
 }
 
-var errNoRaft = errors.New("this node's Raft does not run")
+var errNoRaft = errors.New("Raft is not running on this node")
 
 // Checks are the readiness checks of this node as a member of its cluster.
 func (c *Cluster) Checks() []Check {
@@ -28,7 +28,7 @@ func (c *Cluster) Checks() []Check {
 
 func (c *Cluster) checkFormed() error {
 	if c.ClusterID() == "" {
-		return errors.New("this node waits for its peers to found the cluster")
+		return errors.New("this node is waiting for its peers to bootstrap the cluster")
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (c *Cluster) checkLeader() error {
 		return errNoRaft
 	}
 	if leader, term, _ := c.leader.get(); leader == 0 {
-		return fmt.Errorf("no leader of the metadata log is known (term %d): a majority of the voters has to be up and reachable", term)
+		return fmt.Errorf("the metadata log has no known leader (term %d); a majority of the voters must be running and reachable", term)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (c *Cluster) imageHolds(inst *instance, committed, made uint64) error {
 		return fmt.Errorf("the metadata image is %d entries behind", committed-applied)
 	}
 	if have := c.Image().Index(); have < made {
-		return fmt.Errorf("this node's parts have been told of index %d, and %d is applied", have, made)
+		return fmt.Errorf("the published metadata image is at index %d, but index %d is applied", have, made)
 	}
 	return nil
 }
@@ -81,9 +81,9 @@ func (c *Cluster) checkBroker() error {
 	case epoch == 0:
 		return errors.New("this broker is not registered yet")
 	case b == nil || b.Epoch != epoch:
-		return errors.New("another process is registered under this node id")
+		return errors.New("another process is registered with this node id")
 	case b.Fenced:
-		return errors.New("the controller has fenced this broker: it has not asked to serve yet, or its heartbeats do not arrive")
+		return errors.New("this broker is fenced: it has not requested unfencing yet, or its heartbeats do not reach the controller")
 	}
 	return nil
 }
@@ -99,11 +99,11 @@ func (c *Cluster) health() Health {
 	switch pending := c.images.pendingFor(); {
 	case h.Err != nil:
 	case c.member.stalled.Load():
-		h.Err = errors.New("a write of the metadata log has not returned, and this node has given up its leadership for it")
+		h.Err = errors.New("a write to the metadata log has stalled, so this node has resigned as Raft leader")
 	case hung > 0:
-		h.Err = fmt.Errorf("a write of the metadata log has not returned for %s; the process ends after disk.stall.timeout.ms", hung.Round(time.Millisecond))
+		h.Err = fmt.Errorf("a write to the metadata log has stalled for %s; the process exits after disk.stall.timeout.ms", hung.Round(time.Millisecond))
 	case pending > maxImagePending:
-		h.Err = fmt.Errorf("a subscriber of the metadata image has not returned for %s", pending.Round(time.Millisecond))
+		h.Err = fmt.Errorf("a subscriber of the metadata image has been blocked for %s", pending.Round(time.Millisecond))
 	}
 	return h
 }

@@ -34,7 +34,7 @@ func (c *Cluster) handshake(ctx context.Context, id int32) (*clusterv1.Hello, er
 	defer cancel()
 	h, err := clusterv1.NewClusterClient(c.peers.Conn(id, [16]byte{})).Handshake(ctx, c.hello())
 	if err == nil && h.GetNodeId() != id {
-		err = fmt.Errorf("node %d introduces itself as node %d", id, h.GetNodeId())
+		err = fmt.Errorf("node %d identifies itself as node %d", id, h.GetNodeId())
 	}
 	if err != nil {
 		c.checkDuplicate(err)
@@ -72,12 +72,12 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	switch {
 	case h.GetNodeId() == c.o.NodeID:
 	case own != "" && h.GetClusterId() != "" && h.GetClusterId() != own:
-		c.warnLimited(fmt.Sprint("cluster of ", h.GetNodeId()), "A node of another cluster calls", "node", c.o.NodeID, "peer", h.GetNodeId(),
-			"its_cluster", h.GetClusterId(), "cluster_id", own)
+		c.warnings.Warn(c.log, fmt.Sprint("cluster of ", h.GetNodeId()), "received request from a node of another cluster", "node", c.o.NodeID, "peer", h.GetNodeId(),
+			"peer_cluster_id", h.GetClusterId(), "cluster_id", own)
 	case known && want != e.Directory:
-		c.warnLimited(fmt.Sprint("directory of ", h.GetNodeId()), "A node calls from another data directory than the one it is known by: "+
-			"a volume that is not mounted, or two processes with one --node-id", "node", c.o.NodeID, "peer", h.GetNodeId(),
-			"its_directory", rpc.FormatUUID(e.Directory), "known", rpc.FormatUUID(want))
+		c.warnings.Warn(c.log, fmt.Sprint("directory of ", h.GetNodeId()), "peer uses an unexpected data directory", "node", c.o.NodeID, "peer", h.GetNodeId(),
+			"peer_directory", rpc.FormatUUID(e.Directory), "expected_directory", rpc.FormatUUID(want),
+			"advice", "check that its volume is mounted and that no two processes use its --node-id")
 	default:
 		if h.GetClusterId() == own {
 			c.noteMemberAt(rpc.Endpoint{Node: h.GetNodeId(), Address: e.Address})

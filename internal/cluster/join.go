@@ -53,7 +53,7 @@ func (c *Cluster) join(ctx context.Context) error {
 	began, progress := time.Now(), time.NewTicker(logEvery)
 	defer progress.Stop()
 	var takenSince time.Time
-	err := errors.New("nobody has answered yet")
+	err := errors.New("no member has responded yet")
 	for {
 		select {
 		case m := <-met:
@@ -65,9 +65,9 @@ func (c *Cluster) join(ctx context.Context) error {
 			if errors.As(err, &fatal) {
 				return err
 			}
-			c.log.Debug("Not joined yet", "error", err)
+			c.log.Debug("cannot join cluster yet", "error", err)
 		case <-progress.C:
-			c.log.Warn("Waiting to join the cluster", "node", c.o.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err))
+			c.log.Warn("waiting to join cluster", "node", c.o.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err))
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -105,7 +105,7 @@ func (c *Cluster) askToJoin(ctx context.Context, m meeting, takenSince *time.Tim
 		return nil, m.err
 	}
 	if h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER {
-		return nil, errors.New("the node at " + m.address + " belongs to no cluster yet")
+		return nil, errors.New("the node at " + m.address + " does not belong to a cluster yet")
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
@@ -141,7 +141,8 @@ func (c *Cluster) meet(ctx context.Context, address string) (*clusterv1.Hello, e
 	h, err := c.peers.Meet(ctx, address, c.hello())
 	var refused *rpc.RefusedError
 	if errors.As(err, &refused) && refused.Reason == raftv1.Refusal_REASON_OWN_NODE_ID {
-		return nil, fatalf(ReasonDuplicate, "node id %d is that of the node at %s, where this one wants to join: give this one another --node-id, or the address of another member", c.o.NodeID, address)
+		return nil, fatalf(ReasonDuplicate, "node id %d is already used by the node at %s, the --join address; "+
+			"give this node another --node-id, or use the address of another member", c.o.NodeID, address)
 	}
 	return h, err
 }
@@ -157,13 +158,13 @@ func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
 		err = c.member.stores.SyncTerm()
 	}
 	if err != nil {
-		return fatalf(ReasonStorage, "store the term in which this node has joined: %w", err)
+		return fatalf(ReasonStorage, "store the term in which this node joined: %w", err)
 	}
 	if err := c.o.SaveIdentity(id); err != nil {
-		return fatalf(ReasonStorage, "keep the cluster's id: %w", err)
+		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
 	c.setIdentity(id)
-	c.log.Info("Joined the cluster", "node", c.o.NodeID, "cluster_id", id.ClusterID, "founders", idList(founderIDs(id.Founders)))
+	c.log.Info("joined cluster", "node", c.o.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(id.Founders)))
 	return nil
 }
 

@@ -189,7 +189,7 @@ func TestTwoNodesBecomeOne(t *testing.T) {
 				if !leads {
 					goes, stays = stays, goes
 				}
-				if text := stays.unregister(goes.id); !strings.Contains(text, "is alive; it is not needed for decisions any more: stop it") {
+				if text := stays.unregister(goes.id); !strings.Contains(text, "is still running but is no longer a voter; stop it") {
 					t.Errorf("%q", text)
 				}
 				time.Sleep(10 * time.Second)
@@ -205,7 +205,7 @@ func TestTwoNodesBecomeOne(t *testing.T) {
 				}
 				goes.start()
 				w.within(5*time.Second, "the node that was removed ends", goes.ended)
-				if f := goes.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "was removed from the cluster") {
+				if f := goes.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "was removed from cluster") {
 					t.Errorf("it ended with %v", f)
 				}
 				delete(w.nodes, goes.id)
@@ -260,7 +260,7 @@ func TestASingleNodeMoves(t *testing.T) {
 		first := w.nodes[1]
 		first.start()
 		w.awaitReady(time.Second)
-		if text := first.unregister(1); !strings.Contains(text, "alone decides about the metadata") {
+		if text := first.unregister(1); !strings.Contains(text, "is the only voter") {
 			t.Errorf("%q", text)
 		}
 		second := w.newcomer(2, 1, 1)
@@ -299,7 +299,7 @@ func TestAVoterThatIsNeeded(t *testing.T) {
 		w.awaitReady(3 * time.Second)
 		w.nodes[3].crash()
 		w.within(time.Second, "another leader", func() bool { l, _ := w.nodes[1].c.Leader(); return l == 1 || l == 2 })
-		if text := w.nodes[1].unregister(2); !strings.Contains(text, "is needed for a majority, because these are down: [3]") {
+		if text := w.nodes[1].unregister(2); !strings.Contains(text, "is needed for a quorum because these voters are down: [3]") {
 			t.Errorf("%q", text)
 		}
 		time.Sleep(time.Second)
@@ -407,7 +407,7 @@ func TestAFounderThatNeverServed(t *testing.T) {
 		w.nodes[2].start()
 		w.nodes[3].startRaft()
 		w.within(3*time.Second, "node 3 has a vote", func() bool { return slices.Equal(w.voters(), []int32{1, 2, 3}) })
-		if text := w.nodes[1].unregister(3); !strings.Contains(text, "is alive: stop it first") {
+		if text := w.nodes[1].unregister(3); !strings.Contains(text, "is still running; stop it first") {
 			t.Errorf("%q", text)
 		}
 		w.nodes[3].crash()
@@ -615,9 +615,9 @@ func TestWhoMayNotJoin(t *testing.T) {
 		twin := w.newNode(2, nil)
 		twin.directory[12], twin.starts = 7, 50
 		twin.adjust = at("n1:5001", true)
-		refused(twin, ReasonDuplicate, "is alive")
+		refused(twin, ReasonDuplicate, "another running process")
 		twin.adjust = at("n2:5001", true)
-		refused(twin, ReasonDuplicate, "node id 2 is that of the node at n2:5001")
+		refused(twin, ReasonDuplicate, "node id 2 is already used by the node at n2:5001")
 
 		w.nodes[2].crash()
 		twin.adjust = at("n1:5001", false)

@@ -77,7 +77,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 			return a, err
 		}
 		if img.Broker(node) == nil {
-			return refusal("node %d is alive: stop it first", node), nil
+			return refusal("node %d is still running; stop it first", node), nil
 		}
 	}
 	unregister := func(validate bool) (*clusterv1.Answer, error) {
@@ -106,7 +106,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 		return a, err
 	}
 	delete(c.leaving, node) // it may join again
-	c.log.Info("A node was removed from the cluster", "node", node)
+	c.log.Info("removed node from cluster", "node", node)
 	return a, nil
 }
 
@@ -140,7 +140,7 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		return nil, nil
 	}
 	if dead := slices.DeleteFunc(otherVoters(conf, node), func(id int32) bool { return c.answersSoon(ctx, id) }); len(dead) > 0 && len(voters)-1-len(dead) <= len(voters)/2 {
-		return refusal("node %d is needed for a majority, because these are down: %v; unregister those first", node, dead), nil
+		return refusal("node %d is needed for a quorum because these voters are down: %v; unregister them first", node, dead), nil
 	}
 	if len(voters) > 2 {
 		return nil, nil
@@ -152,12 +152,12 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		}
 	}
 	if single > 0 {
-		return refusal("node %d has the only replica of %d partitions: move them first, with 'chronik-server partition move --all --from %d'", node, single, node), nil
+		return refusal("node %d has the only replica of %d partitions; reassign them first with 'chronik-server partition move --all --from %d'", node, single, node), nil
 	}
 	if len(voters) == 1 {
 		heir := c.heir(conf)
 		if heir == nil {
-			return refusal("node %d alone decides about the metadata, and no other node is ready to: add one, and wait until it serves", node), nil
+			return refusal("node %d is the only voter, and no other node is ready to replace it; add a node and wait until it is ready", node), nil
 		}
 		err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
 			return r.AddVoter(heir.ID, heir.Address, 0, timeout)
@@ -176,8 +176,8 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		return nil, err
 	}
 	c.leaving[node] = time.Now()
-	c.log.Info("A node votes about the metadata no more, because it is to leave", "node", node)
-	a := refusal("node %d is alive; it is not needed for decisions any more: stop it, and repeat this command", node)
+	c.log.Info("demoted departing voter", "node", node)
+	a := refusal("node %d is still running but is no longer a voter; stop it and repeat this command", node)
 	a.VoteTaken = true
 	return a, nil
 }
@@ -228,9 +228,9 @@ const removedTwice = 2
 // errRemoved is the end of a node that was removed from its cluster, which can be reached at an address. Another data directory may have taken its place.
 func (c *Cluster) errRemoved(cluster string, replacedBy []byte) error {
 	if len(replacedBy) == len(c.o.DirectoryID) {
-		return fatalf(ReasonUnwanted, "the disk of node %d was replaced: in the cluster %s the node has the data directory %s now, and this one, %s, is of no use any more: "+
-			"delete it, and do not start the node here again", c.o.NodeID, c.ClusterID(), rpc.FormatUUID([16]byte(replacedBy)), rpc.FormatUUID(c.o.DirectoryID))
+		return fatalf(ReasonUnwanted, "the disk of node %d was replaced: in cluster %s the node now has data directory %s, so this "+
+			"directory, %s, is obsolete; delete it, and do not start the node here again", c.o.NodeID, c.ClusterID(), rpc.FormatUUID([16]byte(replacedBy)), rpc.FormatUUID(c.o.DirectoryID))
 	}
-	return fatalf(ReasonUnwanted, "node %d was removed from the cluster %s, which has no use for its data directory any more: "+
-		"to add the node again, delete that directory and start the node with --join %s; else do not start it", c.o.NodeID, c.ClusterID(), cluster)
+	return fatalf(ReasonUnwanted, "node %d was removed from cluster %s, so its data directory is obsolete; "+
+		"to add the node again, delete the directory and start the node with --join %s; otherwise do not start it", c.o.NodeID, c.ClusterID(), cluster)
 }

@@ -38,7 +38,7 @@ func TestARemovedNodeStaysOut(t *testing.T) {
 			}
 			removals++
 			w.within(5*time.Second, "the removed node exits", n.ended)
-			if f := n.fatal(); !f.Mistake() || !strings.Contains(f.Error(), "was removed from the cluster") {
+			if f := n.fatal(); !f.Mistake() || !strings.Contains(f.Error(), "was removed from cluster") {
 				t.Errorf("%v ahead: it exits with %v", headStart, f)
 			}
 			if b := leader.c.ctl.Image().Broker(4); b != nil {

@@ -78,7 +78,7 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 		}
 		switch code := int16(r.GetCode()); {
 		case err == nil && code == metadata.CodeNone:
-			l.log.Info("Registered as broker", "node", l.c.o.NodeID, "broker_epoch", r.GetBrokerEpoch(), "took", time.Since(start).Round(time.Millisecond))
+			l.log.Debug("registered as broker", "node", l.c.o.NodeID, "broker_epoch", r.GetBrokerEpoch(), "took", time.Since(start).Round(time.Millisecond))
 			return r, nil
 		case err == nil && code == metadata.CodeDuplicateBrokerRegistration:
 			if takenSince.IsZero() {
@@ -91,14 +91,14 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 		case err == nil && code == metadata.CodeBrokerIDNotRegistered:
 			return nil, l.errRemoved()
 		case err == nil && code != metadata.CodeNotController && code != metadata.CodeRequestTimedOut:
-			return nil, fatalf(ReasonNotMember, "the controller refuses this broker's registration: %s", r.GetMessage())
+			return nil, fatalf(ReasonNotMember, "the controller rejected this broker's registration: %s", r.GetMessage())
 		case err == nil:
 			err = errors.New(r.GetMessage())
 		}
 		if time.Since(logged) >= logEvery {
 			logged = time.Now()
 			leader, term, _ := l.c.leader.get()
-			l.log.Warn("Waiting to be registered as a broker", "node", l.c.o.NodeID, "waited", time.Since(start).Round(time.Second),
+			l.log.Warn("waiting to register as broker", "node", l.c.o.NodeID, "waited", time.Since(start).Round(time.Second),
 				"leader", leader, "term", term, "error", errorText(err))
 		}
 		if err := retries.pause(ctx, retryAfter); err != nil {
@@ -113,7 +113,7 @@ func (l *lifecycle) registerOnce(ctx context.Context, req *clusterv1.RegisterReq
 	defer cancel()
 	leader, _, leaderCtx := l.c.leader.get()
 	if leader == 0 {
-		return nil, errors.New("no leader of the metadata log is known; a majority of the voters has to be up")
+		return nil, errors.New("the metadata log has no known leader; a majority of the voters must be running")
 	}
 	if err := l.c.checkStrangers(ctx); err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 			return err
 		}
 		if err != nil {
-			l.log.Debug("The session with the controller ended", "leader", leader, "error", err)
+			l.log.Debug("controller session closed", "leader", leader, "error", err)
 		}
 		_ = retries.pause(ctx, leaderRetry)
 	}
@@ -234,7 +234,7 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 	h := l.c.health()
 	want := clusterv1.Want(l.want.Load())
 	if h.Err != nil && want != clusterv1.Want_WANT_SHUTDOWN {
-		l.c.warnLimited("heartbeat", "No heartbeat goes out: this node is not well", "node", l.c.o.NodeID, "error", h.Err)
+		l.c.warnings.Warn(l.c.log, "heartbeat", "suspending heartbeats: this node is unhealthy", "node", l.c.o.NodeID, "error", h.Err)
 		return nil
 	}
 	img := l.c.images.current.Load()
@@ -261,12 +261,11 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 		l.answered.Store(answered)
 		l.c.touchByBeat(answered)
 	case metadata.CodeStaleBrokerEpoch:
-		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; "+
-			"two processes use one --node-id: stop one", l.c.o.NodeID, l.epoch.Load(), r.GetMessage())
+		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; two processes use the same --node-id, so stop one of them", l.c.o.NodeID, l.epoch.Load(), r.GetMessage())
 	case metadata.CodeBrokerIDNotRegistered:
 		return l.errRemoved()
 	default:
-		return status.Errorf(codes.Internal, "heartbeat refused with code %d: %s", r.GetCode(), r.GetMessage())
+		return status.Errorf(codes.Internal, "heartbeat rejected with code %d: %s", r.GetCode(), r.GetMessage())
 	}
 	if r.GetMayShutdown() {
 		l.shutdownOnce.Do(func() { close(l.mayShutdown) })
@@ -279,7 +278,7 @@ func (l *lifecycle) errRemoved() error {
 	leader, _, _ := l.c.leader.get()
 	addresses, err := l.c.book.Addresses(leader)
 	if err != nil {
-		addresses = []string{"a node of the cluster"}
+		addresses = []string{"MEMBER-ADDRESS"}
 	}
 	return l.c.errRemoved(addresses[0], nil)
 }

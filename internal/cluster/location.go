@@ -80,9 +80,9 @@ func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) 
 	if len(c.o.Peers) == 0 && c.o.Join == "" || slices.ContainsFunc(stored, c.o.names) {
 		return nil, ctx.Err()
 	}
-	c.log.Warn("node address changed, and --peers and --join name no address that the cluster has used; ignoring stored addresses",
+	c.log.Warn("node address changed and --peers and --join list no known address; ignoring stored addresses",
 		"node", c.o.NodeID, "address", c.o.RaftAddr, "former_address", former,
-		"do", "if only this node has moved, put the current address of another node in --peers or --join")
+		"advice", "if only this node has moved, put the current address of another node in --peers or --join")
 	return stored, ctx.Err()
 }
 

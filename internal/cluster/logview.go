@@ -67,7 +67,7 @@ func (v logView) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	if base == nil {
-		return fmt.Errorf("the log ends at %d, no snapshot ends at %d, and entry %d is to follow", last, logs[0].Index-1, logs[0].Index)
+		return fmt.Errorf("the log ends at %d and no snapshot ends at %d, so entry %d cannot be appended", last, logs[0].Index-1, logs[0].Index)
 	}
 	if last > 0 {
 		first, err := v.FirstIndex()

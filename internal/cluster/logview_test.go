@@ -219,7 +219,7 @@ func TestFollowerMeetsTheLeaderWhereItsSnapshotEnds(t *testing.T) {
 		if next := w.nodes[1].c.Image().NextProducerID(); next != 20_000 {
 			t.Errorf("the next producer id is %d, want 20000", next)
 		}
-		if n := w.log.count("Received a snapshot"); n > 0 {
+		if n := w.log.count("received metadata snapshot"); n > 0 {
 			t.Errorf("%d snapshots were sent to a node that has one", n)
 		}
 	})

@@ -129,7 +129,7 @@ func (m *member) run(ctx context.Context) error {
 			// reason. Entries that this one has acknowledged since must stay.
 			r.from = 0
 		}
-		m.log.Warn("Restarting Raft in place", "node", m.o.NodeID, "delete_from", r.from)
+		m.log.Warn("restarting Raft in place", "node", m.o.NodeID, "delete_from", r.from)
 		m.m.restarts.Inc()
 		m.stop(inst)
 		if ok, err := m.reset(ctx); !ok {
@@ -200,8 +200,7 @@ func (m *member) start() (*instance, error) {
 	inst.raft, err = newRaft(m.config(inst), inst.fsm, view, m.stores.Stable, m.stores.Snapshots, inst.rpc)
 	if err != nil {
 		_ = inst.rpc.Close()
-		return nil, fatalf(ReasonStorage, "start Raft on %s: %w; "+
-			"keep a copy of that directory, and look into the system's log for the device", m.o.Path, err)
+		return nil, fatalf(ReasonStorage, "start Raft on %s: %w; keep a copy of that directory, and check the system log for disk errors", m.o.Path, err)
 	}
 	running.Store(true)
 	inst.rpc.Bind(inst.raft)
@@ -249,7 +248,7 @@ func (m *member) stop(inst *instance) {
 	f := inst.raft.Shutdown()
 	_ = inst.rpc.Close()
 	if err := f.Error(); err != nil {
-		m.log.Warn("Raft did not stop in order", "error", err)
+		m.log.Warn("cannot shut down Raft cleanly", "error", err)
 	}
 	close(inst.stopped)
 	inst.work.Wait()
@@ -280,7 +279,7 @@ func (m *member) transfer(inst *instance) {
 	inst.raft.LeadershipTransfer()
 	for end := time.Now().Add(2*m.o.Timing.Election + time.Second); inst.raft.State() == raft.Leader; time.Sleep(transferPoll) {
 		if time.Now().After(end) {
-			m.log.Warn("Leadership was not handed over; the others will elect a leader when they miss this one")
+			m.log.Warn("cannot transfer Raft leadership; the other voters will elect a leader after their timeout")
 			return
 		}
 	}
@@ -342,15 +341,15 @@ func (m *member) becameLeader(inst *instance) uint64 {
 // lostLeadership ends the term of the controller and logs why the leadership was lost.
 func (m *member) lostLeadership(inst *instance, term uint64) {
 	now := inst.raft.CurrentTerm()
-	level, cause := slog.LevelWarn, "no majority answered within the lease"
+	level, cause := slog.LevelWarn, "no majority responded within the leader lease"
 	lost := time.Now()
 	switch {
 	case inst.ctx.Err() != nil:
-		level, cause = slog.LevelInfo, "this node stops Raft"
+		level, cause = slog.LevelInfo, "this node is stopping Raft"
 	case now > term:
-		cause = fmt.Sprintf("term %d has begun", now)
+		cause = fmt.Sprintf("term %d has started", now)
 	case m.stalled.Load():
-		cause = "a write of the metadata log took longer than raft.storage.stall.timeout.ms, and the disks of other voters are well"
+		cause = "a write to the metadata log exceeded raft.storage.stall.timeout.ms while the disks of other voters are healthy"
 	default:
 		inst.work.Go(func() { m.regain(inst, term, lost) })
 	}
@@ -372,7 +371,7 @@ func (m *member) snapshots(inst *instance) {
 		mean := max(1, inst.fsm.bytes.Load()/entries)
 		m.setTrailing(inst, min(m.o.Limits.TrailingEntries, uint64(m.o.Limits.SnapshotBytes/mean)))
 		if err := inst.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
-			m.log.Error("No snapshot of the metadata log was taken", "error", err)
+			m.log.Error("cannot take metadata snapshot", "error", err)
 		}
 		m.setTrailing(inst, m.o.Limits.TrailingEntries) // the next entries may be small ones
 	}
@@ -385,7 +384,7 @@ func (m *member) setTrailing(inst *instance, entries uint64) {
 		c.TrailingLogs = entries
 		return changed
 	}); err != nil {
-		m.log.Error("Cannot set how much of the metadata log stays behind a snapshot", "error", err)
+		m.log.Error("cannot set the number of log entries kept after a snapshot", "error", err)
 	}
 }
 

@@ -89,11 +89,11 @@ func (a admission) leave() { <-a }
 // Join is answered by the Raft leader, whoever was asked.
 func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if s.c.ClusterID() == "" {
-		return joinRefusal(metadata.CodeNotController, "node %d belongs to no cluster yet", s.c.o.NodeID), nil
+		return joinRefusal(metadata.CodeNotController, "node %d does not belong to a cluster yet", s.c.o.NodeID), nil
 	}
 	caller, _ := rpc.CallerFrom(ctx)
 	if req.GetForwarded() && serverOf(s.c.configuration(), caller.NodeID) == nil || !req.GetForwarded() && caller.NodeID != req.GetNodeId() {
-		return nil, status.Errorf(codes.PermissionDenied, "node %d asks to join as node %d", caller.NodeID, req.GetNodeId())
+		return nil, status.Errorf(codes.PermissionDenied, "node %d requested to join as node %d", caller.NodeID, req.GetNodeId())
 	}
 	leader, _, leaderCtx := s.c.leader.get()
 	switch {
@@ -101,7 +101,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 		r, err := s.c.admit(ctx, req)
 		return r, unavailable(err)
 	case leader == 0, req.GetForwarded():
-		return joinRefusal(metadata.CodeNotController, "node %d knows no leader of the metadata log", s.c.o.NodeID), nil
+		return joinRefusal(metadata.CodeNotController, "node %d has no known leader for the metadata log", s.c.o.NodeID), nil
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
@@ -135,11 +135,11 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 	switch {
 	case known == nil || known.Suffrage != raft.Voter:
 	case known.Address == address:
-		return joinRefusal(metadata.CodeInvalidRegistration, "node %d has a vote with this data directory, which does not know what it has voted any more: "+
-			"delete it, and start the node with --replace-disk", node), nil
+		return joinRefusal(metadata.CodeInvalidRegistration, "node %d is a voter with this data directory, but the directory has lost its "+
+			"Raft state; delete it and start the node with --replace-disk", node), nil
 	case !req.GetReplaceDisk():
-		return joinRefusal(metadata.CodeInvalidRegistration, "node %d has a vote with another data directory, and this one is empty: if its volume is not mounted, mount it; "+
-			"if the disk is lost for good, start the node with --replace-disk", node), nil
+		return joinRefusal(metadata.CodeInvalidRegistration, "node %d is a voter with another data directory, and this directory is empty; "+
+			"mount its volume or, if the disk is permanently lost, start the node with --replace-disk", node), nil
 	}
 	for {
 		next := nextChange(c.configuration(), node, dir)
@@ -152,7 +152,7 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 		c.followMembers(c.configuration())
 		c.book.SetHandshake(node, rpc.Entry{Directory: dir, Address: req.GetRaftAddress()})
 	}
-	c.log.Info("A node has joined the cluster", "node", node, "directory", rpc.FormatUUID(dir), "address", req.GetRaftAddress())
+	c.log.Info("node joined cluster", "node", node, "directory", rpc.FormatUUID(dir), "address", req.GetRaftAddress())
 	return c.welcome(), nil
 }
 
@@ -241,7 +241,7 @@ func (c *Cluster) watchVoters(ctx context.Context) {
 			}
 		}
 		if err := c.addVoter(ctx, func(node int32) bool { since, ok := well[node]; return ok && now.Sub(since) >= voterProbation }); err != nil {
-			c.log.Debug("A node did not get a vote", "error", err)
+			c.log.Debug("cannot promote node to voter", "error", err)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func (c *Cluster) addVoter(ctx context.Context, well func(node int32) bool) erro
 		return r.AddVoter(s.ID, s.Address, 0, timeout)
 	})
 	if err == nil {
-		c.log.Info("A node has got a vote about the metadata", "node", s.ID)
+		c.log.Info("promoted node to voter", "node", s.ID)
 	}
 	return err
 }

@@ -22,15 +22,17 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &metrics{
-		elected:       counter("chronik_raft_elections_won_total", "Elections of the metadata log that this node won."),
-		restarts:      counter("chronik_raft_restarts_total", "Restarts of Raft in place, after a late write or a snapshot that conflicted with the log."),
-		fencedEntries: counter("chronik_controller_fenced_entries_total", "Entries that were dropped because they were decided in another term."),
+		elected: counter("chronik_raft_elections_won_total", "Raft elections that this node won."),
+		restarts: counter("chronik_raft_restarts_total", "In-place restarts of Raft, after a stalled write or a snapshot that "+
+			"conflicted with the log."),
+		fencedEntries: counter("chronik_controller_fenced_entries_total", "Metadata log entries dropped because they were decided in another term."),
 		submitSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "chronik_controller_submit_seconds", Help: "Time of a command of this node, from its arrival to the controller's answer.",
+			Name: "chronik_controller_submit_seconds", Help: "Time from submitting a command on this node to receiving the controller's response.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14),
 		}),
-		submitRetries: counter("chronik_controller_submit_retries_total", "Commands of this node that were sent to a controller again."),
-		catchUpMissed: counter("chronik_controller_catch_up_missed_total", "Answers given before this node's own image held their effect."),
+		submitRetries: counter("chronik_controller_submit_retries_total", "Commands that this node resent to a controller."),
+		catchUpMissed: counter("chronik_controller_catch_up_missed_total", "Responses returned before this node's own metadata image "+
+			"reflected the change."),
 	}
 	r.MustRegister(m.elected, m.restarts, m.fencedEntries, m.submitSeconds, m.submitRetries, m.catchUpMissed)
 	return m
@@ -46,17 +48,17 @@ func (c *Cluster) watchRaft(r prometheus.Registerer) {
 			return 0
 		}))
 	}
-	gauge("chronik_raft_state", "State of Raft on this node: 0 follower, 1 candidate, 2 leader, 3 stopped.",
+	gauge("chronik_raft_state", "Raft state of this node: 0 follower, 1 candidate, 2 leader, 3 stopped.",
 		func(i *instance) float64 { return float64(i.raft.State()) })
-	gauge("chronik_raft_term", "Raft's current term.", func(i *instance) float64 { return float64(i.raft.CurrentTerm()) })
-	gauge("chronik_raft_commit_index", "Index up to which the metadata log is known to be committed.",
+	gauge("chronik_raft_term", "Current Raft term.", func(i *instance) float64 { return float64(i.raft.CurrentTerm()) })
+	gauge("chronik_raft_commit_index", "Highest index of the metadata log known to be committed.",
 		func(i *instance) float64 { return float64(i.raft.CommitIndex()) })
 	gauge("chronik_raft_last_index", "Last index of the metadata log.", func(i *instance) float64 { return float64(i.raft.LastIndex()) })
-	gauge("chronik_raft_applied_index", "Last index handed to the metadata image.", func(i *instance) float64 { return float64(i.raft.AppliedIndex()) })
-	gauge("chronik_raft_last_contact_ms", "Milliseconds since the leader was heard; 0 on the leader.", lastContact)
-	gauge("chronik_metadata_image_index", "Index of the image that brokers read on this node.",
+	gauge("chronik_raft_applied_index", "Last index applied to the metadata image.", func(i *instance) float64 { return float64(i.raft.AppliedIndex()) })
+	gauge("chronik_raft_last_contact_ms", "Milliseconds since the last contact with the Raft leader; 0 on the leader.", lastContact)
+	gauge("chronik_metadata_image_index", "Index of the metadata image published on this node.",
 		func(*instance) float64 { return float64(c.Image().Index()) })
-	gauge("chronik_controller_leaderless_partitions", "Partitions without a leader, on the node whose controller is active, else 0.",
+	gauge("chronik_controller_leaderless_partitions", "Partitions without a leader. Reported by the active controller; 0 on other nodes.",
 		func(*instance) float64 { return float64(c.leaderless()) })
 }
 

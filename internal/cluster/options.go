@@ -283,7 +283,7 @@ func setDefault[T comparable](field *T, value T) {
 func (o *Options) check() error {
 	switch {
 	case o.NodeID < 1:
-		return fmt.Errorf("cluster: node id %d: it must be 1 or more", o.NodeID)
+		return fmt.Errorf("cluster: node id %d is invalid; it must be at least 1", o.NodeID)
 	case o.DirectoryID == [16]byte{}, o.Incarnation == [16]byte{}:
 		return fmt.Errorf("cluster: the directory id and the incarnation id must be set")
 	case o.FS == nil, o.Path == "":
@@ -291,7 +291,7 @@ func (o *Options) check() error {
 	case o.SaveIdentity == nil:
 		return fmt.Errorf("cluster: SaveIdentity must be set")
 	case (len(o.Peers) > 0 || o.joins()) && (o.RaftListen == "" || o.RaftAddr == ""):
-		return fmt.Errorf("cluster: a node with others needs a Raft port (--raft-addr)")
+		return fmt.Errorf("cluster: a node with peers requires a Raft port (--raft-addr)")
 	case o.Timing.Lease > o.Timing.Heartbeat:
 		return fmt.Errorf("cluster: the leader's lease (%s) must not be longer than the heartbeat timeout (%s)", o.Timing.Lease, o.Timing.Heartbeat)
 	case o.Timing.Election < o.Timing.Heartbeat:
@@ -302,7 +302,7 @@ func (o *Options) check() error {
 	seen := map[int32]bool{o.NodeID: true}
 	for _, p := range o.Peers {
 		if p.ID < 1 || seen[p.ID] {
-			return fmt.Errorf("cluster: peer %d@%s: every node needs an id of its own, 1 or more", p.ID, p.Address)
+			return fmt.Errorf("cluster: peer %d@%s: every node needs a unique id of at least 1", p.ID, p.Address)
 		}
 		seen[p.ID] = true
 	}

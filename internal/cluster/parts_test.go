@@ -201,8 +201,8 @@ func TestOptions(t *testing.T) {
 			change func(*Options)
 			text   string
 		}{
-			{func(o *Options) { o.Peers = append(o.Peers, Peer{ID: 1}) }, "an id of its own"},
-			{func(o *Options) { o.RaftListen = "" }, "needs a Raft port"},
+			{func(o *Options) { o.Peers = append(o.Peers, Peer{ID: 1}) }, "a unique id"},
+			{func(o *Options) { o.RaftListen = "" }, "requires a Raft port"},
 			{func(o *Options) { o.Timing.Lease = time.Second }, "lease"},
 			{func(o *Options) { o.Timing.Election = time.Millisecond }, "election timeout"},
 			{func(o *Options) { o.Timing.Session = time.Millisecond }, "session timeout"},

@@ -55,9 +55,9 @@ func newRaft(c *raft.Config, f *fsm, logs raft.LogStore, s raft.StableStore, sna
 		switch p := recover().(type) {
 		case nil:
 		case error:
-			r, err = nil, fmt.Errorf("the log cannot be read: %w", p)
+			r, err = nil, fmt.Errorf("cannot read the log: %w", p)
 		default:
-			r, err = nil, fmt.Errorf("the log cannot be read: %v", p)
+			r, err = nil, fmt.Errorf("cannot read the log: %v", p)
 		}
 	}()
 	return raft.NewRaft(c, f, logs, s, snaps, t)

@@ -27,7 +27,7 @@ func TestANodeEndsWhoseDiskWasReplacedElsewhere(t *testing.T) {
 		}
 		w.net.Heal()
 		w.within(5*time.Second, "the old process ends", old.ended)
-		if f := old.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "has the data directory "+rpc.FormatUUID(n.directory)+" now") {
+		if f := old.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "now has data directory "+rpc.FormatUUID(n.directory)) {
 			t.Errorf("it ends with %v (%v)", f, f.Reason)
 		}
 	})

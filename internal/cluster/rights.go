@@ -9,7 +9,7 @@ import (
 // compareRights warns when another node of the cluster decides by other settings what clients may do. An older version has no authorizer.
 func (c *Cluster) compareRights(h *clusterv1.Hello) {
 	if h.GetAuthorizer() != c.o.Authorizer {
-		c.warnLimited(fmt.Sprint("rights of ", h.GetNodeId()), "What a client may do depends on the node that it asks: give all nodes the same "+
-			"authorizer.class.name, super.users and allow.everyone.if.no.acl.found", "node", c.o.NodeID, "peer", h.GetNodeId())
+		c.warnings.Warn(c.log, fmt.Sprint("rights of ", h.GetNodeId()), "authorization settings differ between nodes, so permissions depend on the broker", "node", c.o.NodeID, "peer", h.GetNodeId(),
+			"advice", "give all nodes the same authorizer.class.name, super.users and allow.everyone.if.no.acl.found")
 	}
 }

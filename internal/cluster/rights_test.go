@@ -17,7 +17,7 @@ func TestNodesCompareTheirRights(t *testing.T) {
 		}
 		w.startAll()
 		w.awaitReady(10 * time.Second)
-		const text = "What a client may do depends on the node that it asks"
+		const text = "authorization settings differ between nodes"
 		w.within(10*time.Second, "all have compared", func() bool { return w.log.count(text) == 4 })
 		w.nodes[3].stop()
 		w.nodes[3].adjust = func(o *Options) { o.Authorizer = "a" }

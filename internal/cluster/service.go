@@ -26,7 +26,7 @@ type service struct {
 // Handshake learns the caller's address and answers with this node's Hello.
 func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.Hello, error) {
 	if caller, ok := rpc.CallerFrom(ctx); ok && caller.NodeID != h.GetNodeId() {
-		return nil, status.Error(codes.PermissionDenied, "a node introduces itself and nobody else")
+		return nil, status.Error(codes.PermissionDenied, "a node may only introduce itself")
 	}
 	s.c.checkGeneration(h)
 	s.c.learnAddress(h)
@@ -59,7 +59,7 @@ func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRe
 // Register is answered by the controller.
 func (s service) Register(ctx context.Context, req *clusterv1.RegisterRequest) (*clusterv1.RegisterResponse, error) {
 	if caller, ok := rpc.CallerFrom(ctx); !ok || caller.NodeID != req.GetNodeId() || string(caller.Incarnation[:]) != string(req.GetIncarnation()) {
-		return nil, status.Error(codes.PermissionDenied, "a node registers itself and nobody else")
+		return nil, status.Error(codes.PermissionDenied, "a node may only register itself")
 	}
 	r, err := s.c.registerLocally(ctx, req)
 	return r, unavailable(err)
@@ -90,7 +90,7 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 			return err
 		}
 		if caller.NodeID != b.GetBrokerId() {
-			return status.Error(codes.PermissionDenied, "a broker's heartbeats come from its own node")
+			return status.Error(codes.PermissionDenied, "a node may only send heartbeats for its own broker")
 		}
 		r, err := s.c.answerBeat(b)
 		if err != nil {
@@ -116,10 +116,10 @@ func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 // itself may issue. The node that sends a command vouches for the user in it, and speaks for no other node.
 func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	if caller, ok := rpc.CallerFrom(ctx); ok && !slices.Contains([]int32{0, caller.NodeID}, sender(cmd)) {
-		return nil, status.Errorf(codes.PermissionDenied, "node %d sends a command of node %d", caller.NodeID, sender(cmd))
+		return nil, status.Errorf(codes.PermissionDenied, "node %d sent a command on behalf of node %d", caller.NodeID, sender(cmd))
 	}
 	if !takesFromNodes(cmd) {
-		return nil, status.Errorf(codes.InvalidArgument, "node %d takes no command of this kind from another node", s.c.o.NodeID)
+		return nil, status.Errorf(codes.InvalidArgument, "node %d does not accept this kind of command from another node", s.c.o.NodeID)
 	}
 	a, err := s.c.ctl.Decide(ctx, cmd)
 	return a, unavailable(err)
@@ -179,7 +179,7 @@ func (s service) Quorum(ctx context.Context, _ *clusterv1.QuorumRequest) (*clust
 func (s service) ShardDigests(_ context.Context, req *clusterv1.ShardDigestsRequest) (*clusterv1.ShardDigestsResponse, error) {
 	d, ok := s.c.images.digestAt(req.GetIndex())
 	if !ok {
-		return nil, status.Errorf(codes.NotFound, "node %d has no image of index %d at hand", s.c.o.NodeID, req.GetIndex())
+		return nil, status.Errorf(codes.NotFound, "node %d does not have the image at index %d", s.c.o.NodeID, req.GetIndex())
 	}
 	return &clusterv1.ShardDigestsResponse{Index: d.index, Digest: d.sum, Shards: d.shards}, nil
 }

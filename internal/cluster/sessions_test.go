@@ -51,7 +51,7 @@ func TestSilentBrokerIsFencedAndComesBack(t *testing.T) {
 				t.Errorf("partition %d came back with leader %d, epoch %d after %d", p.Index, p.Leader, p.LeaderEpoch, epoch)
 			}
 		}
-		if w.log.count("No heartbeat goes out") == 0 {
+		if w.log.count("suspending heartbeats") == 0 {
 			t.Error("nothing says why the heartbeats stopped")
 		}
 	})
@@ -148,7 +148,7 @@ func TestRegisterGivesUpOnATakenNodeID(t *testing.T) {
 		start := time.Now()
 		_, err := leader.c.lifecycle.register(context.Background(), req)
 		var f *FatalError
-		if !errors.As(err, &f) || f.Reason != ReasonDuplicate || !strings.Contains(err.Error(), "in use by another process") {
+		if !errors.As(err, &f) || f.Reason != ReasonDuplicate || !strings.Contains(err.Error(), "in use by another running process") {
 			t.Errorf("%v, want ReasonDuplicate", err)
 		}
 		if took := time.Since(start); took < 5*time.Second || took > 6*time.Second {
@@ -193,7 +193,7 @@ func TestControllerChangeFencesNobody(t *testing.T) {
 			leader.c.member.transfer(leader.c.member.current.Load())
 			w.within(3*time.Second, "another controller", func() bool { l := w.leader(); return l != nil && l != leader })
 			time.Sleep(2 * time.Second)
-			if n := w.log.count("The session of a broker has ended"); n > 0 {
+			if n := w.log.count("its session expired"); n > 0 {
 				t.Fatalf("%d sessions ended after a change of the controller:\n%s", n, w.log)
 			}
 		}

@@ -22,10 +22,10 @@ const leaderRetry = 10 * time.Millisecond
 const awaitBrokersTimeout = 300 * time.Millisecond
 
 // errNoLeader: this node knows no leader.
-var errNoLeader = errors.New("no leader of the metadata log is known")
+var errNoLeader = errors.New("the metadata log has no known leader")
 
 // errImageLate: the controller has answered, and this node still decides by the rights of before.
-var errImageLate = errors.New("the controller has answered, but this node's metadata does not have the change yet")
+var errImageLate = errors.New("the controller has responded, but this node's metadata does not have the change yet")
 
 // Submit sends a command to the controller, on whichever node that is, and returns the
 // answer once this node's own image holds the effect. It retries with the same RequestId
@@ -38,7 +38,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 	if cmd.GetRequestId() == nil {
 		n, err := c.seq.acquire(ctx)
 		if err != nil {
-			return nil, c.unanswered(ctx, errors.New("256 commands of this node wait for their answers"))
+			return nil, c.unanswered(ctx, errors.New("this node already has 256 commands in flight"))
 		}
 		defer c.seq.release(n)
 		cmd = &clusterv1.Command{
@@ -88,7 +88,7 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 	if status.Code(err) == codes.InvalidArgument { // a retry would get the same answer
 		return &clusterv1.Answer{
 			Code:    int32(metadata.CodeUnsupportedVersion),
-			Message: "the controller runs an older version, which does not know this command: upgrade every node, then run 'chronik-server cluster upgrade'",
+			Message: "the controller runs an older version that does not support this command; upgrade all nodes, then run 'chronik-server cluster upgrade'",
 		}, nil
 	}
 	return a, err

@@ -45,7 +45,7 @@ func (m *member) succeed(inst *instance, gone int32) {
 		}
 	}
 	if err := inst.rpc.Campaign(inst.ctx, raftrpc.CauseDead, vacant); err != nil && inst.ctx.Err() == nil {
-		m.log.Debug("No candidacy after the end of the leader's process", "leader", gone, "error", err)
+		m.log.Debug("did not start election after the leader's process exited", "leader", gone, "error", err)
 	}
 }
 
@@ -79,6 +79,6 @@ func (m *member) regain(inst *instance, term uint64, lost time.Time) {
 		return leader == "" && inst.raft.CurrentTerm() == term
 	}
 	if err := inst.rpc.Campaign(inst.ctx, raftrpc.CauseLate, vacant); err != nil && inst.ctx.Err() == nil {
-		m.log.Debug("No candidacy after the end of the lease", "error", err)
+		m.log.Debug("did not start election after the lease expired", "error", err)
 	}
 }

@@ -126,7 +126,7 @@ func TestABusyMachineIsNoFailure(t *testing.T) {
 				t.Errorf("node %d follows node %d in term %d; it was node %d in term %d", n.id, l, term, leader.id, before)
 			}
 		}
-		if n := w.log.count("it is fenced"); n > 0 {
+		if n := w.log.count("fencing broker"); n > 0 {
 			t.Errorf("%d sessions have ended:\n%s", n, w.log.tail(30))
 		}
 	})

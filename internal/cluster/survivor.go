@@ -70,7 +70,7 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 		return nil, err
 	}
 	if there, err := vfs.Exists(o.FS, o.Path); err != nil || !there { // it would be made
-		return nil, errors.Join(err, fmt.Errorf("there is no metadata log %s: this node cannot go on alone", o.Path))
+		return nil, errors.Join(err, fmt.Errorf("the metadata log %s does not exist, so the cluster cannot be recovered from this node", o.Path))
 	}
 	stores, err := o.OpenStores(raftstore.Options{
 		FS: o.FS, Dir: o.Path, Clock: o.Clock,
@@ -101,7 +101,7 @@ func (s *Survivor) read() error {
 	for index := s.LastIndex + 1; index <= last; index++ {
 		var l raft.Log
 		if err := s.stores.Log.GetLog(index, &l); err != nil {
-			return fmt.Errorf("entry %d of the metadata log cannot be read: %w", index, err)
+			return fmt.Errorf("cannot read entry %d of the metadata log: %w", index, err)
 		}
 		s.LastTerm, s.LastIndex = l.Term, l.Index
 		switch l.Type {
@@ -133,7 +133,7 @@ func newestSnapshot(stores *raftstore.Stores) (*metadata.Image, raft.SnapshotMet
 		}
 		image, err := metadata.ReadSnapshot(content)
 		if err = errors.Join(err, content.Close()); err != nil {
-			return metadata.Empty(), raft.SnapshotMeta{}, fmt.Errorf("a snapshot of the metadata log: %w", err)
+			return metadata.Empty(), raft.SnapshotMeta{}, fmt.Errorf("metadata snapshot: %w", err)
 		}
 		return image, *m, nil
 	}
@@ -145,7 +145,8 @@ func (s *Survivor) takeMembers(members raft.Configuration) error {
 	address := raftrpc.Address(s.Node, s.meta.DirectoryID)
 	i := slices.IndexFunc(members.Servers, func(m raft.Server) bool { return m.Address == address })
 	if i < 0 || s.Image.ClusterID() == "" {
-		return fmt.Errorf("the metadata log %s ends before node %d has become a member with this data directory: it cannot go on alone", s.o.Path, s.Node)
+		return fmt.Errorf("the metadata log %s ends before node %d became a member with this data directory, so the cluster cannot be "+
+			"recovered from this node", s.o.Path, s.Node)
 	}
 	s.self = members.Servers[i]
 	s.self.Suffrage = raft.Voter

@@ -207,11 +207,11 @@ func TestNoSurvivor(t *testing.T) {
 	d.must(err)
 	meta.DirectoryID[0]++
 	d.must(datadir.SaveMeta(d.fs, "data", meta))
-	if err := d.recover(d.fs); err == nil || !strings.Contains(err.Error(), "before node 1 has become a member") {
+	if err := d.recover(d.fs); err == nil || !strings.Contains(err.Error(), "before node 1 became a member") {
 		t.Errorf("another data directory: %v", err)
 	}
 	d.must(d.fs.RemoveAll("data/__raft_metadata-0"))
-	if err := d.recover(d.fs); err == nil || !strings.Contains(err.Error(), "there is no metadata log") {
+	if err := d.recover(d.fs); err == nil || !strings.Contains(err.Error(), "does not exist, so the cluster cannot be recovered") {
 		t.Errorf("no metadata log: %v", err)
 	}
 }
@@ -410,7 +410,7 @@ func TestAMajorityOfOlderCopies(t *testing.T) {
 		}
 		whole.start()
 		w.within(5*time.Second, "the node ends whose changes the others lack", whole.ended)
-		if f := whole.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "an older copy of itself") {
+		if f := whole.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "restored from an older copy") {
 			t.Errorf("it ended with %v", f)
 		}
 		whole.stop()

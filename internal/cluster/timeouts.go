@@ -64,6 +64,6 @@ func (m *member) updateTimeouts(inst *instance) {
 		return changed
 	})
 	if err != nil {
-		m.log.Error("Cannot set how long Raft waits", "heartbeat", heartbeat, "election", election, "error", err)
+		m.log.Error("cannot set Raft timeouts", "heartbeat", heartbeat, "election", election, "error", err)
 	}
 }

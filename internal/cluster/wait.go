@@ -80,10 +80,3 @@ func (c *Cluster) awaitFormed(ctx context.Context) error {
 		return ctx.Err()
 	}
 }
-
-// warnLimited logs a warning that may repeat: the first line of a key, and then one in each logEvery.
-func (c *Cluster) warnLimited(key, msg string, args ...any) {
-	if _, ok := c.warnings.Allow(key); ok {
-		c.log.Warn(msg, args...)
-	}
-}

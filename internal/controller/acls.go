@@ -38,11 +38,11 @@ func (d *decision) createACL(r *clusterv1.Acl) *metadata.Error {
 	case err != nil:
 		return metadata.Errorf(metadata.CodeInvalidRequest, "%v", err)
 	case !utf8.ValidString(b.Name) || !utf8.ValidString(b.Principal) || !utf8.ValidString(b.Host):
-		return metadata.Errorf(metadata.CodeInvalidRequest, "a name of the ACL is not UTF-8")
+		return metadata.Errorf(metadata.CodeInvalidRequest, "a name in the ACL is not valid UTF-8")
 	case d.img.ACLs().Has(b):
 		return nil
 	case d.img.ACLs().Len() >= d.env.Limits.ACLs:
-		return metadata.Errorf(metadata.CodePolicyViolation, "there are %d ACLs and no more may be: delete some, or use prefixes", d.env.Limits.ACLs)
+		return metadata.Errorf(metadata.CodePolicyViolation, "the limit of %d ACLs is reached; delete some, or use prefixed patterns", d.env.Limits.ACLs)
 	}
 	d.emitAndApply(metadata.ACLRecord(b))
 	return nil
@@ -63,7 +63,7 @@ func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *meta
 		f := metadata.ACLFilterOf(r)
 		if !f.OfOnePattern() {
 			if seen += d.img.ACLs().Len(); seen > mostACLsSeen {
-				return nil, metadata.Errorf(metadata.CodePolicyViolation, "too many filters that could match any of %d ACLs: delete in smaller requests", d.img.ACLs().Len())
+				return nil, metadata.Errorf(metadata.CodePolicyViolation, "too many filters to match against %d ACLs; split the deletion into smaller requests", d.img.ACLs().Len())
 			}
 		}
 		if err := f.Check(); err != nil {

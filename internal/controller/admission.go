@@ -22,22 +22,25 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	switch {
 	case c.GetAlive(), old != nil && !old.Fenced:
 		return nil, metadata.Errorf(metadata.CodeDuplicateBrokerRegistration,
-			"node id %d is in use by another process, which is alive: stop it, or give this one another --node-id", req.GetNodeId())
+			"node id %d is in use by another running process; stop that process, or give this node another --node-id", req.GetNodeId())
 	case old == nil:
 		return d.ok(), nil
 	case slices.Contains(old.Directories, dir):
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
-			"node %d was a member with this data directory, which has been emptied since or is an older copy: delete it, and start the node with --replace-disk", old.ID)
+			"node %d was a member with this data directory, which has since been emptied or restored from an older copy; "+
+				"delete the directory and start the node with --replace-disk", old.ID)
 	case !req.GetReplaceDisk():
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
-			"node %d is a member with another data directory, and this one is empty: if its volume is not mounted, mount it; if the disk is lost for good, start the node with --replace-disk", old.ID)
+			"node %d is a member with another data directory, and this directory is empty; mount its volume or, if the disk is permanently "+
+				"lost, start the node with --replace-disk", old.ID)
 	}
 	if d.img.BrokerPartitionCount(old.ID, metadata.RoleLeader) > 0 {
-		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "the partitions of node %d are just getting other leaders", old.ID)
+		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "the partitions of node %d are still moving to other leaders", old.ID)
 	}
 	if last := d.lastCopies(old.ID); len(last) > 0 {
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
-			"the lost disk of node %d had the last complete copy of %s: bring it back, or give up what only it had: 'chronik-server cluster status' on another node says how",
+			"the lost disk of node %d had the last complete copy of %s; restore the disk, or run 'chronik-server cluster status' on another "+
+				"node to see how to accept the data loss",
 			old.ID, someOf(last))
 	}
 	for t, p := range d.img.BrokerPartitions(old.ID, metadata.RoleReplica) {
@@ -52,10 +55,11 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.Error) {
 	dir, ok := toID(req.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || req.GetNodeId() < 1 {
-		return dir, metadata.Errorf(metadata.CodeInvalidRegistration, "node %d on the data directory %x cannot join: one of these ids is none", req.GetNodeId(), req.GetDirectoryId())
+		return dir, metadata.Errorf(metadata.CodeInvalidRegistration, "node %d with data directory %x cannot join: the node id or directory id is invalid", req.GetNodeId(), req.GetDirectoryId())
 	}
 	if !d.img.Replicates() {
-		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "nodes can be added from %s=%d on and the cluster works at %d: run 'chronik-server cluster upgrade' on a member first",
+		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "adding nodes requires %s=%d, and the cluster is at %d; "+
+			"run 'chronik-server cluster upgrade' on a member first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
 	if err := d.img.CheckSupported(featureRanges(req.GetFeatures())); err != nil {
@@ -63,7 +67,8 @@ func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.
 	}
 	for _, b := range d.img.Brokers() {
 		if b.ID != req.GetNodeId() && slices.Contains(b.Directories, dir) {
-			return dir, metadata.Errorf(metadata.CodeInvalidRegistration, "the data directory is a copy of that of node %d: each node needs its own, which is empty at first", b.ID)
+			return dir, metadata.Errorf(metadata.CodeInvalidRegistration, "the data directory is a copy of node %d's; a new node must start "+
+				"with its own empty data directory", b.ID)
 		}
 	}
 	return dir, nil

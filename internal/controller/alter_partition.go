@@ -14,7 +14,7 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 		return nil, err
 	}
 	if !d.img.Replicates() {
-		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "leaders change their ISRs from %s=%d on and the cluster works at %d",
+		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "ISR changes by leaders require %s=%d, and the cluster is at %d",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
 	answer := &clusterv1.AlterPartitionAnswer{}

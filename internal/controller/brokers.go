@@ -38,7 +38,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}
 	if old != nil && c.GetSessionAlive() {
 		return nil, metadata.Errorf(metadata.CodeDuplicateBrokerRegistration,
-			"node id %d is in use by another process, at %s, which is alive: stop it, or give this one another --node-id", b.ID, old.RaftAddr)
+			"node id %d is in use by another running process at %s; stop that process, or give this node another --node-id", b.ID, old.RaftAddr)
 	}
 	clean := old == nil || req.GetPreviousBrokerEpoch() == old.Epoch || old.BootID != "" && old.BootID == b.BootID
 	if !clean {
@@ -131,26 +131,27 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration, "broker %d cannot register: "+format, append([]any{req.GetNodeId()}, args...)...)
 	}
 	if req.GetNodeId() < 1 {
-		return invalid("node ids begin at 1")
+		return invalid("node ids start at 1")
 	}
 	incarnation, ok := toID(req.GetIncarnation())
 	if !ok || incarnation == (metadata.ID{}) {
-		return invalid("its incarnation is not an id of 16 bytes")
+		return invalid("its incarnation id does not have 16 bytes")
 	}
 	if d.img.ClusterID() == "" {
-		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID, "broker %d cannot register: the cluster is not formed yet", req.GetNodeId())
+		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID, "broker %d cannot register: the cluster is not bootstrapped yet", req.GetNodeId())
 	}
 	if id := d.img.ClusterID(); req.GetClusterId() != id {
 		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID,
-			"broker %d belongs to the cluster %q and this is %q: point it to its own cluster, or give it an empty data directory", req.GetNodeId(), req.GetClusterId(), id)
+			"broker %d belongs to cluster %q, but this is cluster %q; point it to its own cluster, or give it an empty data directory", req.GetNodeId(), req.GetClusterId(), id)
 	}
 	if g := d.img.Generation(); req.GetGeneration() != g {
 		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID,
-			"broker %d is of generation %d of the cluster and this is generation %d: a node that was given up must join anew, with an empty data directory",
+			"broker %d belongs to cluster generation %d, but this is generation %d; a node that was left out of a recovery must rejoin with an "+
+				"empty data directory",
 			req.GetNodeId(), req.GetGeneration(), g)
 	}
 	if !validTexts(req) {
-		return invalid("an address, a name or the rack is not UTF-8")
+		return invalid("an address, a name or the rack is not valid UTF-8")
 	}
 	b := &metadata.Broker{
 		ID: req.GetNodeId(), Incarnation: incarnation, BootID: req.GetBootId(),
@@ -158,14 +159,14 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 	}
 	for _, l := range req.GetListeners() {
 		if l.GetHost() == "" || l.GetPort() < 1 || l.GetPort() > 65535 || l.GetSecurityProtocol() < 0 || l.GetSecurityProtocol() > 3 {
-			return invalid("its listener %q at %q port %d, security protocol %d, cannot be given to clients", l.GetName(), l.GetHost(), l.GetPort(), l.GetSecurityProtocol())
+			return invalid("its listener %q at %q port %d with security protocol %d cannot be advertised to clients", l.GetName(), l.GetHost(), l.GetPort(), l.GetSecurityProtocol())
 		}
 		b.Listeners = append(b.Listeners, metadata.Listener{
 			Name: l.GetName(), Host: l.GetHost(), Port: l.GetPort(), SecurityProtocol: int16(l.GetSecurityProtocol()),
 		})
 	}
 	if len(b.Listeners) == 0 {
-		return invalid("it names no listener that clients could use")
+		return invalid("it has no client listener")
 	}
 	b.Features = featureRanges(req.GetFeatures())
 	if err := d.img.CheckSupported(b.Features); err != nil {
@@ -195,20 +196,20 @@ func (d *decision) directories(req *clusterv1.RegisterRequest) (dirs []metadata.
 	for _, raw := range req.GetDirectories() {
 		dir, ok := toID(raw)
 		if !ok || metadata.ReservedID(dir) {
-			return nil, fmt.Sprintf("%x is no id of a data directory", raw)
+			return nil, fmt.Sprintf("%x is not a valid data directory id", raw)
 		}
 		if slices.Contains(dirs, dir) {
-			return nil, fmt.Sprintf("it names the data directory %x twice", dir)
+			return nil, fmt.Sprintf("it lists data directory %x twice", dir)
 		}
 		for _, b := range d.img.Brokers() {
 			if b.ID != req.GetNodeId() && slices.Contains(b.Directories, dir) {
-				return nil, fmt.Sprintf("the data directory %x is that of broker %d: each node needs its own, and a copy of a directory cannot be used", dir, b.ID)
+				return nil, fmt.Sprintf("data directory %x belongs to broker %d; each node needs its own directory, not a copy of another", dir, b.ID)
 			}
 		}
 		dirs = append(dirs, dir)
 	}
 	if len(dirs) == 0 {
-		return nil, "it has no data directory that works"
+		return nil, "it has no usable data directory"
 	}
 	slices.SortFunc(dirs, func(a, b metadata.ID) int { return bytes.Compare(a[:], b[:]) })
 	return dirs, ""
@@ -223,7 +224,7 @@ func (d *decision) registered(id int32, epoch int64) (*metadata.Broker, *metadat
 	// In a draft, a new registration has epoch 0, and no process knows of it yet.
 	if b.Epoch != epoch || epoch == 0 {
 		return nil, metadata.Errorf(metadata.CodeStaleBrokerEpoch,
-			"broker %d is registered with epoch %d, the command is for epoch %d: another process has taken its place", id, b.Epoch, epoch)
+			"broker %d is registered with epoch %d, but the command has epoch %d: another process has replaced it", id, b.Epoch, epoch)
 	}
 	return b, nil
 }
@@ -249,7 +250,7 @@ func (d *decision) unfenceBroker(c *clusterv1.UnfenceBroker) (*clusterv1.Answer,
 		return nil, err
 	}
 	if b.InControlledShutdown {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d is shutting down: only its next start can be unfenced", b.ID)
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d is shutting down and cannot be unfenced until it restarts", b.ID)
 	}
 	if b.Fenced {
 		d.emitAndApply(fenceRecord(b.ID, false))
@@ -283,15 +284,17 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 	founder := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == id }) // it may have been lost before it registered
 	switch {
 	case !d.img.Replicates():
-		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "nodes can be removed from %s=%d on and the cluster works at %d: 'chronik-server cluster upgrade' raises it",
+		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "removing nodes requires %s=%d, and the cluster is at %d; "+
+			"run 'chronik-server cluster upgrade' first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	case b == nil && !founder:
 		return nil, metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "broker %d is not registered", id)
 	case b != nil && !b.Fenced:
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d is alive: stop it first", id)
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d is still running; stop it first", id)
 	}
 	if n := d.img.BrokerPartitionCount(id, metadata.RoleReplica); n > 0 {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d has replicas of %d partitions: move them first, with 'chronik-server partition move --all --from %d'", id, n, id)
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d still has replicas of %d partitions; reassign them first with "+
+			"'chronik-server partition move --all --from %d'", id, n, id)
 	}
 	if !c.GetValidateOnly() {
 		d.emit(&metadatav1.Record{Kind: &metadatav1.Record_BrokerRemoved{BrokerRemoved: &metadatav1.BrokerRemoved{Id: id}}})

@@ -13,18 +13,18 @@ import (
 func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *metadata.Error) {
 	switch id := d.img.ClusterID(); {
 	case c.GetClusterId() == "":
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "a cluster cannot be formed without an id")
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot bootstrap a cluster without a cluster id")
 	case id == c.GetClusterId():
 		return d.ok(), nil
 	case id != "" && id == c.GetForkedFrom():
 		return d.forkCluster(c.GetClusterId()), nil
 	case id != "":
-		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID, "this is the cluster %q; it cannot become %q", id, c.GetClusterId())
+		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID, "the cluster id is %q and cannot be changed to %q", id, c.GetClusterId())
 	}
 	var founders []*clusterv1.Founder
 	for _, f := range c.GetFounders() {
 		if _, ok := toID(f.GetDirectoryId()); !ok {
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "founder %d has a directory id of %d bytes", f.GetNodeId(), len(f.GetDirectoryId()))
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "initial voter %d has an invalid directory id of %d bytes", f.GetNodeId(), len(f.GetDirectoryId()))
 		}
 		founders = append(founders, &clusterv1.Founder{NodeId: f.GetNodeId(), DirectoryId: f.GetDirectoryId()})
 	}
@@ -56,7 +56,7 @@ func (d *decision) forkCluster(id string) *clusterv1.Answer {
 // activateController records the controller of a new term.
 func (d *decision) activateController(c *clusterv1.ActivateController) (*clusterv1.Answer, *metadata.Error) {
 	if _, term := d.img.Controller(); c.GetTerm() < term {
-		return nil, metadata.Errorf(metadata.CodeNotController, "the controller of term %d is active; term %d is over", term, c.GetTerm())
+		return nil, metadata.Errorf(metadata.CodeNotController, "the controller of term %d is active; term %d is stale", term, c.GetTerm())
 	}
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ControllerActive{ControllerActive: &metadatav1.ControllerActive{
 		Node: c.GetNode(), Term: c.GetTerm(),
@@ -87,7 +87,7 @@ func (d *decision) allocateProducerIDs(c *clusterv1.AllocateProducerIds) (*clust
 	}
 	first := d.img.NextProducerID()
 	if first > math.MaxInt64-producerIDBlock {
-		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "all producer ids are given away")
+		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "producer ids are exhausted")
 	}
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: first + producerIDBlock}}})
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AllocateProducerIds{
@@ -125,12 +125,12 @@ func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1
 func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirectories_Assignment) (*metadatav1.Record, *metadata.Error) {
 	dir, ok := toID(a.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || !b.Online(dir) {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d has not registered a directory %x", b.ID, a.GetDirectoryId())
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d has not registered directory %x", b.ID, a.GetDirectoryId())
 	}
 	topic, _ := toID(a.GetTopicId())
 	t := d.img.TopicByID(topic)
 	if t == nil {
-		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "there is no topic %s", metadata.FormatID(topic))
+		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "topic %s does not exist", metadata.FormatID(topic))
 	}
 	p := d.img.Partition(topic, a.GetPartition())
 	if p == nil {
@@ -144,7 +144,7 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 		return nil, nil
 	case !b.Online(old) && old != metadata.LostDirectory:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
-			"the replica of %s-%d is lost with the directory %x; another must not take its place in silence", metadata.FormatID(topic), p.Index, old)
+			"the replica of %s-%d was lost with directory %x and cannot be silently reassigned to another directory", metadata.FormatID(topic), p.Index, old)
 	}
 	n := *p
 	n.Directories = replaced(p, b.ID, dir)

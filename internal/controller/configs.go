@@ -47,7 +47,7 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav1.Record, *metadata.Error) {
 	kind := config.Kind(r.GetType())
 	if int32(kind) != r.GetType() || kind.Properties() == nil {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "a resource of type %d has no settings that are kept", r.GetType())
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "resource type %d has no stored configuration", r.GetType())
 	}
 	if err := d.checkResource(kind, r.GetName()); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource
 	seen := map[string]bool{}
 	for _, c := range r.GetChanges() {
 		if seen[c.GetName()] {
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the request names %s twice for the same %s: name it once", c.GetName(), kind)
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "duplicate property %s for the same %s in the request", c.GetName(), kind)
 		}
 		seen[c.GetName()] = true
 		if err := alterEntry(kind, r.GetName(), after, c); err != nil {
@@ -117,7 +117,7 @@ func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error 
 			return err
 		}
 		if d.img.TopicByName(name) == nil {
-			return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "there is no topic %q", name)
+			return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "topic %q does not exist", name)
 		}
 		return nil
 	case config.KindBroker:
@@ -127,20 +127,20 @@ func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error 
 		id, err := strconv.ParseInt(name, 10, 32)
 		switch {
 		case err != nil || strconv.FormatInt(id, 10) != name:
-			return invalid("a broker is named by its node id, not by %q; an empty name stands for all brokers", name)
+			return invalid("a broker resource name must be a node id, not %q; use an empty name for the cluster-wide default", name)
 		case d.img.Broker(int32(id)) == nil:
-			return metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "there is no broker %d", id)
+			return metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "broker %d does not exist", id)
 		}
 		return nil
 	}
 	switch {
 	case name == "":
-		return invalid("a %s has a name: there are no settings for all of them", kind)
+		return invalid("a %s resource requires a name; there is no default configuration for this type", kind)
 	case len(name) > maxResourceName:
-		return invalid("the name of a %s that has settings has at most %d bytes and this one has %d", kind, maxResourceName, len(name))
+		return invalid("the name of a configured %s may have at most %d bytes, but this one has %d", kind, maxResourceName, len(name))
 	case d.img.Config(metadata.ResourceType(kind), name) == nil && len(d.img.Resources()) >= d.env.Limits.Resources:
 		return metadata.Errorf(metadata.CodePolicyViolation,
-			"%d groups, subscriptions and brokers have settings and no more may: delete those of some", d.env.Limits.Resources)
+			"the limit of %d groups, subscriptions and brokers with a configuration is reached; delete some configurations", d.env.Limits.Resources)
 	}
 	return nil
 }
@@ -181,10 +181,10 @@ func alterEntry(kind config.Kind, resource string, after map[string]string, c *c
 	case clusterv1.ConfigOp_CONFIG_OP_SUBTRACT:
 		value, err = p.Subtract(current, !set, value)
 	default:
-		return metadata.Errorf(metadata.CodeInvalidRequest, "%s: there is no operation of the number %d", name, int32(c.GetOp())-1)
+		return metadata.Errorf(metadata.CodeInvalidRequest, "%s: unknown operation %d", name, int32(c.GetOp())-1)
 	}
 	if err == nil && len(value) > maxConfigValue {
-		err = &config.Error{Name: name, Why: "the value has " + strconv.Itoa(len(value)) + " bytes and may have " + strconv.Itoa(maxConfigValue)}
+		err = &config.Error{Name: name, Why: "the value has " + strconv.Itoa(len(value)) + " bytes, but the limit is " + strconv.Itoa(maxConfigValue)}
 	}
 	if err != nil {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)

@@ -184,7 +184,7 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.unregisterBroker(k.UnregisterBroker)
 	}
 	return nil, metadata.Errorf(metadata.CodeUnsupportedVersion,
-		"the controller does not know this command; it runs an older version than the broker that sent it: upgrade every node")
+		"the controller does not support this command because it runs an older version than the broker that sent it; upgrade all nodes")
 }
 
 // decision gathers the records of one command.
@@ -273,7 +273,7 @@ func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer 
 	}
 	incarnation, ok := toID(id.GetIncarnation())
 	if !ok {
-		return refuse(metadata.CodeInvalidRequest, "the incarnation of a request id has %d bytes instead of 16", len(id.GetIncarnation()))
+		return refuse(metadata.CodeInvalidRequest, "the incarnation in a request id has %d bytes instead of 16", len(id.GetIncarnation()))
 	}
 	r, overwritten := img.Result(id.GetNode(), incarnation, id.GetSequence())
 	switch {
@@ -281,13 +281,13 @@ func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer 
 		return withNewIndex(r.Answer, r.Index)
 	case overwritten:
 		return refuse(metadata.CodeRequestTimedOut,
-			"request %d of node %d is too old: its answer is no longer kept, so whether it was carried out is not known", id.GetSequence(), id.GetNode())
+			"request %d of node %d is too old: its response is no longer stored, so its outcome is unknown", id.GetSequence(), id.GetNode())
 	}
 	// The answers of an incarnation are deleted when a newer one appears. A late request of the older one could therefore be
 	// carried out a second time, and would delete the newer one's answers.
 	if b := img.Broker(id.GetNode()); b != nil && b.Incarnation != incarnation {
 		return refuse(metadata.CodeStaleBrokerEpoch,
-			"node %d sent this as another process than the one that is registered: register first", id.GetNode())
+			"the request comes from a process that is not the registered incarnation of node %d; register first", id.GetNode())
 	}
 	return nil
 }
@@ -313,7 +313,7 @@ func (d *decision) tooLarge() *metadata.Error {
 		return nil
 	}
 	return metadata.Errorf(metadata.CodePolicyViolation,
-		"the request needs %d bytes of metadata and one entry holds %d: ask for less in one request", d.bytes, d.env.Limits.EntryBytes)
+		"the request needs %d bytes of metadata, but one log entry holds %d; split it into smaller requests", d.bytes, d.env.Limits.EntryBytes)
 }
 
 // withNewIndex returns a copy of a with another index. The copy shares the content of the answer, which is never changed.

@@ -27,7 +27,7 @@ func (d *decision) electLeaders(c *clusterv1.ElectLeaders) (*clusterv1.Answer, *
 	}
 	if d.bytes > d.env.Limits.EntryBytes {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation,
-			"the elections need %d bytes of metadata and one entry holds %d: name some of the partitions", d.bytes, d.env.Limits.EntryBytes)
+			"the elections need %d bytes of metadata, but one log entry holds %d; specify fewer partitions", d.bytes, d.env.Limits.EntryBytes)
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_ElectLeaders{ElectLeaders: answer}}, nil
 }

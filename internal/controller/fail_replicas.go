@@ -16,7 +16,7 @@ func (d *decision) failReplicas(c *clusterv1.FailReplicas) (*clusterv1.Answer, *
 		return nil, err
 	}
 	if !d.img.Replicates() {
-		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "replicas can be replaced from %s=%d on and the cluster works at %d",
+		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "replacing failed replicas requires %s=%d, and the cluster is at %d",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
 	answer := &clusterv1.FailReplicasAnswer{}

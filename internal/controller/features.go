@@ -22,7 +22,7 @@ func (d *decision) updateFeatures(c *clusterv1.UpdateFeatures) (*clusterv1.Answe
 	seen := map[string]bool{}
 	for _, u := range c.GetUpdates() {
 		if seen[u.GetName()] {
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the request names the feature %s twice", u.GetName())
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "duplicate feature %s in the request", u.GetName())
 		}
 		seen[u.GetName()] = true
 		if u.GetName() == metadata.MetadataVersion { // the others depend on the level that the request gives it

@@ -31,7 +31,7 @@ func (d *decision) countMutations(partitions int) *metadata.Error {
 	if m.Strict && m.left() < 0 {
 		m.refused = true
 		return metadata.Errorf(metadata.CodeThrottlingQuotaExceeded,
-			"the client has created and deleted more partitions than its quota allows, %v a second (controller_mutation_rate): try again in %d ms", m.Rate, m.wait())
+			"the client exceeded its quota of %v partition creations and deletions per second (controller_mutation_rate); retry in %d ms", m.Rate, m.wait())
 	}
 	m.Done += partitions
 	return nil

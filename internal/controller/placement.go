@@ -15,7 +15,7 @@ func (d *decision) checkFactor(factor int) *metadata.Error {
 		return nil
 	}
 	return metadata.Errorf(metadata.CodeInvalidReplicationFactor,
-		"a replication factor of %d needs %s=%d, which the cluster does not have yet: when every node runs this version, 'chronik-server cluster upgrade' raises it",
+		"a replication factor of %d requires %s=%d; upgrade all nodes, then run 'chronik-server cluster upgrade'",
 		factor, metadata.MetadataVersion, metadata.LevelReplication)
 }
 
@@ -34,9 +34,10 @@ func (d *decision) newReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32, *met
 	}
 	switch {
 	case partitions < 1:
-		return nil, metadata.Errorf(metadata.CodeInvalidPartitions, "a topic has at least 1 partition, and %d were asked for: use -1 for the cluster's default", partitions)
+		return nil, metadata.Errorf(metadata.CodeInvalidPartitions, "the number of partitions must be at least 1, not %d; use -1 for the cluster default", partitions)
 	case factor < 1:
-		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor, "a partition has at least 1 replica, and %d were asked for: use -1 for the cluster's default", factor)
+		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor, "the replication factor must be at least 1, not %d; "+
+			"use -1 for the cluster default", factor)
 	}
 	if err := d.checkFactor(int(factor)); err != nil {
 		return nil, err
@@ -59,14 +60,14 @@ func (d *decision) defaultFactor(internal bool) int32 {
 func (d *decision) assignedReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32, *metadata.Error) {
 	if t.GetNumPartitions() != -1 || t.GetReplicationFactor() != -1 {
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
-			"with assigned replicas, the number of partitions and the replication factor follow from them and must be given as -1")
+			"the number of partitions and the replication factor must be -1 when replicas are assigned manually")
 	}
 	replicas := make([][]int32, len(t.GetAssignments()))
 	for _, a := range t.GetAssignments() {
 		n := a.GetPartition()
 		if n < 0 || int(n) >= len(replicas) || replicas[n] != nil {
 			return nil, metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
-				"the assigned partitions must be 0 to %d, each once; partition %d is not", len(replicas)-1, n)
+				"the assignment must list each partition from 0 to %d exactly once; partition %d is out of range or repeated", len(replicas)-1, n)
 		}
 		if err := d.checkAssignment(n, a.GetBrokerIds()); err != nil {
 			return nil, err
@@ -81,7 +82,7 @@ func sameFactor(replicas [][]int32, factor int) *metadata.Error {
 	for _, r := range replicas {
 		if len(r) != factor {
 			return metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
-				"a partition is assigned to %v and others of the topic have %d replicas: each needs as many", r, factor)
+				"a partition is assigned to %v, but other partitions of the topic have %d replicas; all partitions need the same number", r, factor)
 		}
 	}
 	return nil
@@ -90,7 +91,7 @@ func sameFactor(replicas [][]int32, factor int) *metadata.Error {
 // checkAssignment checks the brokers assigned to one partition.
 func (d *decision) checkAssignment(partition int32, brokers []int32) *metadata.Error {
 	if len(brokers) == 0 {
-		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is assigned to no broker", partition)
+		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is not assigned to any broker", partition)
 	}
 	for i, b := range brokers {
 		if slices.Contains(brokers[:i], b) {
@@ -114,7 +115,7 @@ func (d *decision) newPartition(t *metadata.Topic, index int32, replicas []int32
 	}
 	if len(p.ISR) == 0 {
 		return nil, metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
-			"partition %d is assigned to %v, and none of them can take it now: each is fenced or shutting down", index, replicas)
+			"partition %d is assigned to %v, but all of these brokers are fenced or shutting down", index, replicas)
 	}
 	p.Leader = p.ISR[0]
 	if d.img.Replicates() && len(p.ISR) < d.img.MinISR(t, p) {
@@ -145,7 +146,7 @@ func (d *decision) createPartitions(c *clusterv1.CreatePartitions) (*clusterv1.A
 			continue
 		case times > 1:
 			names[t.GetName()] = -1
-			err = metadata.Errorf(metadata.CodeInvalidRequest, "the request names the topic more than once")
+			err = metadata.Errorf(metadata.CodeInvalidRequest, "duplicate topic in the request")
 		default:
 			err = d.addPartitions(t, c.GetValidateOnly())
 		}
@@ -161,13 +162,13 @@ func (d *decision) createPartitions(c *clusterv1.CreatePartitions) (*clusterv1.A
 func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOnly bool) *metadata.Error {
 	topic := d.img.TopicByName(t.GetName())
 	if topic == nil {
-		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "there is no topic %q", t.GetName())
+		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "topic %q does not exist", t.GetName())
 	}
 	have := len(topic.Partitions)
 	added := int(t.GetCount()) - have
 	if added <= 0 {
 		return metadata.Errorf(metadata.CodeInvalidPartitions,
-			"the topic %q has %d partitions already and %d were asked for: partitions can only be added", t.GetName(), have, t.GetCount())
+			"topic %q already has %d partitions, and %d were requested; the partition count can only be increased", t.GetName(), have, t.GetCount())
 	}
 	replicas, err := d.addedReplicas(t, topic, added)
 	if err != nil {
@@ -200,7 +201,7 @@ func (d *decision) addedReplicas(t *clusterv1.CreatePartitions_Topic, topic *met
 	}
 	if len(assigned) != added {
 		return nil, metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
-			"%d partitions are added and replicas were assigned to %d", added, len(assigned))
+			"the request adds %d partitions but assigns replicas for %d", added, len(assigned))
 	}
 	replicas := make([][]int32, added)
 	for i, a := range assigned {

@@ -48,7 +48,7 @@ func (d *decision) alterQuotas(e *clusterv1.AlterClientQuotas_Entry) (*metadatav
 	for _, c := range e.GetChanges() {
 		key := c.GetKey()
 		if seen[key] {
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the request names %s twice for the same entity: name it once", key)
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "duplicate quota %s for the same entity in the request", key)
 		}
 		seen[key] = true
 		old, set := current.Values[key]
@@ -70,7 +70,7 @@ func (d *decision) alterQuotas(e *clusterv1.AlterClientQuotas_Entry) (*metadatav
 	}
 	if len(current.Values) == 0 && len(d.img.ClientQuotas()) >= d.env.Limits.Resources {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation,
-			"%d users, client ids and addresses have quotas and no more may: delete those of some, or set a default", d.env.Limits.Resources)
+			"the limit of %d users, client ids and IP addresses with quotas is reached; delete some quotas, or set a default quota", d.env.Limits.Resources)
 	}
 	return metadata.ClientQuotaRecord(entity, changes), nil
 }
@@ -81,17 +81,17 @@ func checkQuotaEntity(e *clusterv1.QuotaEntity) *metadata.Error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, format, args...)
 	}
 	if e == nil || e.User == nil && e.ClientId == nil && e.Ip == nil {
-		return invalid("a quota is for a user, a client id, both, or an IP address, and the request names none")
+		return invalid("the quota entity is empty; specify a user, a client id, both, or an IP address")
 	}
 	if e.Ip != nil && (e.User != nil || e.ClientId != nil) {
-		return invalid("a quota is for a user or client id or for an IP address, not for both at once")
+		return invalid("a quota entity cannot combine an IP address with a user or client id")
 	}
 	for _, name := range []string{e.GetUser(), e.GetClientId(), e.GetIp()} {
 		if len(name) > maxQuotaName {
-			return invalid("the name of whom a quota is for has at most %d bytes and this one has %d", maxQuotaName, len(name))
+			return invalid("a quota entity name may have at most %d bytes, but this one has %d", maxQuotaName, len(name))
 		}
 		if !utf8.ValidString(name) {
-			return invalid("the name %q is not UTF-8", name)
+			return invalid("the name %q is not valid UTF-8", name)
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func (d *decision) alterPartitionReassignments(c *clusterv1.AlterPartitionReassi
 
 // NoReassignments says why a cluster below metadata.LevelReplication cannot change replicas, and what to do.
 func NoReassignments() string {
-	return fmt.Sprintf("replicas can be changed from %s=%d on, which the cluster does not have yet: when every node runs this version, 'chronik-server cluster upgrade' raises it",
+	return fmt.Sprintf("partition reassignment requires %s=%d; upgrade all nodes, then run 'chronik-server cluster upgrade'",
 		metadata.MetadataVersion, metadata.LevelReplication)
 }
 
@@ -40,7 +40,7 @@ func NoReassignments() string {
 func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignments_Partition, keepFactor bool) *metadata.Error {
 	t := d.img.TopicByName(topic)
 	if t == nil || a.GetIndex() < 0 || int(a.GetIndex()) >= len(t.Partitions) {
-		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "there is no partition %d of a topic %q", a.GetIndex(), topic)
+		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "partition %d of topic %q does not exist", a.GetIndex(), topic)
 	}
 	p := t.Partitions[a.GetIndex()]
 	if a.PartitionEpoch != nil && a.GetPartitionEpoch() != p.PartitionEpoch {
@@ -56,14 +56,14 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 		return err
 	} else if factor := len(p.Replicas) - len(p.Removing); keepFactor && len(target) != factor {
 		return metadata.Errorf(metadata.CodeInvalidReplicationFactor,
-			"the replication factor of %s-%d is %d, and %d replicas were asked for: the request allows no other factor", t.Name, p.Index, factor, len(target))
+			"the replication factor of %s-%d is %d, but %d replicas were requested, and the request does not allow changing the replication factor", t.Name, p.Index, factor, len(target))
 	}
 	n := withTarget(p, target)
 	onlyEligible := len(n.ISR) == 0 && len(p.ELR) > 0 // nobody else has all records
 	if isr := min(d.img.MinISR(t, n), len(p.ISR)); len(n.ISR) < isr || len(inOrder(n.Replicas, p.LastKnownELR)) < len(p.LastKnownELR) ||
 		onlyEligible && len(inOrder(n.Replicas, p.ELR)) == 0 {
 		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
-			"the reassignment in progress has added replicas to %s-%d that it cannot lose yet, because too few of the others are in sync: %v of %v are",
+			"cannot remove the replicas that the current reassignment added to %s-%d, because too few others are in sync: the ISR is %v of replicas %v",
 			t.Name, p.Index, p.ISR, p.Replicas)
 	}
 	d.endReassignment(t, n)

@@ -66,13 +66,13 @@ func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resou
 	if r.GetName() == "" {
 		_, set := d.img.Config(metadata.ResourceBroker, "")[minISRConfig]
 		if set && r.GetReplace() && !slices.ContainsFunc(r.GetChanges(), func(c *clusterv1.AlterConfigs_Change) bool { return c.GetName() == minISRConfig }) {
-			return metadata.Errorf(metadata.CodeInvalidConfig, "the request would take away %s: name it too, or use IncrementalAlterConfigs", minISRConfig)
+			return metadata.Errorf(metadata.CodeInvalidConfig, "the request would remove %s; include it, or use IncrementalAlterConfigs", minISRConfig)
 		}
 		return nil
 	}
 	for _, c := range r.GetChanges() {
 		if decidesLeaders(c.GetName()) && c.GetOp() != clusterv1.ConfigOp_CONFIG_OP_DELETE {
-			return metadata.Errorf(metadata.CodeInvalidConfig, "%s must be the same on all brokers: set it for the topic, or for all brokers", c.GetName())
+			return metadata.Errorf(metadata.CodeInvalidConfig, "%s must be the same on all brokers; set it on the topic or as the cluster-wide default", c.GetName())
 		}
 	}
 	return nil
@@ -114,7 +114,8 @@ func (d *decision) alterInParts(whole *clusterv1.Answer) (*clusterv1.Answer, *me
 		d.records, d.bytes, d.more = changes, metadata.RecordsSize(changes), true
 		return d.ok(), nil
 	case d.more:
-		return nil, metadata.Errorf(metadata.CodePolicyViolation, "the settings leave no room for the elections that follow from them: change fewer in one request")
+		return nil, metadata.Errorf(metadata.CodePolicyViolation, "the configuration changes leave no room in the log entry for the "+
+			"elections that they cause; change fewer properties per request")
 	}
 	return whole, nil
 }

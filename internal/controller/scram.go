@@ -43,7 +43,7 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 	for _, user := range users {
 		err := refused[user]
 		if times[user] > 1 {
-			err = metadata.Errorf(metadata.CodeDuplicateResource, "a request may change one credential of a user: change the others in requests of their own")
+			err = metadata.Errorf(metadata.CodeDuplicateResource, "a request may change only one credential per user; use separate requests for the others")
 		}
 		if err == nil {
 			err = d.setCredential(records[user])
@@ -76,7 +76,7 @@ func (d *decision) setCredential(r *metadatav1.Record) *metadata.Error {
 	c := r.GetScramCredential()
 	adds := len(c.GetStoredKey()) > 0 && d.img.ScramCredential(c.GetUser(), metadata.ScramMechanism(c.GetMechanism())) == nil
 	if adds && len(d.img.ScramCredentials()) >= d.env.Limits.Resources {
-		return metadata.Errorf(metadata.CodePolicyViolation, "there are %d credentials of users and no more may be: delete some", d.env.Limits.Resources)
+		return metadata.Errorf(metadata.CodePolicyViolation, "the limit of %d user credentials is reached; delete some", d.env.Limits.Resources)
 	}
 	if len(d.img.LoginSecret()) == 0 {
 		a, b := d.env.NewID(), d.env.NewID()
@@ -93,7 +93,7 @@ func (d *decision) removeCredential(r *clusterv1.AlterScramCredentials_Removal) 
 		return nil, err
 	}
 	if d.img.ScramCredential(r.GetUser(), m) == nil {
-		return nil, metadata.Errorf(metadata.CodeResourceNotFound, "the user %q has no credential for %s", r.GetUser(), m)
+		return nil, metadata.Errorf(metadata.CodeResourceNotFound, "user %q has no credential for %s", r.GetUser(), m)
 	}
 	return metadata.RemovedCredentialRecord(r.GetUser(), m), nil
 }
@@ -109,13 +109,13 @@ func newCredential(r *clusterv1.AlterScramCredentials_Credential) (*metadatav1.R
 	}
 	switch n := r.GetIterations(); {
 	case n < minIterations:
-		return unacceptable("%d iterations are too few: take %d to %d", n, minIterations, maxIterations)
+		return unacceptable("%d iterations are too few; use %d to %d", n, minIterations, maxIterations)
 	case n > maxIterations:
-		return unacceptable("%d iterations are too many: take %d to %d", n, minIterations, maxIterations)
+		return unacceptable("%d iterations are too many; use %d to %d", n, minIterations, maxIterations)
 	case len(r.GetSalt()) == 0 || len(r.GetSalt()) > maxSalt:
-		return unacceptable("the salt has %d bytes: take 1 to %d", len(r.GetSalt()), maxSalt)
+		return unacceptable("the salt has %d bytes; use 1 to %d", len(r.GetSalt()), maxSalt)
 	case len(r.GetStoredKey()) != m.KeySize() || len(r.GetServerKey()) != m.KeySize():
-		return unacceptable("the keys have %d and %d bytes: those of %s have %d", len(r.GetStoredKey()), len(r.GetServerKey()), m, m.KeySize())
+		return unacceptable("the keys have %d and %d bytes, but %s keys have %d", len(r.GetStoredKey()), len(r.GetServerKey()), m, m.KeySize())
 	}
 	c := &metadata.ScramCredential{
 		User: r.GetUser(), Mechanism: m, Salt: r.GetSalt(), StoredKey: r.GetStoredKey(), ServerKey: r.GetServerKey(), Iterations: r.GetIterations(),
@@ -128,13 +128,13 @@ func checkCredential(user string, mechanism int32) (metadata.ScramMechanism, *me
 	m := metadata.ScramMechanism(mechanism)
 	switch {
 	case user == "":
-		return m, metadata.Errorf(metadata.CodeUnacceptableCredential, "the name of the user is empty")
+		return m, metadata.Errorf(metadata.CodeUnacceptableCredential, "the user name is empty")
 	case len(user) > maxUserName:
-		return m, metadata.Errorf(metadata.CodeUnacceptableCredential, "the name of the user has %d bytes, and may have %d", len(user), maxUserName)
+		return m, metadata.Errorf(metadata.CodeUnacceptableCredential, "the user name has %d bytes, but the limit is %d", len(user), maxUserName)
 	case !utf8.ValidString(user):
-		return m, metadata.Errorf(metadata.CodeUnacceptableCredential, "the name of the user is not UTF-8")
+		return m, metadata.Errorf(metadata.CodeUnacceptableCredential, "the user name is not valid UTF-8")
 	case m.KeySize() == 0:
-		return m, metadata.Errorf(metadata.CodeUnsupportedSASLMechanism, "there is no SCRAM mechanism of the number %d", mechanism)
+		return m, metadata.Errorf(metadata.CodeUnsupportedSASLMechanism, "unknown SCRAM mechanism %d", mechanism)
 	}
 	return m, nil
 }

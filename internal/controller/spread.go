@@ -42,13 +42,13 @@ func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	switch {
 	case len(up) == 0:
 		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor,
-			"none of the %d registered brokers can take a partition now: each is fenced or shutting down", len(d.img.Brokers()))
+			"cannot place partitions: all %d registered brokers are fenced or shutting down", len(d.img.Brokers()))
 	case factor > len(up)+len(down):
 		nodes := "1 node"
 		if n := len(up) + len(down); n > 1 {
 			nodes = fmt.Sprint(n, " nodes")
 		}
-		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor, "a replication factor of %d was asked for and the cluster has %s", factor, nodes)
+		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor, "a replication factor of %d was requested, but the cluster has only %s", factor, nodes)
 	}
 	start := d.env.Intn(len(up))
 	all := slices.Concat(up[start:], up[:start], down)

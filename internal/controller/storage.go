@@ -16,7 +16,7 @@ func (d *decision) setStorage(c *clusterv1.SetStorage) (*clusterv1.Answer, *meta
 	}
 	storage := c.GetStorage()
 	if !d.img.Replicates() || clusterv1.Storage_name[int32(storage)] == "" {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the disk of broker %d cannot have the state %v", b.ID, storage)
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot set the disk state of broker %d to %v", b.ID, storage)
 	}
 	if b.Storage != storage {
 		d.emitAndApply(brokerChange(&metadatav1.BrokerChange{Id: b.ID, Storage: &storage}))

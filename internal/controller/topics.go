@@ -22,15 +22,15 @@ func CheckTopicName(name string) *metadata.Error {
 	}
 	switch {
 	case name == "":
-		return invalid("a topic needs a name")
+		return invalid("the topic name is empty")
 	case name == "." || name == "..":
 		return invalid("a topic cannot be named %q", name)
 	case len(name) > maxTopicName:
-		return invalid("a topic's name has at most %d characters and this one has %d", maxTopicName, len(name))
+		return invalid("a topic name may have at most %d characters, but this one has %d", maxTopicName, len(name))
 	}
 	for _, c := range name {
 		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-') {
-			return invalid("the topic name %q has %q: only ASCII letters and digits, '.', '_' and '-' are allowed", name, c)
+			return invalid("the topic name %q contains %q; only ASCII letters, digits, '.', '_' and '-' are allowed", name, c)
 		}
 	}
 	return nil
@@ -58,7 +58,7 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 			continue
 		case times > 1:
 			names[t.GetName()] = -1
-			result.Code, result.Message = int32(metadata.CodeInvalidRequest), "the request names the topic more than once"
+			result.Code, result.Message = int32(metadata.CodeInvalidRequest), "duplicate topic in the request"
 		default:
 			if err := d.createTopic(t, c.GetValidateOnly(), len(c.GetTopics()) == 1, result); err != nil {
 				result.Code, result.Message = int32(err.Code), err.Message
@@ -81,7 +81,7 @@ func (d *decision) partitionsAskedFor(t *clusterv1.CreateTopics_Topic) int {
 
 func tooManyPartitions(asked, limit int) *metadata.Error {
 	return metadata.Errorf(metadata.CodePolicyViolation,
-		"the request asks for %d partitions and one request may create %d: ask in smaller requests", asked, limit)
+		"the request creates %d partitions, but the limit per request is %d; split it into smaller requests", asked, limit)
 }
 
 // createTopic creates a topic and fills in result. alone is true if the request has no other topic that must see this one.
@@ -128,10 +128,10 @@ func (d *decision) checkNewName(name string) *metadata.Error {
 		return err
 	}
 	if slices.Contains(reserved, name) {
-		return metadata.Errorf(metadata.CodeInvalidTopic, "%s is the cluster's own log and cannot be a topic", name)
+		return metadata.Errorf(metadata.CodeInvalidTopic, "the name %s is reserved for the cluster's metadata log", name)
 	}
 	if d.img.TopicByName(name) != nil {
-		return metadata.Errorf(metadata.CodeTopicAlreadyExists, "the topic %q exists already", name)
+		return metadata.Errorf(metadata.CodeTopicAlreadyExists, "topic %q already exists", name)
 	}
 	switch t, ok := metadata.ReservedBy(name); {
 	case ok && name != t.Name:
@@ -141,7 +141,7 @@ func (d *decision) checkNewName(name string) *metadata.Error {
 	}
 	if other := d.img.CollidingTopic(name); other != "" {
 		return metadata.Errorf(metadata.CodeInvalidTopic,
-			"the topic %q differs from %q only in '.' for '_', and names of metrics do not tell these apart", name, other)
+			"topic %q collides with %q: metric names do not distinguish '.' from '_'", name, other)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func checkConfigs(t *clusterv1.CreateTopics_Topic) (map[string]string, *metadata
 	all := map[string]string{}
 	for _, e := range t.GetConfigs() {
 		if !utf8.ValidString(e.GetName()) || !utf8.ValidString(e.GetValue()) {
-			return nil, metadata.Errorf(metadata.CodeInvalidConfig, "the setting %q=%q is not UTF-8", e.GetName(), e.GetValue())
+			return nil, metadata.Errorf(metadata.CodeInvalidConfig, "the property %q=%q is not valid UTF-8", e.GetName(), e.GetValue())
 		}
 		all[e.GetName()] = e.GetValue()
 	}
@@ -178,7 +178,7 @@ func (d *decision) newTopicID() metadata.ID {
 func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *metadata.Error) {
 	if n := len(c.GetTopics()); n > d.env.Limits.Partitions {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation,
-			"the request deletes %d topics and one request may delete %d: ask in smaller requests", n, d.env.Limits.Partitions)
+			"the request deletes %d topics, but the limit per request is %d; split it into smaller requests", n, d.env.Limits.Partitions)
 	}
 	asked := map[metadata.ID]int{}
 	alike := map[string]int{} // how often the request names a topic in the same way
@@ -199,10 +199,10 @@ func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *
 		switch {
 		case alike[key] > 1:
 			alike[key] = -1
-			err = metadata.Errorf(metadata.CodeInvalidRequest, "the request names the topic more than once")
+			err = metadata.Errorf(metadata.CodeInvalidRequest, "duplicate topic in the request")
 		case err != nil:
 		case asked[topic.ID] > 1:
-			err = metadata.Errorf(metadata.CodeInvalidRequest, "the request names the topic %q by its name and by its id", topic.Name)
+			err = metadata.Errorf(metadata.CodeInvalidRequest, "the request lists topic %q both by name and by id", topic.Name)
 		default:
 			id := topic.ID
 			result.Name, result.TopicId = topic.Name, id[:]
@@ -223,15 +223,15 @@ func (d *decision) findTopic(t *clusterv1.DeleteTopics_Topic) (*metadata.Topic, 
 	byID = byID && id != metadata.ID{}
 	switch {
 	case byID == (t.GetName() != ""):
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "a topic to delete is named either by its name or by its id")
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "specify either the topic name or the topic id")
 	case byID:
 		if topic := d.img.TopicByID(id); topic != nil {
 			return topic, nil
 		}
-		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "there is no topic with the id %s", metadata.FormatID(id))
+		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "no topic has the id %s", metadata.FormatID(id))
 	}
 	if topic := d.img.TopicByName(t.GetName()); topic != nil {
 		return topic, nil
 	}
-	return nil, metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "there is no topic %q", t.GetName())
+	return nil, metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "topic %q does not exist", t.GetName())
 }

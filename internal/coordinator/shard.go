@@ -218,8 +218,8 @@ func (s *shard[M]) load(ctx context.Context) error {
 		s.commitTail()
 	default:
 		if !s.log.Commits() {
-			s.logger.Warn("coordinator loaded uncommitted records below the min ISR; reads that depend on them fail " +
-				"until a replica returns or min.insync.replicas is lowered")
+			s.logger.Warn("coordinator loaded uncommitted records below the min ISR; reads that depend on them fail",
+				"advice", "bring back a replica, or lower min.insync.replicas")
 		}
 	}
 	took := time.Since(began)

@@ -258,9 +258,7 @@ func (l *Listener) snapshotLocked() []*Client {
 
 // warn logs something that a client has caused. The rate is limited, so that clients cannot fill the log.
 func (l *Listener) warn(msg string, args ...any) {
-	if suppressed, ok := l.warnings.Allow(msg); ok {
-		l.o.Logger.Warn(msg, append(args, "suppressed", suppressed)...)
-	}
+	l.warnings.Warn(l.o.Logger, msg, msg, args...)
 }
 
 // hostOf returns an address without its port.

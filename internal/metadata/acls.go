@@ -108,10 +108,10 @@ func small(n int32) int8 {
 
 func checkACLRecord(r *clusterv1.Acl) error {
 	if err := ACLOf(r).Check(); err != nil {
-		return fmt.Errorf("an ACL that cannot be: %w", err)
+		return fmt.Errorf("invalid ACL: %w", err)
 	}
 	if checkTexts(r.GetName(), r.GetPrincipal(), r.GetHost()) != nil {
-		return errors.New("an ACL whose names are not UTF-8")
+		return errors.New("a name in the ACL is not valid UTF-8")
 	}
 	return nil
 }

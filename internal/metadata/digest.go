@@ -221,7 +221,7 @@ func ShardName(n int) string {
 	case 1:
 		return "brokers"
 	case 2:
-		return "kept answers"
+		return "stored responses"
 	case 3 + shards:
 		return "settings"
 	case 4 + shards:

@@ -81,7 +81,7 @@ const (
 )
 
 // ErrCorrupt marks damaged bytes, which no version has written.
-var ErrCorrupt = errors.New("damaged metadata")
+var ErrCorrupt = errors.New("corrupt metadata")
 
 // ErrUnknown marks a record kind or a field that a newer version wrote.
-var ErrUnknown = errors.New("metadata of a newer version")
+var ErrUnknown = errors.New("metadata written by a newer version")

@@ -132,13 +132,13 @@ func (q *ClientQuota) record() *Record {
 
 func checkQuotaRecord(q *metadatav1.ClientQuota) error {
 	for _, v := range q.GetValues() {
-		if err := checkText("name of a quota", v.GetKey()); err != nil {
+		if err := checkText("quota name", v.GetKey()); err != nil {
 			return err
 		}
 	}
 	e := q.GetEntity()
 	if e == nil || e.User == nil && e.ClientId == nil && e.Ip == nil {
-		return errors.New("quotas of nobody")
+		return errors.New("the quota entity is empty")
 	}
 	return checkTexts(e.GetUser(), e.GetClientId(), e.GetIp())
 }

@@ -48,13 +48,13 @@ func Encode(e *metadatav1.Envelope) ([]byte, error) {
 func Decode(data []byte) (*metadatav1.Envelope, error) {
 	e := &metadatav1.Envelope{}
 	if err := proto.Unmarshal(data, e); err != nil {
-		return nil, fmt.Errorf("%w: an entry of %d bytes is no envelope: %w", ErrCorrupt, len(data), err)
+		return nil, fmt.Errorf("%w: an entry of %d bytes is not a valid envelope: %w", ErrCorrupt, len(data), err)
 	}
 	if e.GetFormat() > Format {
-		return nil, fmt.Errorf("%w: an entry has format %d, this version reads %d: upgrade this node", ErrUnknown, e.GetFormat(), Format)
+		return nil, fmt.Errorf("%w: an entry has format %d, but this version reads %d; upgrade this node", ErrUnknown, e.GetFormat(), Format)
 	}
 	if e.GetFormat() == 0 {
-		return nil, fmt.Errorf("%w: an entry of %d bytes has no format", ErrCorrupt, len(data))
+		return nil, fmt.Errorf("%w: an entry of %d bytes has no format version", ErrCorrupt, len(data))
 	}
 	if u := e.ProtoReflect().GetUnknown(); len(u) > 0 {
 		return nil, unknownField("envelope", u)
@@ -95,9 +95,9 @@ func checkRecord(r *Record) error {
 	if r.GetKind() == nil {
 		if u := r.ProtoReflect().GetUnknown(); len(u) > 0 {
 			n, _, _ := protowire.ConsumeTag(u)
-			return fmt.Errorf("%w: record kind %d is not known here; the node that wrote it runs a newer version: upgrade this node", ErrUnknown, n)
+			return fmt.Errorf("%w: unknown record kind %d; upgrade this node", ErrUnknown, n)
 		}
-		return fmt.Errorf("%w: it has no kind", ErrCorrupt)
+		return fmt.Errorf("%w: the record has no kind", ErrCorrupt)
 	}
 	if err := checkKnown(r); err != nil {
 		return err
@@ -144,7 +144,7 @@ func checkUnknown(m protoreflect.Message) error {
 		switch {
 		case fd.Kind() == protoreflect.EnumKind && !fd.IsList():
 			if fd.Enum().Values().ByNumber(v.Enum()) == nil {
-				err = fmt.Errorf("%w: %s of %s has the value %d, which is not known here: upgrade this node",
+				err = fmt.Errorf("%w: %s of %s has the unknown value %d; upgrade this node",
 					ErrUnknown, fd.Name(), m.Descriptor().Name(), v.Enum())
 			}
 		case fd.Kind() != protoreflect.MessageKind:
@@ -163,7 +163,7 @@ func checkUnknown(m protoreflect.Message) error {
 
 func unknownField(where string, u []byte) error {
 	n, _, _ := protowire.ConsumeTag(u)
-	return fmt.Errorf("%w: field %d of %s is not known here; the node that wrote it runs a newer version: upgrade this node", ErrUnknown, n, where)
+	return fmt.Errorf("%w: unknown field %d in %s; upgrade this node", ErrUnknown, n, where)
 }
 
 // checkShape returns an error if a record of a known kind is invalid.
@@ -171,16 +171,16 @@ func checkShape(r *Record) error {
 	switch k := r.GetKind().(type) {
 	case *metadatav1.Record_ClusterFormed:
 		for _, f := range k.ClusterFormed.GetFounders() {
-			if err := checkID("directory of a founder", f.GetDirectoryId()); err != nil {
+			if err := checkID("directory id of an initial voter", f.GetDirectoryId()); err != nil {
 				return err
 			}
 		}
 		return checkText("cluster id", k.ClusterFormed.GetClusterId())
 	case *metadatav1.Record_FeatureLevel:
 		if k.FeatureLevel.GetLevel() < 0 {
-			return fmt.Errorf("feature %s has the level %d", k.FeatureLevel.GetName(), k.FeatureLevel.GetLevel())
+			return fmt.Errorf("feature %s has the invalid level %d", k.FeatureLevel.GetName(), k.FeatureLevel.GetLevel())
 		}
-		return checkText("name of a feature", k.FeatureLevel.GetName())
+		return checkText("feature name", k.FeatureLevel.GetName())
 	case *metadatav1.Record_Broker:
 		return checkBroker(k.Broker)
 	case *metadatav1.Record_Topic:
@@ -206,7 +206,7 @@ func checkShape(r *Record) error {
 		return checkACLRecord(k.AclRemoved)
 	case *metadatav1.Record_ProducerIds:
 		if k.ProducerIds.GetNext() < 0 {
-			return fmt.Errorf("next producer id is %d", k.ProducerIds.GetNext())
+			return fmt.Errorf("invalid next producer id %d", k.ProducerIds.GetNext())
 		}
 	case *metadatav1.Record_CommandResult:
 		return checkResult(k.CommandResult)
@@ -216,14 +216,14 @@ func checkShape(r *Record) error {
 
 func checkBroker(b *metadatav1.Broker) error {
 	if b.GetEpoch() < 0 {
-		return fmt.Errorf("broker %d has the epoch %d", b.GetId(), b.GetEpoch())
+		return fmt.Errorf("broker %d has the invalid epoch %d", b.GetId(), b.GetEpoch())
 	}
 	if len(b.GetListeners()) == 0 {
 		return fmt.Errorf("broker %d has no listener", b.GetId())
 	}
 	for _, l := range b.GetListeners() {
 		if l.GetSecurityProtocol() < 0 || l.GetSecurityProtocol() > math.MaxInt16 {
-			return fmt.Errorf("listener %q of broker %d has the security protocol %d", l.GetName(), b.GetId(), l.GetSecurityProtocol())
+			return fmt.Errorf("listener %q of broker %d has the invalid security protocol %d", l.GetName(), b.GetId(), l.GetSecurityProtocol())
 		}
 		if err := checkTexts(l.GetName(), l.GetHost()); err != nil {
 			return err
@@ -258,7 +258,7 @@ func checkPartitionChange(p *metadatav1.PartitionChange) error {
 
 func checkPartitionKey(topic []byte, index int32, directories [][]byte) error {
 	if index < 0 {
-		return fmt.Errorf("partition index is %d", index)
+		return fmt.Errorf("invalid partition index %d", index)
 	}
 	for _, d := range directories {
 		if err := checkID("directory", d); err != nil {
@@ -273,7 +273,7 @@ func checkConfigRecord(c *metadatav1.Config) error {
 	case metadatav1.ConfigType_CONFIG_TYPE_TOPIC, metadatav1.ConfigType_CONFIG_TYPE_BROKER,
 		metadatav1.ConfigType_CONFIG_TYPE_CLIENT_METRICS, metadatav1.ConfigType_CONFIG_TYPE_GROUP:
 	default:
-		return fmt.Errorf("settings of a resource of type %v", c.GetType())
+		return fmt.Errorf("configuration for the invalid resource type %v", c.GetType())
 	}
 	for _, e := range c.GetEntries() {
 		if err := checkTexts(e.GetName(), e.GetValue()); err != nil {
@@ -283,12 +283,12 @@ func checkConfigRecord(c *metadatav1.Config) error {
 	if c.GetName() == "" && c.GetType() == metadatav1.ConfigType_CONFIG_TYPE_BROKER {
 		return nil // the default of all brokers
 	}
-	return checkText("name of a resource", c.GetName())
+	return checkText("resource name", c.GetName())
 }
 
 func checkResult(r *metadatav1.CommandResult) error {
 	if r.GetAnswer() == nil {
-		return fmt.Errorf("a kept answer is missing")
+		return fmt.Errorf("a stored command result has no response")
 	}
 	return checkID("incarnation", r.GetRequestId().GetIncarnation())
 }
@@ -311,7 +311,7 @@ func checkText(what, s string) error {
 func checkTexts(list ...string) error {
 	for _, s := range list {
 		if !utf8.ValidString(s) {
-			return fmt.Errorf("%q is not UTF-8", s)
+			return fmt.Errorf("%q is not valid UTF-8", s)
 		}
 	}
 	return nil

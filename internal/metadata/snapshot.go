@@ -214,7 +214,7 @@ func ReadSnapshot(r io.Reader) (*Image, error) {
 			return fmt.Errorf("%w: broker %d has no epoch", ErrCorrupt, b.GetId())
 		}
 		if c := rec.GetCommandResult(); c != nil && c.GetIndex() == 0 {
-			return fmt.Errorf("%w: a kept answer has no index", ErrCorrupt)
+			return fmt.Errorf("%w: a stored response has no index", ErrCorrupt)
 		}
 		d.apply(rec)
 		return nil
@@ -226,7 +226,7 @@ func ReadSnapshot(r io.Reader) (*Image, error) {
 	img.index, img.now = info.Index, info.NowMillis
 	img.digest = img.computeDigest()
 	if img.digest != info.Digest {
-		return nil, fmt.Errorf("%w: the snapshot of index %d has the digest %016x, its records make %016x", ErrCorrupt, info.Index, info.Digest, img.digest)
+		return nil, fmt.Errorf("%w: the snapshot at index %d has digest %016x, but its records yield %016x", ErrCorrupt, info.Index, info.Digest, img.digest)
 	}
 	return img, nil
 }
@@ -272,7 +272,7 @@ func (s *snapshotReader) read() error {
 func (s *snapshotReader) full(b []byte, what string) error {
 	_, err := io.ReadFull(s.r, b)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it ends within %s, after %d records", ErrCorrupt, what, s.seen)
+		return fmt.Errorf("%w: the snapshot is truncated in %s, after %d records", ErrCorrupt, what, s.seen)
 	}
 	return err
 }
@@ -283,13 +283,13 @@ func (s *snapshotReader) header() error {
 		return err
 	}
 	if string(h[:8]) != snapshotMagic {
-		return fmt.Errorf("%w: it does not begin with %s", ErrCorrupt, snapshotMagic)
+		return fmt.Errorf("%w: the snapshot does not start with %s", ErrCorrupt, snapshotMagic)
 	}
 	if sum := binary.BigEndian.Uint32(h[28:]); sum != crc32.Checksum(h[:28], castagnoli) {
-		return fmt.Errorf("%w: CRC of the header", ErrCorrupt)
+		return fmt.Errorf("%w: CRC mismatch in the header", ErrCorrupt)
 	}
 	if f := binary.BigEndian.Uint32(h[8:]); f != Format {
-		return fmt.Errorf("%w: it has format %d, this version reads %d: upgrade this node", ErrUnknown, f, Format)
+		return fmt.Errorf("%w: the snapshot has format %d, but this version reads %d; upgrade this node", ErrUnknown, f, Format)
 	}
 	s.info.Index = binary.BigEndian.Uint64(h[12:])
 	s.info.NowMillis = int64(binary.BigEndian.Uint64(h[20:]))
@@ -299,36 +299,36 @@ func (s *snapshotReader) header() error {
 // frame reads one frame, or the end.
 func (s *snapshotReader) frame() (last bool, err error) {
 	var h [frameHeader]byte
-	if err := s.full(h[:8], "a frame's header"); err != nil {
+	if err := s.full(h[:8], "a frame header"); err != nil {
 		return false, err
 	}
 	size, raw := binary.BigEndian.Uint32(h[0:]), binary.BigEndian.Uint32(h[4:])
 	if size == 0 && raw == 0 {
 		return true, s.end(h[:8])
 	}
-	if err := s.full(h[8:], "a frame's header"); err != nil {
+	if err := s.full(h[8:], "a frame header"); err != nil {
 		return false, err
 	}
 	if size == 0 || size > maxFrameBytes || raw == 0 || raw > maxFrameBytes {
-		return false, fmt.Errorf("%w: a frame of %d bytes, %d unpacked", ErrCorrupt, size, raw)
+		return false, fmt.Errorf("%w: invalid frame size: %d bytes, %d decompressed", ErrCorrupt, size, raw)
 	}
 	// The buffer grows with the bytes that are read, not with the size in the header, which may be wrong.
 	s.in.Reset()
 	if _, err := io.CopyN(&s.in, s.r, int64(size)); err != nil {
 		if errors.Is(err, io.EOF) {
-			return false, fmt.Errorf("%w: it ends within a frame, after %d records", ErrCorrupt, s.seen)
+			return false, fmt.Errorf("%w: the snapshot is truncated in a frame, after %d records", ErrCorrupt, s.seen)
 		}
 		return false, err
 	}
 	if binary.BigEndian.Uint32(h[12:]) != frameSum(h[:12], s.in.Bytes()) {
-		return false, fmt.Errorf("%w: CRC of the frame after %d records", ErrCorrupt, s.seen)
+		return false, fmt.Errorf("%w: CRC mismatch in the frame after %d records", ErrCorrupt, s.seen)
 	}
 	if cap(s.raw) < int(raw) {
 		s.raw = make([]byte, 0, max(raw, zstdMinimumLimit))
 	}
 	unpacked, err := s.dec.DecodeAll(s.in.Bytes(), s.raw[:0:max(raw, zstdMinimumLimit)])
 	if err != nil || len(unpacked) != int(raw) {
-		return false, fmt.Errorf("%w: the frame after %d records does not unpack to %d bytes: %w", ErrCorrupt, s.seen, raw, err)
+		return false, fmt.Errorf("%w: the frame after %d records does not decompress to %d bytes: %w", ErrCorrupt, s.seen, raw, err)
 	}
 	return false, s.records(unpacked, binary.BigEndian.Uint32(h[8:]))
 }
@@ -337,7 +337,7 @@ func (s *snapshotReader) records(raw []byte, count uint32) error {
 	for range count {
 		n, w := binary.Uvarint(raw)
 		if w <= 0 || n > uint64(len(raw)-w) {
-			return fmt.Errorf("%w: record %d goes beyond its frame", ErrCorrupt, s.seen+1)
+			return fmt.Errorf("%w: record %d extends past its frame", ErrCorrupt, s.seen+1)
 		}
 		r := &Record{}
 		if err := proto.Unmarshal(raw[w:w+int(n)], r); err != nil {
@@ -361,19 +361,19 @@ func (s *snapshotReader) records(raw []byte, count uint32) error {
 func (s *snapshotReader) end(zeros []byte) error {
 	var e [snapshotEnd]byte
 	copy(e[:], zeros)
-	if err := s.full(e[8:], "the end"); err != nil {
+	if err := s.full(e[8:], "the trailer"); err != nil {
 		return err
 	}
 	if binary.BigEndian.Uint32(e[24:]) != crc32.Checksum(e[:24], castagnoli) {
-		return fmt.Errorf("%w: CRC of the end", ErrCorrupt)
+		return fmt.Errorf("%w: CRC mismatch in the trailer", ErrCorrupt)
 	}
 	s.info.Records, s.info.Digest = binary.BigEndian.Uint64(e[8:]), binary.BigEndian.Uint64(e[16:])
 	if s.info.Records != s.seen {
-		return fmt.Errorf("%w: it has %d records and says %d", ErrCorrupt, s.seen, s.info.Records)
+		return fmt.Errorf("%w: the snapshot has %d records but declares %d", ErrCorrupt, s.seen, s.info.Records)
 	}
 	var more [1]byte
 	if n, err := io.ReadFull(s.r, more[:]); n > 0 {
-		return fmt.Errorf("%w: bytes follow the end", ErrCorrupt)
+		return fmt.Errorf("%w: unexpected bytes after the trailer", ErrCorrupt)
 	} else if !errors.Is(err, io.EOF) {
 		return err
 	}

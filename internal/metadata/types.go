@@ -129,7 +129,7 @@ func (b *Broker) DiskProblem() string {
 func (i *Image) DiskProblems() (lines []string) {
 	for _, b := range i.Brokers() {
 		if problem := b.DiskProblem(); problem != "" {
-			lines = append(lines, fmt.Sprintf("the disk of node %d is %s: others lead its partitions where they can", b.ID, problem))
+			lines = append(lines, fmt.Sprintf("the disk of node %d is %s; other nodes lead its partitions where possible", b.ID, problem))
 		}
 	}
 	return lines

@@ -135,18 +135,18 @@ func LoginSecretRecord(secret []byte) *Record {
 }
 
 func checkCredentialRecord(c *metadatav1.ScramCredential) error {
-	if err := checkText("name of a user", c.GetUser()); err != nil {
+	if err := checkText("user name", c.GetUser()); err != nil {
 		return err
 	}
 	size := ScramMechanism(c.GetMechanism()).KeySize()
 	stored, server := len(c.GetStoredKey()), len(c.GetServerKey())
 	switch {
 	case size == 0:
-		return errors.New("a credential of no mechanism")
+		return errors.New("the credential has no mechanism")
 	case stored == 0 && server == 0 && len(c.GetSalt()) == 0 && c.GetIterations() == 0: // it is removed
 		return nil
 	case stored != size || server != size || c.GetIterations() <= 0:
-		return fmt.Errorf("a credential with keys of %d and %d bytes and %d iterations", stored, server, c.GetIterations())
+		return fmt.Errorf("invalid credential with keys of %d and %d bytes and %d iterations", stored, server, c.GetIterations())
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ func (n *Node) checkAdministrators() error {
 	img := n.cluster.Image()
 	clients := n.whoComes(img)
 	if !clients.has(acl.Everyone) {
-		n.log.Warn("nobody can log in: no user has a password for the mechanisms of this node", "do",
-			"give one at this node with plain.sasl.jaas.config, with PLAIN among the mechanisms, and make users then; a cluster that is founded anew can begin with initial.users")
+		n.log.Warn("no client can authenticate: no user has a password for this node's SASL mechanisms", "advice",
+			"enable PLAIN and define a user with plain.sasl.jaas.config on this node, then create users; a new cluster can use initial.users instead")
 	}
 	if n.rights.Authorizer(img.ACLs()).Somebody(acl.Alter, acl.Cluster, acl.ClusterName, clients.has) {
 		return nil
@@ -27,14 +27,15 @@ func (n *Node) checkAdministrators() error {
 	e := &config.Error{Name: "super.users", Value: n.cfg.SuperUsers}
 	switch {
 	case !clients.named:
-		e.Why = "nobody could change ACLs: clients do not log in at this node, so that all are " + anonymous
-		e.Hint = "add a listener with SASL_SSL, or make them super users: " + strings.TrimPrefix(n.cfg.SuperUsers+";"+anonymous, ";")
+		e.Why = "no user could change ACLs: clients do not authenticate on this node, so all of them are " + anonymous
+		e.Hint = "add a SASL_SSL listener, or make that principal a super user: " + strings.TrimPrefix(n.cfg.SuperUsers+";"+anonymous, ";")
 	case len(n.rights.SuperUsers) == 0:
-		e.Why, e.Hint = "nobody could change ACLs", "name an administrator: User:admin"
+		e.Why, e.Hint = "no user could change ACLs", "specify an administrator, such as User:admin"
 	default:
 		user := strings.TrimPrefix(n.rights.SuperUsers[0], "User:")
-		e.Why = "nobody could change ACLs: none of these users has a password"
-		e.Hint = "give one at this node, with PLAIN among the mechanisms: plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_" + user + `="...";`
+		e.Why = "no user could change ACLs: none of these users has a password"
+		e.Hint = "enable the PLAIN mechanism and set a password on this node: " +
+			"plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_" + user + "=\"...\";"
 	}
 	return e
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// A node on which nobody could change ACLs does not serve clients, and says what to add.
+// A node on which no user could change ACLs does not serve clients, and says what to add.
 func TestSomebodyCanChangeACLs(t *testing.T) {
 	rights := []string{"authorizer.class.name", config.StandardAuthorizer}
 	sasl := append([]string{"kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "SCRAM-SHA-256,PLAIN"}, rights...)
@@ -20,15 +20,15 @@ func TestSomebodyCanChangeACLs(t *testing.T) {
 		settings []string
 		want     string // "" if the node starts
 	}{
-		{"all are strangers", rights, "super.users: nobody could change ACLs: clients do not log in at this node, so that all are User:ANONYMOUS; " +
-			"add a listener with SASL_SSL, or make them super users: User:ANONYMOUS"},
-		{"a user who cannot come", append([]string{"super.users", "User:admin"}, rights...), "super.users=User:admin: nobody could change ACLs: clients do not log in at this node, " +
-			"so that all are User:ANONYMOUS; add a listener with SASL_SSL, or make them super users: User:admin;User:ANONYMOUS"},
+		{"all are strangers", rights, "super.users: no user could change ACLs: clients do not authenticate on this node, so all of them are User:ANONYMOUS; " +
+			"add a SASL_SSL listener, or make that principal a super user: User:ANONYMOUS"},
+		{"a user who cannot come", append([]string{"super.users", "User:admin"}, rights...), "super.users=User:admin: no user could change ACLs: clients do not authenticate on this node, " +
+			"so all of them are User:ANONYMOUS; add a SASL_SSL listener, or make that principal a super user: User:admin;User:ANONYMOUS"},
 		{"strangers may", append([]string{"super.users", "User:ANONYMOUS"}, rights...), ""},
 		{"everybody may, as there are no ACLs", append([]string{"allow.everyone.if.no.acl.found", "true"}, rights...), ""},
-		{"no administrator", sasl, "super.users: nobody could change ACLs; name an administrator: User:admin"},
-		{"no password", append([]string{"super.users", "User:admin"}, sasl...), "super.users=User:admin: nobody could change ACLs: none of these users has a password; " +
-			"give one at this node, with PLAIN among the mechanisms: " +
+		{"no administrator", sasl, "super.users: no user could change ACLs; specify an administrator, such as User:admin"},
+		{"no password", append([]string{"super.users", "User:admin"}, sasl...), "super.users=User:admin: no user could change ACLs: none of these users has a password; " +
+			"enable the PLAIN mechanism and set a password on this node: " +
 			`plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="...";`},
 		{"a password here", append([]string{
 			"super.users", "User:admin", "plain.sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="x";`,

@@ -30,14 +30,16 @@ func (n *Node) warnOfAdminPort() {
 	switch {
 	case local(n.admin.Addr()):
 	case n.rights == nil:
-		n.log.Warn("everybody who reaches the admin port can read metrics and take profiles: keep it in a closed network, or have an authorizer decide (authorizer.class.name)", "admin", n.admin.Addr())
+		n.log.Warn("admin port serves metrics and profiles without authorization", "admin", n.admin.Addr(),
+			"advice", "keep it on a private network, or set authorizer.class.name")
 	case !n.cfg.PortProtocol(config.AdminListener).TLS():
-		n.log.Warn("passwords go to the admin port in clear text: add ADMIN:SSL to listener.security.protocol.map, or keep the port in a closed network", "admin", n.admin.Addr())
+		n.log.Warn("admin port receives passwords in plaintext", "admin", n.admin.Addr(),
+			"advice", "add ADMIN:SSL to listener.security.protocol.map, or keep the port on a private network")
 	}
 }
 
 // errStarting: the password may be right.
-var errStarting = errors.New("the node is starting, and does not know its users yet: ask again")
+var errStarting = errors.New("the node is starting and has not loaded its users yet; retry later")
 
 // admit implements admin.Options.Admit: with an authorizer, clients from other machines must be users who may describe the cluster, and super users to take profiles.
 func (n *Node) admit(r *http.Request, profiles bool) error {
@@ -56,12 +58,12 @@ func (n *Node) admit(r *http.Request, profiles bool) error {
 			return nil
 		}
 		n.broker.Refused(who, acl.All, acl.Cluster, acl.ClusterName, "profiles are for super users")
-		return fmt.Errorf("%w: profiles are for super.users", admin.ErrForbidden)
+		return fmt.Errorf("%w: only super.users may read profiles", admin.ErrForbidden)
 	}
 	allowed, rule := n.rights.Authorizer(n.cluster.Image().ACLs()).Explain(subject, acl.Describe, acl.Cluster, acl.ClusterName)
 	if !allowed {
 		n.broker.Refused(who, acl.Describe, acl.Cluster, acl.ClusterName, rule)
-		return fmt.Errorf("%w: it needs DESCRIBE on the cluster", admin.ErrForbidden)
+		return fmt.Errorf("%w: DESCRIBE permission on the cluster is required", admin.ErrForbidden)
 	}
 	return nil
 }

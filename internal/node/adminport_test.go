@@ -107,7 +107,7 @@ func TestAdminPortAsksWho(t *testing.T) {
 func TestOpenPortsAreWarnedOf(t *testing.T) {
 	for host, want := range map[string]int{"127.0.0.1": 0, "0.0.0.0": 1} {
 		log := logOf(t, settings(t, "admin.addr", host+":0", "raft.addr", host+":0"), nil)
-		for _, warning := range []string{"everybody who reaches the admin port", "the Raft port is plaintext"} {
+		for _, warning := range []string{"profiles without authorization", "plaintext Raft port"} {
 			if got := strings.Count(log, warning); got != want {
 				t.Errorf("on %s the log has %q %d times:\n%s", host, warning, got, log)
 			}

@@ -147,7 +147,7 @@ func blamed(c *config.Config, l *config.Listener, err error) error {
 }
 
 // errNameless: a client whose name is empty would pass for one that has shown no certificate.
-var errNameless = errors.New("the subject is empty, or ssl.principal.mapping.rules leaves nothing of it")
+var errNameless = errors.New("the subject is empty, or ssl.principal.mapping.rules maps it to an empty name")
 
 // userOf names the user of a client's certificate, "" if it has shown none.
 func userOf(rules certs.Rules, s *tls.ConnectionState) (string, error) {
@@ -206,7 +206,7 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 			continue
 		}
 		if err := p.Fits(s); err != nil {
-			return fmt.Errorf("the listener %s could not go on: %w", p.Name, err)
+			return fmt.Errorf("listener %s cannot use the new configuration: %w", p.Name, err)
 		}
 	}
 	return nil
@@ -216,12 +216,12 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 func (n *Node) dialBroker(ctx context.Context, at *metadata.Listener) (net.Conn, error) {
 	p := config.Protocol(at.SecurityProtocol)
 	if p.SASL() {
-		return nil, errors.New("this node cannot log in at others")
+		return nil, errors.New("this node cannot authenticate to other brokers with SASL")
 	}
 	own := slices.DeleteFunc(slices.Clone(n.secured), func(p securedPort) bool { return p.Name == config.RaftListener || p.Name == config.AdminListener })
 	i := max(0, slices.IndexFunc(own, func(p securedPort) bool { return p.Name == at.Name }))
 	if p.TLS() && len(own) == 0 {
-		return nil, fmt.Errorf("the listener %s of that broker has TLS, and this node has none", at.Name)
+		return nil, fmt.Errorf("listener %s of that broker uses TLS, but this node has no TLS listener", at.Name)
 	}
 	conn, err := n.env.Network.DialContext(ctx, "tcp", net.JoinHostPort(at.Host, fmt.Sprint(at.Port)))
 	if err != nil || !p.TLS() {
@@ -244,9 +244,12 @@ type certificateMetrics struct {
 func newCertificateMetrics(ports []securedPort) *certificateMetrics {
 	return &certificateMetrics{
 		ports,
-		prometheus.NewDesc("chronik_tls_certificate_expiry_timestamp_seconds", "When the certificate of a listener ends, in seconds since 1970.", []string{"listener"}, nil),
-		prometheus.NewDesc("chronik_tls_trusted_expiry_timestamp_seconds", "When the first of the certificates ends by which a listener knows its clients, in seconds since 1970.", []string{"listener"}, nil),
-		prometheus.NewDesc("chronik_tls_renewal_failed", "1 while the keys or certificates that a listener should have cannot be used, and it goes on with those before.", []string{"listener"}, nil),
+		prometheus.NewDesc("chronik_tls_certificate_expiry_timestamp_seconds", "Expiry time of the listener's certificate, in seconds since "+
+			"the Unix epoch.", []string{"listener"}, nil),
+		prometheus.NewDesc("chronik_tls_trusted_expiry_timestamp_seconds", "Earliest expiry time of the certificates in the listener's trust "+
+			"store, in seconds since the Unix epoch.", []string{"listener"}, nil),
+		prometheus.NewDesc("chronik_tls_renewal_failed", "1 while the listener's configured keys or certificates are unusable and it "+
+			"continues with the previous ones.", []string{"listener"}, nil),
 	}
 }
 

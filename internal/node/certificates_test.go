@@ -125,7 +125,7 @@ func TestTLS(t *testing.T) {
 		for value, want := range map[string]string{
 			large:                          "larger than 2 MiB",
 			os.DevNull:                     "not a regular file",
-			filepath.Join(dir, "none.pem"): "the listener SSL could not go on: ssl.keystore.location: cannot be read: no such file or directory",
+			filepath.Join(dir, "none.pem"): "listener SSL cannot use the new configuration: ssl.keystore.location: cannot be read: no such file or directory",
 			write(t, filepath.Join(dir, "other.pem"), stranger.Server("other").Key): "contains no private key",
 		} {
 			err := liveConfigs{n.live, n}.CheckBroker(config.Dynamic{Broker: map[string]string{location: value}})
@@ -277,7 +277,7 @@ func TestCertificateForAnotherHost(t *testing.T) {
 	for host, warned := range map[string]bool{"localhost": false, "other.example.com": true} {
 		keys := ca.Node(1, host)
 		cfg := settings(t, "kafka.port", "", "listeners", "SSL://localhost:0", "ssl.keystore.location", write(t, filepath.Join(t.TempDir(), "node.pem"), keys.Key, keys.Cert))
-		if log := logOf(t, cfg, nil); strings.Contains(log, "is not for the host that its clients are told") != warned {
+		if log := logOf(t, cfg, nil); strings.Contains(log, "listener certificate does not match the advertised host") != warned {
 			t.Errorf("a certificate for %s, want a warning %v: %s", host, warned, log)
 		}
 	}

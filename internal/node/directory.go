@@ -40,14 +40,14 @@ func (mistake) Mistake() bool { return true }
 // directory id.
 func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err error) {
 	if err := fs.MkdirAll(path); err != nil {
-		return nil, fmt.Errorf("the data directory %s cannot be made: %w; give a writable --data-dir", path, err)
+		return nil, fmt.Errorf("cannot create the data directory %s: %w; specify a writable --data-dir", path, err)
 	}
 	lock, err := datadir.Lock(fs, path)
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("the data directory %s cannot be used: %w; give a writable --data-dir", path, err)
+		return nil, fmt.Errorf("cannot use the data directory %s: %w; specify a writable --data-dir", path, err)
 	}
 	defer func() {
 		if err != nil {
@@ -66,7 +66,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 		}
 		d.id = d.meta.DirectoryID
 		if err != nil {
-			return nil, fmt.Errorf("the data directory %s cannot be written: %w; give a writable --data-dir", path, err)
+			return nil, fmt.Errorf("cannot write to the data directory %s: %w; specify a writable --data-dir", path, err)
 		}
 		return d, nil
 	case err != nil:
@@ -74,7 +74,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 	}
 	d.meta, d.id, d.fresh = *meta, meta.DirectoryID, meta.ClusterID == ""
 	if d.meta.NodeID != nodeID {
-		return nil, mistake{fmt.Errorf("the data directory %s belongs to node %d, and this is node %d: give the --data-dir of this node, or --node-id %d",
+		return nil, mistake{fmt.Errorf("the data directory %s belongs to node %d, but this is node %d; use this node's --data-dir, or --node-id %d",
 			path, d.meta.NodeID, nodeID, d.meta.NodeID)}
 	}
 	if d.registered, err = datadir.LoadRegistration(fs, path); err != nil {
@@ -115,8 +115,8 @@ func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 	if mode == config.RaftCluster || len(others) == 0 {
 		return nil
 	}
-	return mistake{fmt.Errorf("the data directory %s is that of a member of the cluster %s, which node %d founded with %s: "+
-		"start it with 'chronik-server raft-cluster', or give another --data-dir to run a single node", d.path, d.meta.ClusterID, node, strings.Join(others, ", "))}
+	return mistake{fmt.Errorf("the data directory %s belongs to a member of cluster %s, which node %d bootstrapped with %s; "+
+		"start it with 'chronik-server raft-cluster', or use another --data-dir to run a single node", d.path, d.meta.ClusterID, node, strings.Join(others, ", "))}
 }
 
 // identity returns the cluster that the directory belongs to.

@@ -21,7 +21,7 @@ func TestTheClusterOfADirectory(t *testing.T) {
 		{"single again", []int32{1}, config.Standalone, ""},
 		{"single node's for a cluster", []int32{1}, config.RaftCluster, ""},
 		{"cluster again", []int32{1, 2, 3}, config.RaftCluster, ""},
-		{"cluster's for a single node", []int32{1, 2, 3}, config.Standalone, "founded with 2, 3: start it with 'chronik-server raft-cluster'"},
+		{"cluster's for a single node", []int32{1, 2, 3}, config.Standalone, "bootstrapped with 2, 3; start it with 'chronik-server raft-cluster'"},
 	} {
 		d := &dataDirectory{path: "data"}
 		for _, id := range c.founders {

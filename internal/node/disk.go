@@ -61,8 +61,8 @@ func (d *diskSpace) Run(ctx context.Context) error {
 
 // Advice for the operator. It is right to delete topics, because file.delete.delay.ms does not apply while the disk is full.
 const (
-	whenFull = "once it is full, what producers send is refused until there is space: " + relief
-	relief   = "delete topics, keep records for a shorter time (retention.ms, retention.bytes), or give it space"
+	whenFull = "when it is full, produce requests are rejected; " + relief
+	relief   = "delete topics, lower retention.ms or retention.bytes, or add space"
 )
 
 // check compares the free space with 5 % of the disk, or with 5 GiB if that is less. Below that the heartbeats say so, and others lead the partitions that
@@ -91,25 +91,24 @@ func (d *diskSpace) check() {
 	}
 	if free >= least {
 		if d.lacking {
-			d.log.Info("the disk of the data directory has space again", "data_dir", d.path, "free", bytesText(free), "of", bytesText(total))
+			d.log.Info("disk has enough free space again", "data_dir", d.path, "free", bytesText(free), "total", bytesText(total))
 		}
 		d.lacking, d.loggedAt = false, time.Time{}
 		d.state.Store(new(error))
 		return
 	}
-	lack := fmt.Errorf("the disk of %s has %s left of %s; %s", d.path, bytesText(free), bytesText(total), whenFull)
+	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, bytesText(free), bytesText(total), whenFull)
 	d.state.Store(&lack)
 	d.lacking = true
 	if time.Since(d.loggedAt) >= diskLogEvery { // at once when the lack is new
 		d.loggedAt = time.Now()
-		d.log.Warn("the disk of the data directory is nearly full; "+whenFull,
-			"data_dir", d.path, "free", bytesText(free), "of", bytesText(total))
+		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", bytesText(free), "total", bytesText(total), "advice", whenFull)
 	}
 }
 
 // refusal is what clients and leaders are told whose records are refused.
 func (d *diskSpace) refusal(free, total uint64) error {
-	return fmt.Errorf("the disk of node %d is nearly full, with %s left of %s, and records are refused until topics are deleted, or it gets space: %w",
+	return fmt.Errorf("the disk of node %d is nearly full, with %s free of %s; writes are rejected until you delete topics or add space: %w",
 		d.node, bytesText(free), bytesText(total), syscall.ENOSPC)
 }
 
@@ -127,7 +126,7 @@ func (d *diskSpace) storage() clusterv1.Storage {
 // err returns the lack of space; nil if there is enough.
 func (d *diskSpace) err() error {
 	if d.reserve.Full() {
-		return fmt.Errorf("the disk of %s is full, and what producers send is refused until there is space: %s", d.path, relief)
+		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, relief)
 	}
 	return *d.state.Load()
 }

@@ -23,7 +23,7 @@ func (n *Node) logFailed(l *storage.Log, err error) {
 		}
 	}
 	n.storageErr.Store(&err)
-	n.parts.fail("storage", fmt.Errorf("every log in %s has failed, the last one so: %w", n.dir.path, err))
+	n.parts.fail("storage", fmt.Errorf("every log in %s has failed; the last error was: %w", n.dir.path, err))
 }
 
 // storageError returns why the data directory has failed; nil if it works.
@@ -82,7 +82,7 @@ func (n *Node) clusterCheck(name string) admin.Check {
 				return c.Run()
 			}
 		}
-		return fmt.Errorf("there is no check %s", name)
+		return fmt.Errorf("unknown health check %s", name)
 	}}
 }
 
@@ -105,7 +105,7 @@ func (n *Node) imageCheck(name string, check func(*metadata.Image) error) admin.
 	return admin.Check{Name: name, Run: func(ctx context.Context) error {
 		err := check(n.cluster.Image())
 		if err == nil && n.clusterCheck("raft-leader").Run(ctx) != nil {
-			return errors.New("not known without a Raft leader")
+			return errors.New("unknown without a Raft leader")
 		}
 		return err
 	}}

@@ -90,7 +90,7 @@ func (n *Node) newTokens(l *config.Listener) (*oauth.Checker, error) {
 	}
 	o.Transport = transport
 	if setting("sasl.oauthbearer.allow.unverified.issuer") == "true" || setting("sasl.oauthbearer.allow.unverified.audience") == "true" {
-		n.log.Warn("tokens that were made by others or for others may let clients in", "listener", l.Name)
+		n.log.Warn("OAuth issuer or audience is not verified; tokens issued by or for others may be accepted", "listener", l.Name)
 	}
 	o.Logger = n.log.With("listener", l.Name)
 	return oauth.New(o), nil

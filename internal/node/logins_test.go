@@ -169,7 +169,7 @@ func TestTokens(t *testing.T) {
 func TestNobodyCanLogIn(t *testing.T) {
 	for users, warned := range map[string]bool{"": true, "SCRAM-SHA-256=[name=admin,password=x]": false} {
 		cfg := settings(t, "kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "SCRAM-SHA-256", "initial.users", users)
-		if log := logOf(t, cfg, nil); strings.Contains(log, "nobody can log in") != warned {
+		if log := logOf(t, cfg, nil); strings.Contains(log, "no client can authenticate") != warned {
 			t.Errorf("with the users %q, want a warning %v: %s", users, warned, log)
 		}
 	}

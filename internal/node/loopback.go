@@ -42,8 +42,9 @@ func (n *Node) listen(ctx context.Context, network, addr string) (net.Listener, 
 			asked.Close()
 			continue
 		}
-		n.log.Warn("clients that take localhost for another address than the one bound do not reach this node; stop what uses the port there, or give this node another one",
-			"bound", asked.Addr().String(), "not_bound", other, "error", err)
+		n.log.Warn("cannot bind second loopback address; clients that resolve localhost to it cannot connect",
+			"bound", asked.Addr().String(), "not_bound", other, "error", err,
+			"advice", "stop the process that uses the port there, or choose another port")
 		return asked, nil
 	}
 }

@@ -1,27 +1,24 @@
-// Package node is the composition root: it builds every part of a broker from a
-// configuration, starts them in an order that never shows a client a half-ready
-// node, and stops them in reverse.
+// Package node is the composition root. It builds every part of a broker from a configuration, starts the parts
+// in an order that never exposes a half-ready node to clients, and stops them in reverse order.
 //
-// # The order of a start
+// # Startup order
 //
-//  1. Ports are bound, so that a port in use is noticed before anything else starts.
-//     The admin port answers from here on; connections to Kafka's port wait a few
-//     seconds, and are closed if the node is not ready then.
-//  2. The data directory is locked and its identity read.
-//  3. Side by side: the Raft node forms or rejoins its cluster and catches up,
-//     and the logs are recovered.
-//  4. The broker registers, fenced; the partitions are reconciled to the image
-//     that holds the registration.
-//  5. The heartbeats ask to be unfenced.
-//  6. When the node's own image shows the broker unfenced, Kafka's port is served, and
-//     /readyz turns 200.
+//  1. The ports are bound, so that a port conflict is detected before anything else starts. From here on the
+//     admin port responds. Connections to the Kafka port wait a few seconds, and are closed if the node is
+//     still not ready.
+//  2. The data directory is locked and its identity is read.
+//  3. Concurrently, the logs are recovered, and the Raft node bootstraps or rejoins its cluster and catches up.
+//  4. The broker registers in the fenced state. The partitions are reconciled with the image that contains the
+//     registration.
+//  5. The heartbeats request unfencing.
+//  6. When the node's own image shows the broker as unfenced, the Kafka port is served and /readyz returns 200.
 //
-// # The order of a stop
+// # Shutdown order
 //
-// Raft leadership is transferred. The broker is fenced while it still answers, so that clients
-// learn of the stop and find the new leaders. Then the listener drains, coordinators and partitions
-// end, the logs are flushed and closed, and Raft ends. The clean-shutdown marker is written last,
-// and only if every step has succeeded.
+// Raft leadership is transferred. The broker is fenced while it still responds, so that clients learn of the
+// shutdown and find the new leaders. Then the listener drains, the coordinators and partitions stop, the logs
+// are flushed and closed, and Raft stops. The clean shutdown marker is written last, and only if every step
+// succeeded.
 package node
 
 import (
@@ -134,7 +131,8 @@ func Run(ctx context.Context, cfg *config.Config, env Env) error {
 		<-hung
 		return err
 	case err := <-hung:
-		return fmt.Errorf("%w, and the node cannot go on without it: look into the system's log for the device; a disk that is honestly so slow needs a larger disk.stall.timeout.ms", err)
+		return fmt.Errorf("%w, and the node cannot continue without it; check the system log for disk errors, or raise disk.stall.timeout.ms "+
+			"if the disk is just slow", err)
 	}
 }
 
@@ -249,22 +247,27 @@ func (n *Node) run(ctx context.Context) error {
 	n.logPorts()
 	n.logRaftPort()
 	if n.admin.FellBack() {
-		n.log.Warn("the admin port asked for is taken, another one was chosen", "asked", n.cfg.AdminAddr, "admin", n.admin.Addr())
+		n.log.Warn("admin port is in use; using another port", "requested", n.cfg.AdminAddr, "admin", n.admin.Addr())
 	} else {
-		n.log.Info("admin server started", "admin", n.admin.Addr())
+		level := slog.LevelInfo // a cluster member may wait long for its peers before it logs "ready"
+		if n.cfg.Mode() == config.Standalone {
+			level = slog.LevelDebug
+		}
+		n.log.Log(ctx, level, "admin server started", "admin", n.admin.Addr())
 	}
 	n.warnOfAdminPort()
 	if list := n.cfg.WithoutEffect(); len(list) > 0 {
-		n.log.Warn("properties were set that have no effect; docs/reference/CONFIGURATION.md says why", "properties", strings.Join(list, ", "))
+		n.log.Warn("some configured properties have no effect", "properties", strings.Join(list, ", "),
+			"advice", "see docs/reference/CONFIGURATION.md")
 	}
 	n.parts.start("audit", n.audit.Run)
 	n.parts.start("admin", n.admin.Run)
 	n.parts.start("disk space", n.disk.Run)
-	n.parts.start("registration notes", n.notes.Run)
+	n.parts.start("registration recorder", n.notes.Run)
 	for _, p := range n.ports {
 		n.parts.start("kafka port", p.early.Run)
 		if p.tokens != nil {
-			n.parts.start("keys of tokens", p.tokens.Run)
+			n.parts.start("OAuth key refresh", p.tokens.Run)
 		}
 	}
 	if keepers := n.keepers(); len(keepers) > 0 {
@@ -287,7 +290,7 @@ func (n *Node) run(ctx context.Context) error {
 	case end := <-stopped:
 		return errors.Join(err, end)
 	case <-time.After(stopTimeout):
-		return errors.Join(err, fmt.Errorf("the stop has not come to its end in %v: what is acknowledged is on the disk, and the next start recovers the rest", stopTimeout))
+		return errors.Join(err, fmt.Errorf("the shutdown did not finish within %v; acknowledged records are on disk, and the next start recovers the rest", stopTimeout))
 	}
 }
 
@@ -322,7 +325,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	began := time.Now()
 	n.setPhase("the logs are recovered")
 	if err := n.storage.Recover(ctx); err != nil {
-		return fmt.Errorf("recovery of the logs in %s: %w", n.dir.path, err)
+		return fmt.Errorf("recover the logs in %s: %w", n.dir.path, err)
 	}
 	n.replicas.Open(n.storage)
 	n.parts.start("storage", n.storage.Run)
@@ -330,7 +333,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("replicas", n.replicas.Run)
 	n.parts.start("groups", n.groups.Run)
 
-	n.setPhase("the cluster takes the broker's registration")
+	n.setPhase("the controller accepts the broker's registration")
 	if err := n.notes.registering(); err != nil {
 		return err
 	}
@@ -344,7 +347,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		return err
 	}
 	n.epoch = epoch
-	n.setPhase("the partitions are reconciled to the metadata")
+	n.setPhase("the partitions are reconciled with the metadata")
 	if err := n.replicas.SetStraysAside(n.cluster.Image()); err != nil {
 		return err
 	}
@@ -359,7 +362,8 @@ func (n *Node) startSteps(ctx context.Context) error {
 	}
 	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
 	n.setPhase("")
-	n.log.Info("ready", "node", n.cfg.NodeID, "kafka", n.advertised.Addr(), "broker_epoch", epoch, "took", time.Since(began).Round(time.Millisecond))
+	n.log.Info("ready", "node", n.cfg.NodeID, "kafka", n.advertised.Addr(), "admin", n.admin.Addr(), "cluster_id", n.cluster.ClusterID(),
+		"broker_epoch", epoch, "took", time.Since(began).Round(time.Millisecond))
 	if n.env.Ready != nil {
 		n.env.Ready(n)
 	}
@@ -368,7 +372,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 
 // stop ends the parts. clean is true if nothing has failed so far.
 func (n *Node) stop(clean bool) error {
-	n.setPhase("the node stops")
+	n.setPhase("the node has shut down")
 	var errs []error
 	var noted sync.WaitGroup
 	if clean && n.epoch > 0 {
@@ -378,7 +382,7 @@ func (n *Node) stop(clean bool) error {
 			err = n.cluster.Drain(ctx)
 		}
 		if err != nil {
-			n.log.Warn("the others may not know yet that this broker stops", "error", err)
+			n.log.Warn("other brokers may not know yet that this broker is shutting down", "error", err)
 		}
 		cancel()
 	}

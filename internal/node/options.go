@@ -288,7 +288,7 @@ func connectionLimits(ctx context.Context, c *config.Config) (listener.Limits, e
 	for _, of := range overrides {
 		addresses, err := addressesOf(ctx, of.Host)
 		if err != nil {
-			return l, fmt.Errorf("max.connections.per.ip.overrides names a host without an address: %w", err)
+			return l, fmt.Errorf("cannot resolve a host in max.connections.per.ip.overrides: %w", err)
 		}
 		for _, a := range addresses {
 			l.PerIPOf[a] = limit(of.Connections)

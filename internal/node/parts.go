@@ -52,7 +52,7 @@ func (p *parts) fail(name string, err error) {
 	default:
 	}
 	if err == nil {
-		err = fmt.Errorf("%s ended by itself", name)
+		err = fmt.Errorf("%s exited unexpectedly", name)
 	}
 	p.err = err
 	close(p.failed)

@@ -89,16 +89,16 @@ func (n *Node) logPorts() {
 	for _, p := range n.ports {
 		about := []any{"listener", p.Name, "protocol", p.Protocol.String(), "listening", p.bound.Addr().String()}
 		if !p.public {
-			n.log.Warn("the clients of this listener will find no broker, because advertised.listeners leaves it out", about...)
+			n.log.Warn("listener is missing from advertised.listeners; its clients will find no broker", about...)
 			continue
 		}
-		n.log.Info("clients will be told this address", append([]any{"kafka", p.told.Addr(), "because", p.told.Why}, about...)...)
+		n.log.Info("advertising listener", append([]any{"kafka", p.told.Addr(), "reason", p.told.Why}, about...)...)
 		if p.endpoint.TLS == nil {
 			continue
 		}
 		if err := wrongHost(p.endpoint.TLS(), p.told.Host); err != nil {
-			n.log.Warn("the certificate of a listener is not for the host that its clients are told; they will refuse this node", "listener", p.Name,
-				"host", p.told.Host, "error", err, "do", "have one issued with that name, or tell another host with advertised.listeners")
+			n.log.Warn("listener certificate does not match the advertised host; clients will reject this node", "listener", p.Name,
+				"host", p.told.Host, "error", err, "advice", "issue a certificate for that host, or advertise another host in advertised.listeners")
 		}
 	}
 }

@@ -21,9 +21,9 @@ func TestListenersInTheLog(t *testing.T) {
 		}
 	})
 	for i, want := range []string{
-		`level=INFO msg="clients will be told this address" kafka=localhost:1 because="the Kafka port is bound to loopback" listener=PLAINTEXT`,
-		`level=INFO msg="clients will be told this address" kafka=broker.invalid:2 because="set by -o" listener=OUTSIDE`,
-		`level=WARN msg="the clients of this listener will find no broker, because advertised.listeners leaves it out" listener=PRIVATE`,
+		`level=INFO msg="advertising listener" kafka=localhost:1 reason="the Kafka port is bound to loopback" listener=PLAINTEXT`,
+		`level=INFO msg="advertising listener" kafka=broker.invalid:2 reason="set by -o" listener=OUTSIDE`,
+		`level=WARN msg="listener is missing from advertised.listeners; its clients will find no broker" listener=PRIVATE`,
 	} {
 		if want += " protocol=PLAINTEXT listening=" + bound[i] + "\n"; strings.Count(log, want) != 1 {
 			t.Errorf("want once %sin the log:\n%s", want, log)

@@ -24,8 +24,8 @@ func (n *Node) secureRaft() error {
 	for _, pair := range keeper.Server().Certificates {
 		if id, named := authority.NodeID(pair.Leaf); named && id != n.cfg.NodeID {
 			return blamed(n.cfg, &port, &certs.Error{
-				Property: "ssl.keystore.location", Why: fmt.Sprintf("the certificate is for node %d, and this is node %d, so the others would refuse it", id, n.cfg.NodeID),
-				Hint: fmt.Sprintf("take the file that 'chronik-server cert node --id %d' makes", n.cfg.NodeID),
+				Property: "ssl.keystore.location", Why: fmt.Sprintf("the certificate is for node %d, but this is node %d, so the other nodes would reject it", id, n.cfg.NodeID),
+				Hint: fmt.Sprintf("use the file that 'chronik-server cert node --id %d' creates", n.cfg.NodeID),
 			})
 		}
 	}
@@ -43,19 +43,21 @@ func (n *Node) logRaftPort() {
 	ip := net.ParseIP(host)
 	switch {
 	case n.raft == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()):
-		n.log.Warn("the Raft port is plaintext: whoever reaches it can do everything", "raft", addr, "do", "keep it in a closed network, or give it TLS; docs/SECURITY.md says how")
+		n.log.Warn("plaintext Raft port; anyone who can reach it has full control of the cluster", "raft", addr, "advice", "keep it on a private network, or enable TLS; "+
+			"see docs/SECURITY.md")
 	case n.raft == nil:
 	case n.raft.Optional:
-		n.log.Warn("the Raft port takes nodes without TLS, and so everybody who reaches it", "raft", addr, "do", "take raft.ssl.optional away when every node has TLS")
+		n.log.Warn("optional TLS on the Raft port; anyone who can reach it can act as a node", "raft", addr, "advice", "remove raft.ssl.optional when every node uses TLS")
 	}
 	if n.raft == nil {
 		return
 	}
 	if !n.raft.ChecksHost() {
-		n.log.Warn("host name verification is disabled on the Raft port: any server certificate from its CA can act as a node", "raft", addr,
-			"do", "set listener.name.raft.ssl.endpoint.identification.algorithm=https unless the CA issues certificates to nodes only")
+		n.log.Warn("host name verification is disabled on the Raft port; any server certificate from its CA can act as a node", "raft", addr,
+			"advice", "set listener.name.raft.ssl.endpoint.identification.algorithm=https unless the CA issues certificates to nodes only")
 	} else if err := wrongHost(n.raft.TLS(), n.raftHost); err != nil {
-		n.log.Warn("the certificate of the Raft port is not for the host that other nodes are told; those whose peers do not name another host will refuse this node",
-			"host", n.raftHost, "error", err, "do", "have one issued with that name, or tell another host with advertised.listeners")
+		n.log.Warn("certificate of the Raft port does not match the advertised host",
+			"host", n.raftHost, "error", err, "advice", "issue a certificate for that host, or advertise another host in advertised.listeners; "+
+				"otherwise nodes reject this one unless their peers list a host that the certificate covers")
 	}
 }

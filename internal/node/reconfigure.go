@@ -65,8 +65,8 @@ func (r *reconfigurer) set(img *metadata.Image, own string, nodes int) {
 	if err != nil {
 		// The broker that got the request has checked the settings against its own configuration. This one was started
 		// with a configuration that they do not fit.
-		n.log.Error("what was set for the brokers at run time does not fit what this one was started with; it goes on without that",
-			"error", err, "do", "change either, or set the property for this broker alone")
+		n.log.Error("ignoring dynamic broker configuration that conflicts with this node's static configuration",
+			"error", err, "advice", "change one of the two, or set the property for this broker only")
 	}
 	n.logChanges(before)
 	n.replicas.Reconfigure()
@@ -77,8 +77,8 @@ func (r *reconfigurer) set(img *metadata.Image, own string, nodes int) {
 	}
 	if first {
 		for _, v := range n.live.Overruled() {
-			n.log.Warn("a property that this node was started with has no effect, because the cluster has a value of its own",
-				"property", v.Property.Name, "value", v.Text, "by", v.Origin.String(), "do", "change it with 'chronik-server config set', for the cluster or for a topic")
+			n.log.Warn("static property is overridden by the cluster's configuration",
+				"property", v.Property.Name, "value", v.Text, "source", v.Origin.String(), "advice", "change it with 'chronik-server config set', for the cluster or for a topic")
 		}
 	}
 }
@@ -114,12 +114,12 @@ func (r *reconfigurer) apply(ctx context.Context, c *config.Config) bool {
 	r.n.storage.SetCleaner(cleanerOptions(c))
 	limits, err := connectionLimits(ctx, c)
 	if err != nil {
-		r.warn("the limits of connections stay as they were; they are tried again", err)
+		r.warn("cannot update connection limits; keeping the current ones and retrying", err)
 		return false
 	}
 	if quotas := r.quotas.Load(); quotas != nil {
 		if err = addConnectionQuotas(ctx, &limits, *quotas); err != nil {
-			r.warn("quotas of hosts without an address have no effect; they are tried again", err)
+			r.warn("cannot resolve hosts in quotas; ignoring those quotas and retrying", err)
 		}
 	}
 	r.n.listener.SetLimits(limits)
@@ -141,7 +141,7 @@ func (r *reconfigurer) warn(msg string, err error) {
 func (n *Node) logChanges(before *config.Config) {
 	for _, v := range n.live.Config().Values() {
 		if old, _ := before.Lookup(v.Property.Name); old.Text != v.Text && !v.Property.Sensitive() {
-			n.log.Info("a property was changed", "property", v.Property.Name, "value", v.Text, "before", old.Text, "by", v.Origin.String())
+			n.log.Info("property changed", "property", v.Property.Name, "value", v.Text, "old_value", old.Text, "source", v.Origin.String())
 		}
 	}
 }

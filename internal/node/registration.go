@@ -51,7 +51,7 @@ func (r *registrationNotes) noteAtStart(change func(*datadir.Registration)) erro
 	if !vfs.OutOfSpace(err) {
 		return err
 	}
-	r.log.Warn("the disk is full: the registration of this broker is noted when there is space", "error", err)
+	r.log.Warn("cannot record broker registration: disk full; retrying when there is space", "error", err)
 	select {
 	case r.refused <- struct{}{}:
 	default:
@@ -71,7 +71,7 @@ func (r *registrationNotes) Run(ctx context.Context) error {
 		}
 		again = nil
 		if err := r.retry(); err != nil {
-			r.log.Debug("the registration of this broker cannot be noted yet", "error", err) // the store tells of a disk that fails
+			r.log.Debug("cannot record broker registration yet", "error", err) // the store tells of a disk that fails
 			again = time.After(noteRetry)
 		}
 	}
@@ -118,7 +118,7 @@ func (r *registrationNotes) stopping(writing *sync.WaitGroup) error {
 	case err := <-noted:
 		return err
 	case <-time.After(noteWait):
-		r.log.Warn("the data directory does not show yet that this broker stops", "waited", noteWait)
+		r.log.Warn("shutdown is not recorded in the data directory yet", "waited", noteWait)
 		return nil
 	}
 }

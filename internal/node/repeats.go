@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 )
 
 // Limits of repeated log lines. At WARN and above, a line with the same message and the same values is written once in each
@@ -74,10 +76,25 @@ func (q *repeatFilter) Handle(ctx context.Context, r slog.Record) error {
 		return nil
 	}
 	if suppressed > 0 {
-		r = r.Clone()
-		r.AddAttrs(slog.Int("like_it_not_logged", suppressed))
+		r = addSuppressed(r, suppressed)
 	}
 	return q.Handler.Handle(ctx, r)
+}
+
+// addSuppressed returns a copy of r that reports n more suppressed lines. A line that has passed a logging.Limiter may
+// already carry a count, and a key must not appear twice in a JSON object.
+func addSuppressed(r slog.Record, n int) slog.Record {
+	sum := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
+	r.Attrs(func(a slog.Attr) bool {
+		if a.Key == logging.SuppressedKey && a.Value.Kind() == slog.KindInt64 {
+			n += int(a.Value.Int64())
+		} else {
+			sum.AddAttrs(a)
+		}
+		return true
+	})
+	sum.AddAttrs(logging.Suppressed(n))
+	return sum
 }
 
 // allow reports whether a line may be written, and how many lines with the same message were left out before it. The

@@ -26,7 +26,7 @@ func TestRepeatedLinesAreLeftOut(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		got := lines()
-		if len(got) != 3 || strings.Contains(got[0], "not_logged") || !strings.Contains(got[1], "like_it_not_logged=59") {
+		if len(got) != 3 || strings.Contains(got[0], "suppressed") || !strings.Contains(got[1], "suppressed=59") {
 			t.Errorf("%d lines: %q", len(got), got)
 		}
 		for i := range 1000 {
@@ -38,7 +38,7 @@ func TestRepeatedLinesAreLeftOut(t *testing.T) {
 		}
 		time.Sleep(messageEvery)
 		log.Error("no sense in what a client sends", "client", 5000)
-		if got := lines(); len(got) != 1 || !strings.Contains(got[0], "like_it_not_logged=980") {
+		if got := lines(); len(got) != 1 || !strings.Contains(got[0], "suppressed=980") {
 			t.Errorf("after a flood: %q", got)
 		}
 		for i := range 1000 {
@@ -51,8 +51,15 @@ func TestRepeatedLinesAreLeftOut(t *testing.T) {
 		}
 		time.Sleep(messageEvery)
 		log.Info("hello")
-		if got := lines(); len(got) != 1 || !strings.Contains(got[0], "like_it_not_logged=700") {
+		if got := lines(); len(got) != 1 || !strings.Contains(got[0], "suppressed=700") {
 			t.Errorf("after a flood of info: %q", got)
+		}
+		for range 3 {
+			log.Warn("limited twice", logging.Suppressed(5))
+			time.Sleep(sameLineEvery / 2)
+		}
+		if got := lines(); len(got) != 2 || !strings.HasSuffix(got[1], `msg="limited twice" suppressed=6`) {
+			t.Errorf("the counts of a limiter and of the filter are not summed under one key: %q", got)
 		}
 	})
 }

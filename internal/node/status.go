@@ -24,7 +24,7 @@ func fencedBrokers(img *metadata.Image) error {
 	if len(fenced) == 0 {
 		return nil
 	}
-	return fmt.Errorf("fenced, so not serving: %s; if one is not starting or stopping, look at its log", strings.Join(fenced, ", "))
+	return fmt.Errorf("fenced and not serving clients: %s; check the log of each broker that is not starting or shutting down", strings.Join(fenced, ", "))
 }
 
 // poorDisks returns an error that names the brokers whose disks are slow or nearly full; nil if there are none.
@@ -43,7 +43,7 @@ type diskMetric struct {
 
 func newDiskMetric(image func() *metadata.Image) *diskMetric {
 	return &diskMetric{image, prometheus.NewDesc("chronik_cluster_disk_problem",
-		"1 for each node whose disk is slow or nearly full, so that others lead its partitions where they can; 0 for the others.", []string{"node"}, nil)}
+		"1 if the node's disk is slow or nearly full, so that other nodes lead its partitions where possible; otherwise 0.", []string{"node"}, nil)}
 }
 
 // Describe implements prometheus.Collector.
@@ -69,7 +69,7 @@ func offlinePartitions(img *metadata.Image) error {
 				continue
 			}
 			if offline == 0 {
-				example = fmt.Sprintf("%s-%d, which lives on %v", t.Name, p.Index, p.Replicas)
+				example = fmt.Sprintf("%s-%d, with replicas on %v", t.Name, p.Index, p.Replicas)
 			}
 			offline++
 		}
@@ -77,7 +77,7 @@ func offlinePartitions(img *metadata.Image) error {
 	if offline == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d partitions have no leader (the first is %s): they wait for a broker that is fenced", offline, example)
+	return fmt.Errorf("%d partitions have no leader (the first is %s); they are waiting for a fenced broker", offline, example)
 }
 
 // underReplicated returns an error if there are partitions with a leader and with replicas that are not in sync. Replicas that are being added do
@@ -90,7 +90,7 @@ func underReplicated(img *metadata.Image) error {
 				continue
 			}
 			if behind++; behind == 1 {
-				example = fmt.Sprintf("%s-%d, which has replicas on %v and in sync on %v", t.Name, p.Index, p.Replicas, p.ISR)
+				example = fmt.Sprintf("%s-%d, with replicas %v and ISR %v", t.Name, p.Index, p.Replicas, p.ISR)
 			}
 			if len(p.ISR) < img.MinISR(t, p) {
 				below++
@@ -100,9 +100,9 @@ func underReplicated(img *metadata.Image) error {
 	if behind == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("%d partitions have replicas that are not in sync (the first is %s)", behind, example)
+	text := fmt.Sprintf("%d partitions are under-replicated (the first is %s)", behind, example)
 	if below > 0 {
-		text += fmt.Sprintf("; %d of them are below min.insync.replicas and take no writes with acks=all", below)
+		text += fmt.Sprintf("; %d of them are below min.insync.replicas and reject acks=all writes", below)
 	}
 	return errors.New(text)
 }
@@ -113,7 +113,7 @@ func offlineLogs(replicas *replica.Manager) error {
 	if n == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d partitions are offline, because this node cannot use their files (one is %s): it has logged why", n, example)
+	return fmt.Errorf("%d partitions are offline because this node cannot use their files (for example %s); see the node's log", n, example)
 }
 
 // unreadableRecords returns an error if there are partitions of which this node cannot read all records.
@@ -122,7 +122,7 @@ func unreadableRecords(replicas *replica.Manager) error {
 	if n == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d partitions have records that this node cannot read (one is %s), and their consumers may stand still: it has logged why", n, example)
+	return fmt.Errorf("%d partitions have records that this node cannot read (for example %s), so their consumers may stall; see the node's log", n, example)
 }
 
 func countPartitions(replicas *replica.Manager, counts func(*replica.Partition) bool) (n int, example string) {

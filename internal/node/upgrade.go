@@ -21,7 +21,8 @@ func (n *Node) warnOfGainedEffects() {
 		list = append(list, gainedByTopics(img)...)
 	}
 	if len(list) > 0 {
-		n.log.Warn("properties were set that earlier versions ignored and that have an effect now; docs/OPERATIONS.md says which", "properties", strings.Join(list, ", "))
+		n.log.Warn("some configured properties were ignored by earlier versions and now take effect", "properties", strings.Join(list, ", "),
+			"advice", "see docs/OPERATIONS.md")
 	}
 }
 
@@ -38,9 +39,9 @@ func gainedByTopics(img *metadata.Image) (list []string) {
 		}
 		switch {
 		case count == 1:
-			list = append(list, fmt.Sprintf("%s of the topic %s", name, example))
+			list = append(list, fmt.Sprintf("%s of topic %s", name, example))
 		case count > 1:
-			list = append(list, fmt.Sprintf("%s of %d topics such as %s", name, count, example))
+			list = append(list, fmt.Sprintf("%s of %d topics, such as %s", name, count, example))
 		}
 	}
 	return list

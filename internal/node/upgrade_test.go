@@ -7,7 +7,7 @@ import (
 
 // A new data directory may have got a configuration for an earlier version, unless that version would have refused it.
 func TestFirstStartNamesPropertiesThatGainedAnEffect(t *testing.T) {
-	const warning = `have an effect now; docs/OPERATIONS.md says which" properties=replica.lag.time.max.ms`
+	const warning = `now take effect" properties=replica.lag.time.max.ms`
 	earlier := settings(t, "replica.lag.time.max.ms", "5000")
 	if log := logOf(t, earlier, nil); !strings.Contains(log, warning) {
 		t.Errorf("no warning at the first start:\n%s", log)

@@ -28,7 +28,8 @@ func reason(err error) string {
 // namedUsers reads the users of initial.users, else those in initial.users.file.
 func (n *Node) namedUsers() ([]config.InitialUser, error) {
 	given := n.cfg.InitialUsers
-	mistake := &config.Error{Name: "initial.users.file", Value: n.cfg.InitialUsersFile, Hint: "write a line for each user: SCRAM-SHA-256=[name=admin,password=...]"}
+	mistake := &config.Error{Name: "initial.users.file", Value: n.cfg.InitialUsersFile, Hint: "write one line per user: " +
+		"SCRAM-SHA-256=[name=admin,password=...]"}
 	if given == "" && mistake.Value != "" {
 		content, err := vfs.ReadNamed(n.env.FS, mistake.Value, maxUsers)
 		if err == nil {
@@ -81,12 +82,12 @@ func (n *Node) logInitialUsers() {
 	img := n.cluster.Image()
 	named, _ := n.namedUsers() // the node keeps no passwords; if their file is gone by now, only equal keys count
 	for _, c := range n.users {
-		because := "it has no such user with " + c.Mechanism.String()
+		because := "the cluster has no such user with " + c.Mechanism.String()
 		if stored := img.ScramCredential(c.User, c.Mechanism); stored != nil {
 			if samePassword(c, stored, named) {
 				continue
 			}
-			because = "the user has another password there, as far as this node can tell"
+			because = "the user appears to have another password in the cluster"
 		}
 		var has []string
 		for _, c := range img.ScramCredentials() {
@@ -94,10 +95,10 @@ func (n *Node) logInitialUsers() {
 				has = append(has, c.User)
 			}
 		}
-		n.log.Warn("the initial users that this node names do not count: the cluster has others, or was founded before", "named", c.User, "because", because, "users", has)
+		n.log.Warn("ignoring initial users: the cluster has other users or was already bootstrapped", "user", c.User, "reason", because, "users", has)
 		return
 	}
-	n.log.Info("the cluster has its initial users", "first", n.users[0].User, "credentials", len(n.users))
+	n.log.Info("initial users exist in the cluster", "first", n.users[0].User, "credentials", len(n.users))
 }
 
 // samePassword reports whether two credentials of a user are known to be made of one password. Each founder draws its own salt, so that the keys differ also then.

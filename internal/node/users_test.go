@@ -16,7 +16,7 @@ import (
 func TestLogOfInitialUsers(t *testing.T) {
 	const (
 		admin      = "SCRAM-SHA-256=[name=admin,password=secret]"
-		has, lacks = "the cluster has its initial users", "the initial users that this node names do not count"
+		has, lacks = "initial users exist in the cluster", "ignoring initial users"
 	)
 	check := func(what, log string, count bool) {
 		t.Helper()

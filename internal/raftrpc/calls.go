@@ -88,7 +88,7 @@ func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, arg
 			return i.callError("AppendEntries", node, err)
 		}
 		if try == 0 {
-			i.t.o.Logger.Warn("A node does not take what is new in the metadata log; it is sent again until it does",
+			i.t.o.Logger.Warn("peer rejects metadata log entries; retrying",
 				"node", i.self.NodeID, "peer", node, "error", err)
 		}
 		select {

@@ -35,7 +35,7 @@ func encodeEntry(l *raft.Log) *raftv1.Entry {
 func decodeEntry(m *raftv1.Entry) (*raft.Log, error) {
 	switch t := raft.LogType(m.GetType()); {
 	case m.GetType() > uint32(raft.LogConfiguration), t == raft.LogAddPeerDeprecated, t == raft.LogRemovePeerDeprecated:
-		return nil, fmt.Errorf("entry %d has type %d, which is not known", m.GetIndex(), m.GetType())
+		return nil, fmt.Errorf("entry %d has the unknown type %d", m.GetIndex(), m.GetType())
 	case t == raft.LogConfiguration:
 		if err := checkConfiguration(m.GetData()); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", m.GetIndex(), err)
@@ -52,7 +52,7 @@ func decodeEntry(m *raftv1.Entry) (*raft.Log, error) {
 func checkConfiguration(p []byte) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = fmt.Errorf("its configuration cannot be read: %v", v)
+			err = fmt.Errorf("cannot decode its configuration: %v", v)
 		}
 	}()
 	raft.DecodeConfiguration(p)
@@ -97,7 +97,7 @@ func decodeAppendRequest(m *raftv1.AppendEntriesRequest) (*raft.AppendEntriesReq
 	r.Entries = make([]*raft.Log, len(m.GetEntries()))
 	for k, e := range m.GetEntries() {
 		if want := r.PrevLogEntry + 1 + uint64(k); e.GetIndex() != want {
-			return nil, fmt.Errorf("entry %d stands where entry %d belongs", e.GetIndex(), want)
+			return nil, fmt.Errorf("got entry %d, expected entry %d", e.GetIndex(), want)
 		}
 		l, err := decodeEntry(e)
 		if err != nil {
@@ -206,7 +206,7 @@ func decodeInstallRequest(m *raftv1.InstallSnapshotRequest) (*raft.InstallSnapsh
 		return nil, fmt.Errorf("snapshot at entry %d: %w", m.GetLastIndex(), err)
 	}
 	if m.GetSize() < 0 || m.GetSnapshotVersion() != 1 {
-		return nil, fmt.Errorf("snapshot at entry %d: version %d, size %d", m.GetLastIndex(), m.GetSnapshotVersion(), m.GetSize())
+		return nil, fmt.Errorf("snapshot at entry %d: invalid version %d or size %d", m.GetLastIndex(), m.GetSnapshotVersion(), m.GetSize())
 	}
 	return &raft.InstallSnapshotRequest{
 		RPCHeader:       decodeHeader(m.GetHeader()),

@@ -11,7 +11,7 @@ import (
 )
 
 // errDeposed is returned by Confirm when this node does not lead in the term any more.
-var errDeposed = errors.New("raftrpc: this node no longer leads in that term")
+var errDeposed = errors.New("raftrpc: this node is no longer the leader in that term")
 
 // Confirm returns nil when a majority of the voters has shown, after the call began, that it knows no later term than that in which this node leads. Then
 // no other leader had changed anything before the call. index is that of a committed entry of the term.

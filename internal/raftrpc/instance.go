@@ -312,7 +312,7 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 func (i *Instance) endBusy(from leaderTerm, call uint64, resp *raft.AppendEntriesResponse) {
 	beats, took := i.gate.end(from, call, resp)
 	if beats > 0 && took > gateSlow {
-		i.t.o.Logger.Warn("Raft was busy storing; its heartbeats were answered meanwhile",
+		i.t.o.Logger.Warn("answered leader heartbeats while Raft was busy writing",
 			"node", i.self.NodeID, "leader", from.leader, "term", from.term, "took", took, "heartbeats", beats)
 	}
 }
@@ -348,13 +348,13 @@ func (i *Instance) mayTakeOver(node int32, term uint64) error {
 	_, self := i.voters()
 	switch {
 	case !IsNode(leader, node):
-		return fmt.Errorf("node %d is not the leader this node follows (%q at %q)", node, leader, address)
+		return fmt.Errorf("node %d is not this node's current leader (%q at %q)", node, leader, address)
 	case term != r.CurrentTerm():
-		return fmt.Errorf("it leads in term %d, this node is in term %d", term, r.CurrentTerm())
+		return fmt.Errorf("it is the leader in term %d, but this node is in term %d", term, r.CurrentTerm())
 	case r.State() != raft.Follower:
 		return fmt.Errorf("this node is %v", r.State())
 	case !self:
-		return errors.New("this node has no vote")
+		return errors.New("this node is not a voter")
 	}
 	return nil
 }

@@ -22,13 +22,17 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label})
 	}
 	m := &Metrics{
-		elections:      vec("chronik_raft_elections_total", "Elections this node stood for, by cause: timeout, dead, late, transfer, founding.", "cause"),
-		gated:          counter("chronik_raft_gate_heartbeats_total", "Heartbeats answered while Raft was busy storing what the same leader had sent."),
-		trimmed:        counter("chronik_raft_append_trimmed_total", "AppendEntries calls cut to the size limit; the rest follows in the next call."),
-		pipelineBreaks: counter("chronik_raft_pipeline_breaks_total", "Append pipelines that ended with an error; replication goes on call by call."),
-		snapshotsSent:  vec("chronik_raft_snapshots_sent_total", "Snapshots sent to followers, by outcome: installed, refused, failed.", "outcome"),
-		snapshotsIn:    vec("chronik_raft_snapshots_received_total", "Snapshots received from a leader, by outcome: installed, held, conflict, refused, failed.", "outcome"),
-		snapshotBytes:  vec("chronik_raft_snapshot_bytes_total", "Bytes of snapshots, by direction: in, out.", "direction"),
+		elections: vec("chronik_raft_elections_total", "Raft elections in which this node was a candidate, by cause: "+
+			"timeout, dead, late, transfer or founding.", "cause"),
+		gated: counter("chronik_raft_gate_heartbeats_total", "Heartbeats answered while Raft was busy writing entries from the same leader."),
+		trimmed: counter("chronik_raft_append_trimmed_total", "AppendEntries calls truncated to the size limit. "+
+			"The remaining entries follow in the next call."),
+		pipelineBreaks: counter("chronik_raft_pipeline_breaks_total", "AppendEntries pipelines that failed. Replication then continues with "+
+			"individual calls."),
+		snapshotsSent: vec("chronik_raft_snapshots_sent_total", "Snapshots sent to followers, by outcome: installed, refused or failed.", "outcome"),
+		snapshotsIn: vec("chronik_raft_snapshots_received_total", "Snapshots received from a leader, by outcome: "+
+			"installed, held, conflict, refused or failed.", "outcome"),
+		snapshotBytes: vec("chronik_raft_snapshot_bytes_total", "Snapshot bytes transferred, by direction: in or out.", "direction"),
 	}
 	if r != nil {
 		r.MustRegister(m.elections, m.gated, m.trimmed, m.pipelineBreaks, m.snapshotsSent, m.snapshotsIn, m.snapshotBytes)

@@ -18,7 +18,7 @@ import (
 const maxInFlight = 32
 
 var (
-	errPipelineFull   = errors.New("the follower has not answered for too long: the pipeline is given up")
+	errPipelineFull   = errors.New("the pipeline was aborted because the follower stopped responding")
 	errPipelineClosed = errors.New("the pipeline is closed")
 )
 
@@ -151,7 +151,7 @@ func (p *pipeline) receive() {
 		select {
 		case f = <-p.inFlight:
 		default:
-			p.fail(errors.New("an answer that nothing was asked for"))
+			p.fail(errors.New("received a response without a request"))
 			return
 		}
 		*f.resp = *decodeAppendResponse(m)

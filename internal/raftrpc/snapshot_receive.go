@@ -31,7 +31,7 @@ func (t *Transport) InstallSnapshot(s grpc.BidiStreamingServer[raftv1.SnapshotCh
 		return streamEnd(err)
 	}
 	if m.GetStart() == nil {
-		return invalid(errors.New("a snapshot begins with its description"))
+		return invalid(errors.New("a snapshot stream must start with its description"))
 	}
 	i, err := t.attached(m)
 	if err != nil {
@@ -48,7 +48,7 @@ func (t *Transport) InstallSnapshot(s grpc.BidiStreamingServer[raftv1.SnapshotCh
 	r := &snapshotReceiver{t: t, s: s, node: node, req: req}
 	outcome, err := r.run(i)
 	t.o.Metrics.snapshotsIn.WithLabelValues(outcome).Inc()
-	t.o.Logger.Info("Received a snapshot", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "term", req.Term,
+	t.o.Logger.Info("received metadata snapshot", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "term", req.Term,
 		"size", req.Size, "outcome", outcome, "error", err)
 	return err
 }
@@ -81,7 +81,7 @@ func (r *snapshotReceiver) run(i *Instance) (outcome string, err error) {
 	}
 	sp, err := r.t.spools.take(r.node, r.req)
 	if err != nil {
-		return "failed", status.Errorf(codes.ResourceExhausted, "node %d has no place for the snapshot: %v", i.self.NodeID, err)
+		return "failed", status.Errorf(codes.ResourceExhausted, "node %d cannot create a file for the snapshot: %v", i.self.NodeID, err)
 	}
 	whole, err := r.receive(i, sp)
 	if !whole {
@@ -124,13 +124,13 @@ func (r *snapshotReceiver) receive(i *Instance, sp *spool) (whole bool, err erro
 		m, err := r.s.Recv()
 		if err != nil {
 			// The end of the stream before the end of the data is an error like any other.
-			return false, status.Errorf(codes.Aborted, "the stream of the snapshot broke after %d of %d bytes: %v", sp.size, r.req.Size, err)
+			return false, status.Errorf(codes.Aborted, "the snapshot stream failed after %d of %d bytes: %v", sp.size, r.req.Size, err)
 		}
 		switch part := m.GetPart().(type) {
 		case *raftv1.SnapshotChunk_Data:
 			d := part.Data
 			if d.GetOffset() != sp.size || d.GetOffset()+int64(len(d.GetBytes())) > r.req.Size || crc32.Checksum(d.GetBytes(), castagnoli) != d.GetCrc() {
-				return false, status.Errorf(codes.DataLoss, "a piece of the snapshot is wrong: %d bytes at %d, with %d of %d here", len(d.GetBytes()), d.GetOffset(), sp.size, r.req.Size)
+				return false, status.Errorf(codes.DataLoss, "invalid snapshot chunk: %d bytes at position %d, after %d of %d bytes were received", len(d.GetBytes()), d.GetOffset(), sp.size, r.req.Size)
 			}
 			if err := sp.write(d.GetBytes()); err != nil {
 				return false, status.Errorf(codes.ResourceExhausted, "node %d cannot store the snapshot: %v", i.self.NodeID, err)
@@ -138,11 +138,11 @@ func (r *snapshotReceiver) receive(i *Instance, sp *spool) (whole bool, err erro
 			r.t.o.Metrics.snapshotBytes.WithLabelValues("in").Add(float64(len(d.GetBytes())))
 		case *raftv1.SnapshotChunk_End:
 			if part.End.GetSize() != sp.size || sp.size != r.req.Size || part.End.GetCrc() != sp.crc {
-				return false, status.Errorf(codes.DataLoss, "the snapshot is not whole: %d of %d bytes, checksum %08x, want %08x", sp.size, r.req.Size, sp.crc, part.End.GetCrc())
+				return false, status.Errorf(codes.DataLoss, "the snapshot is incomplete or corrupt: %d of %d bytes, checksum %08x, expected %08x", sp.size, r.req.Size, sp.crc, part.End.GetCrc())
 			}
 			return true, nil
 		default:
-			return false, invalid(errors.New("the description of a snapshot in the middle of it"))
+			return false, invalid(errors.New("unexpected snapshot description in the middle of the stream"))
 		}
 	}
 }
@@ -204,7 +204,7 @@ func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (
 		// This node has applied every entry that the snapshot covers. Raft would go back to the snapshot, and might then miss
 		// entries that are already deleted from the log here.
 		if req.Term > term || !IsNode(leader, node) {
-			return "refused", nil, status.Errorf(codes.Unavailable, "node %d has applied entry %d already and does not follow node %d in term %d yet", i.self.NodeID, req.LastLogIndex, node, req.Term)
+			return "refused", nil, status.Errorf(codes.Unavailable, "node %d has already applied entry %d and does not follow node %d in term %d yet", i.self.NodeID, req.LastLogIndex, node, req.Term)
 		}
 		resp.Success = true
 		return "held", resp, nil
@@ -218,8 +218,8 @@ func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (
 	case l.Term == req.LastLogTerm:
 		return "", nil, nil
 	}
-	err = fmt.Errorf("entry %d has term %d here and %d in the snapshot: Raft is restarted without it", req.LastLogIndex, l.Term, req.LastLogTerm)
-	i.t.o.Logger.Warn("A snapshot conflicts with the log", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "error", err)
+	err = fmt.Errorf("entry %d has term %d in the log but %d in the snapshot; restarting Raft without it", req.LastLogIndex, l.Term, req.LastLogTerm)
+	i.t.o.Logger.Warn("metadata snapshot conflicts with the log", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "error", err)
 	if i.o.OnConflict != nil && i.conflict.CompareAndSwap(false, true) {
 		i.o.OnConflict(req.LastLogIndex, l.Term)
 	}

@@ -25,7 +25,7 @@ const snapshotRate = 32 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-var errNoProgress = errors.New("the snapshot makes no progress")
+var errNoProgress = errors.New("the snapshot transfer stalled")
 
 type snapshotStream = grpc.BidiStreamingClient[raftv1.SnapshotChunk, raftv1.SnapshotReply]
 
@@ -71,7 +71,7 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 		outcome = "installed"
 	}
 	i.t.o.Metrics.snapshotsSent.WithLabelValues(outcome).Inc()
-	i.t.o.Logger.Info("Sent a snapshot", "node", i.self.NodeID, "peer", node, "index", args.LastLogIndex, "term", args.Term,
+	i.t.o.Logger.Info("sent metadata snapshot", "node", i.self.NodeID, "peer", node, "index", args.LastLogIndex, "term", args.Term,
 		"size", args.Size, "resumed_from", s.resumed, "outcome", outcome, "took", time.Since(start))
 	return nil
 }
@@ -127,7 +127,7 @@ func (s *snapshotSender) send(c raftv1.RaftClient) (*raftv1.InstallSnapshotRespo
 	}
 	s.progressed()
 	if s.resumed = first.GetResumeFrom(); s.resumed < 0 || s.resumed > s.args.Size {
-		return nil, fmt.Errorf("node %d wants the snapshot from byte %d of %d", s.node, s.resumed, s.args.Size)
+		return nil, fmt.Errorf("node %d requested the snapshot from byte %d of %d", s.node, s.resumed, s.args.Size)
 	}
 	if err := s.skip(); err != nil {
 		return nil, err

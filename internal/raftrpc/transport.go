@@ -72,7 +72,7 @@ var (
 	// ErrDetached is returned for calls of an instance that is closed.
 	ErrDetached = errors.New("raftrpc: this raft instance has stopped")
 	// ErrCampaignRefused is returned by Campaign when this node cannot become a candidate.
-	ErrCampaignRefused = errors.New("raftrpc: no campaign: this node is not a follower with a vote, or the reason has gone")
+	ErrCampaignRefused = errors.New("raftrpc: cannot start an election: this node is not a voting follower, or the reason no longer applies")
 )
 
 // Cause is the reason for a candidacy in logs and metrics.
@@ -170,7 +170,7 @@ func sender(ctx context.Context, h *raftv1.Header) (node int32, err error) {
 		return 0, invalid(fmt.Errorf("the header names node %q at %s", h.GetId(), h.GetAddr()))
 	}
 	if c, ok := rpc.CallerFrom(ctx); ok && (c.NodeID != node || c.DirectoryID != directory) {
-		return 0, invalid(fmt.Errorf("the header names %s, the call comes from %s", h.GetAddr(), Address(c.NodeID, c.DirectoryID)))
+		return 0, invalid(fmt.Errorf("the header names %s, but the call comes from %s", h.GetAddr(), Address(c.NodeID, c.DirectoryID)))
 	}
 	return node, nil
 }
@@ -273,7 +273,7 @@ func (t *Transport) TimeoutNow(ctx context.Context, m *raftv1.TimeoutNowRequest)
 		return nil, err
 	}
 	if err := i.mayTakeOver(node, m.GetTerm()); err != nil {
-		t.o.Logger.Warn("Refused to stand for election", "node", i.self.NodeID, "peer", node, "reason", err)
+		t.o.Logger.Warn("rejected request to start an election", "node", i.self.NodeID, "peer", node, "reason", err)
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
 	i.elections.setCause(CauseTransfer)
@@ -290,5 +290,5 @@ func (t *Transport) TimeoutNow(ctx context.Context, m *raftv1.TimeoutNowRequest)
 }
 
 func unexpected(answer any) error {
-	return status.Errorf(codes.Internal, "raft answered with %T", answer)
+	return status.Errorf(codes.Internal, "raft responded with unexpected type %T", answer)
 }

@@ -93,7 +93,7 @@ func create(f vfs.FS, path string) error {
 		err = errors.Join(b.Sync(), b.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("cannot make the store of the metadata log: %w", err)
+		return fmt.Errorf("cannot create the metadata log store: %w", err)
 	}
 	if err := f.Rename(tmp, path); err != nil {
 		return err
@@ -119,7 +119,7 @@ func check(f vfs.FS, path string) (run uint64, err error) {
 			return eachIndex(db, func(index uint64) error {
 				var l raft.Log
 				if err := b.GetLog(index, &l); err != nil {
-					return fmt.Errorf("%w: entry %d cannot be read: %w", ErrDamaged, index, err)
+					return fmt.Errorf("%w: cannot read entry %d: %w", ErrDamaged, index, err)
 				}
 				if run == 0 || index != last+1 {
 					run = index
@@ -162,7 +162,7 @@ func checkType(l *raft.Log) error {
 		raft.DecodeConfiguration(l.Data)
 		return nil
 	default:
-		return fmt.Errorf("%w: entry %d is of type %d, which is not known", ErrDamaged, l.Index, l.Type)
+		return fmt.Errorf("%w: entry %d has the unknown type %d", ErrDamaged, l.Index, l.Type)
 	}
 }
 
@@ -186,13 +186,13 @@ func eachIndex(db *bbolt.DB, f func(uint64) error) error {
 	return db.View(func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket(bucketLogs)
 		if bucket == nil {
-			return fmt.Errorf("%w: it has no bucket %q", ErrDamaged, bucketLogs)
+			return fmt.Errorf("%w: bucket %q is missing", ErrDamaged, bucketLogs)
 		}
 		last := uint64(0)
 		c := bucket.Cursor()
 		for k, _ := c.First(); k != nil; k, _ = c.Next() {
 			if len(k) != 8 {
-				return fmt.Errorf("%w: a key of %d bytes among the entries", ErrDamaged, len(k))
+				return fmt.Errorf("%w: invalid entry key of %d bytes", ErrDamaged, len(k))
 			}
 			index := binary.BigEndian.Uint64(k)
 			if index <= last {
@@ -222,11 +222,11 @@ func catchDamage(path string, f func() error) (err error) {
 	case err == nil:
 		return nil
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return fmt.Errorf("%w: %s; stop the chronik-server that runs on this data directory, or give this one another --data-dir", ErrLocked, path)
+		return fmt.Errorf("%w: %s; stop the chronik-server that uses this data directory, or choose another --data-dir", ErrLocked, path)
 	case errors.Is(err, ErrDamaged), errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrVersionMismatch), errors.Is(err, bolterrors.ErrChecksum):
 		return damaged(path, err)
 	default:
-		return fmt.Errorf("cannot open the store of the metadata log %s: %w", path, err)
+		return fmt.Errorf("cannot open the metadata log store %s: %w", path, err)
 	}
 }
 
@@ -237,7 +237,9 @@ func damaged(path string, cause error) error {
 	if !errors.Is(cause, ErrDamaged) {
 		cause = fmt.Errorf("%w: %w", ErrDamaged, cause)
 	}
-	return fmt.Errorf("the store of the metadata log %s cannot be trusted (%w): this node does not start, because a voter that has forgotten its vote could lose what the cluster has committed; "+
-		"keep a copy of the directory; a node that is a cluster of its own can go back to a backup of its whole data directory; a member of a larger one can, while all others serve, "+
-		"take this directory alone from a backup of its own; without a backup, move its whole data directory away and start it with --replace-disk: it copies what it had from the others", path, cause)
+	return fmt.Errorf("the metadata log store %s cannot be trusted (%w). This node does not start, because a voter that has lost its vote "+
+		"could lose committed metadata. Keep a copy of the directory. For a single-node cluster, restore the whole data "+
+		"directory from a backup. In a larger cluster, while all other nodes are running, restore only this directory "+
+		"from this node's own backup. Without a backup, move the whole data directory away and start the node with "+
+		"--replace-disk to copy its data from the other nodes", path, cause)
 }

@@ -41,10 +41,10 @@ func (m *boltBackend) guard(call func() error) (err error) {
 		if p == nil {
 			return
 		}
-		err = fmt.Errorf("%w: bolt says: %v", ErrDamaged, p)
+		err = fmt.Errorf("%w: bolt panicked: %v", ErrDamaged, p)
 		var fault interface{ Addr() uintptr } // implemented by the runtime's error for a memory fault
 		if e, ok := p.(error); ok && errors.As(e, &fault) {
-			err = fmt.Errorf("%w: a page of %s cannot be read: the disk has failed, or something has cut the file off", ErrDamaged, m.path)
+			err = fmt.Errorf("%w: cannot read a page of %s: the disk has failed, or the file was truncated", ErrDamaged, m.path)
 		}
 		m.broken.Store(&err)
 	}()

@@ -38,7 +38,7 @@ func TestPageThatCannotBeRead(t *testing.T) {
 				if err := os.Truncate(path, size); err != nil {
 					t.Fatal(err)
 				}
-				want := "a page of " + path + " cannot be read"
+				want := "cannot read a page of " + path
 				for range 2 {
 					if err := use(s); err == nil || !strings.Contains(err.Error(), want) {
 						t.Errorf("%v, want %q", err, want)

@@ -350,7 +350,7 @@ func TestReader(t *testing.T) {
 	if string(got) != "state" {
 		t.Errorf("snapshot: %q", got)
 	}
-	if _, err := OpenReader(vfs.OS{}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "there is no raft.db") {
+	if _, err := OpenReader(vfs.OS{}, t.TempDir()); err == nil || !strings.Contains(err.Error(), "no raft.db in") {
 		t.Errorf("no store: %v", err)
 	}
 }

@@ -215,7 +215,7 @@ func TestAFullDiskIsCalledFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, s, _ := watched(t)
 		m.SetHook(func(Write) error { return syscall.ENOSPC })
-		if err := s.Log.StoreLog(entry(1, 1)); !errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), "give it space") {
+		if err := s.Log.StoreLog(entry(1, 1)); !errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), "free disk space") {
 			t.Errorf("got %v", err)
 		}
 		synctest.Wait()

@@ -54,7 +54,7 @@ func startRaft(t *testing.T, s *Stores) {
 // checkRefused checks the error of a store that is not opened.
 func checkRefused(t *testing.T, err error) {
 	t.Helper()
-	if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "keep a copy of the directory") {
+	if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "Keep a copy of the directory") {
 		t.Fatalf("an error that does not say what to do: %v", err)
 	}
 }

@@ -51,11 +51,11 @@ func sealEntry(l *raft.Log) *raft.Log {
 func unsealEntry(index uint64, l *raft.Log) error {
 	k := len(l.Extensions) - trailerBytes
 	if k < 0 || l.Extensions[k] != trailerFormat {
-		return fmt.Errorf("%w: entry %d has no checksum of a known format", ErrDamaged, index)
+		return fmt.Errorf("%w: entry %d has no checksum in a known format", ErrDamaged, index)
 	}
 	want := binary.BigEndian.Uint32(l.Extensions[k+1:])
 	if l.Index != index || entryCRC(l, l.Extensions[:k]) != want {
-		return fmt.Errorf("%w: the checksum of entry %d does not match", ErrDamaged, index)
+		return fmt.Errorf("%w: checksum mismatch in entry %d", ErrDamaged, index)
 	}
 	l.Extensions = l.Extensions[:k:k]
 	if k == 0 {
@@ -98,7 +98,7 @@ func (l logStore) GetLog(index uint64, entry *raft.Log) error {
 	*entry = raft.Log{}
 	if err := l.s.b.GetLog(index, entry); err != nil {
 		if !errors.Is(err, raft.ErrLogNotFound) {
-			l.s.fail(fmt.Errorf("entry %d cannot be read: %w", index, err))
+			l.s.fail(fmt.Errorf("cannot read entry %d: %w", index, err))
 		}
 		return err
 	}

@@ -94,9 +94,7 @@ func (g *logger) Log(level hclog.Level, msg string, args ...any) {
 		if !ok {
 			return
 		}
-		if suppressed > 0 {
-			all = append(all, "held_back", suppressed)
-		}
+		all = append(all, logging.Suppressed(suppressed))
 	}
 	g.l.Log(context.Background(), to, "raft: "+msg, all...)
 }

@@ -76,7 +76,7 @@ func TestLoggerHoldsRepeatedLinesBack(t *testing.T) {
 		if got := strings.Count(out.String(), "Election timeout"); got != 2 {
 			t.Errorf("%d lines about the elections of a node without a majority", got)
 		}
-		if got := strings.Count(out.String(), "held_back=499"); got != 3 {
+		if got := strings.Count(out.String(), "suppressed=499"); got != 3 {
 			t.Errorf("%d of them say how many were held back:\n%.600s", got, out.String())
 		}
 		if got := strings.Count(out.String(), "something else"); got != 1000 {

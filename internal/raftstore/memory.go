@@ -15,7 +15,7 @@ import (
 )
 
 // ErrCrashed is returned by a store whose Memory has crashed.
-var ErrCrashed = errors.New("raftstore: the memory of this store has crashed")
+var ErrCrashed = errors.New("raftstore: the in-memory store has crashed")
 
 // Memory is the disk of an in-memory store, for tests. It keeps its content across Open and Close, and
 // can crash, stall and fail. It gives the same guarantees as the bolt file: a write is a transaction,

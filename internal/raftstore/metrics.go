@@ -13,12 +13,12 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		writes: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "chronik_raft_store_write_seconds",
-			Help:    "Time of a durable write to the metadata log's store, by operation: store, delete, set.",
+			Help:    "Duration of durable writes to the metadata log store, by operation: store, delete or set.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 12),
 		}, []string{"operation"}),
 		stalls: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_raft_store_stalls_total",
-			Help: "Appends to the metadata log that were given up because they took too long.",
+			Help: "Appends to the metadata log that were abandoned because they took too long.",
 		}),
 	}
 	if r != nil {

@@ -49,17 +49,17 @@ func checkMetas(f vfs.FS, path string) (newest []byte, err error) {
 	for page := range 2 {
 		p := make([]byte, pageHeader+metaBytes)
 		if _, err := file.ReadAt(p, offset); err != nil {
-			return nil, fmt.Errorf("%w: meta page %d cannot be read: %w", ErrDamaged, page, err)
+			return nil, fmt.Errorf("%w: cannot read meta page %d: %w", ErrDamaged, page, err)
 		}
 		m := p[pageHeader:]
 		sum := fnv.New64a()
 		_, _ = sum.Write(m[:metaSum])
 		if binary.NativeEndian.Uint32(m) != metaMagic || binary.NativeEndian.Uint32(m[4:]) != metaVersion ||
 			binary.NativeEndian.Uint64(m[metaSum:]) != sum.Sum64() {
-			return nil, fmt.Errorf("%w: the checksum of meta page %d does not match", ErrDamaged, page)
+			return nil, fmt.Errorf("%w: checksum mismatch in meta page %d", ErrDamaged, page)
 		}
 		if binary.NativeEndian.Uint64(m[metaTransaction:])%2 != uint64(page) { // transactions write the two pages in turn
-			return nil, fmt.Errorf("%w: meta page %d stands in the other's place", ErrDamaged, page)
+			return nil, fmt.Errorf("%w: meta page %d is in the other meta page's position", ErrDamaged, page)
 		}
 		offset = int64(binary.NativeEndian.Uint32(m[metaPageSize:]))
 		if newest == nil || binary.NativeEndian.Uint64(m[metaTransaction:]) > binary.NativeEndian.Uint64(newest[metaTransaction:]) {
@@ -67,7 +67,7 @@ func checkMetas(f vfs.FS, path string) (newest []byte, err error) {
 		}
 	}
 	if size, err := file.Size(); err != nil || size < 2*offset {
-		return nil, errors.Join(err, fmt.Errorf("%w: %d bytes are no bolt file", ErrDamaged, size))
+		return nil, errors.Join(err, fmt.Errorf("%w: %d bytes are not a valid bolt file", ErrDamaged, size))
 	}
 	return newest, nil
 }
@@ -127,7 +127,7 @@ func (t *tree) check(number uint64, s span) error {
 		t.used[number+i] = true
 	}
 	if own := binary.NativeEndian.Uint64(p); own != number {
-		return fmt.Errorf("%w: page %d stands in the place of page %d", ErrDamaged, own, number)
+		return fmt.Errorf("%w: found page %d at the position of page %d", ErrDamaged, own, number)
 	}
 	if err := t.elements(p, s); err != nil {
 		return fmt.Errorf("%w: page %d: %w", ErrDamaged, number, err)
@@ -137,11 +137,11 @@ func (t *tree) check(number uint64, s span) error {
 
 func (t *tree) read(number, pages uint64) ([]byte, error) {
 	if n := uint64(len(t.used)); number >= n || pages > n-number {
-		return nil, fmt.Errorf("%w: page %d, with %d behind it, is not one of %d", ErrDamaged, number, pages-1, n)
+		return nil, fmt.Errorf("%w: page %d with %d overflow pages is out of range for %d pages", ErrDamaged, number, pages-1, n)
 	}
 	p := make([]byte, int64(pages)*t.page)
 	if _, err := t.file.ReadAt(p, int64(number)*t.page); err != nil {
-		return nil, fmt.Errorf("%w: page %d cannot be read: %w", ErrDamaged, number, err)
+		return nil, fmt.Errorf("%w: cannot read page %d: %w", ErrDamaged, number, err)
 	}
 	return p, nil
 }
@@ -152,11 +152,11 @@ func (t *tree) elements(p []byte, s span) error {
 	next := pageHeader + n*elementBytes // where the next key must stand
 	switch {
 	case kind != pageBranch && kind != pageLeaf:
-		return fmt.Errorf("%w: it is of kind %d", ErrDamaged, kind)
+		return fmt.Errorf("%w: unexpected page type %d", ErrDamaged, kind)
 	case next > len(p):
-		return fmt.Errorf("%w: %d elements do not fit in", ErrDamaged, n)
+		return fmt.Errorf("%w: %d elements do not fit in the page", ErrDamaged, n)
 	case n == 0 && (s.inner || kind == pageBranch || slices.ContainsFunc(p[next:], func(b byte) bool { return b != 0 })):
-		return fmt.Errorf("%w: its elements are gone", ErrDamaged)
+		return fmt.Errorf("%w: the page has no elements", ErrDamaged)
 	}
 	keys, rests := make([][]byte, n), make([][]byte, n) // the page of a branch's element, the value of a leaf's
 	for i := range n {
@@ -168,10 +168,10 @@ func (t *tree) elements(p []byte, s span) error {
 		}
 		distance, key := uint64(binary.NativeEndian.Uint32(place)), uint64(binary.NativeEndian.Uint32(place[4:]))
 		if uint64(at)+distance != uint64(next) || key == 0 || key+value > uint64(len(p)-next) {
-			return fmt.Errorf("%w: element %d is not where it is due", ErrDamaged, i)
+			return fmt.Errorf("%w: element %d is at the wrong position", ErrDamaged, i)
 		}
 		if kind == pageLeaf && (bucket == 1) != s.buckets || bucket > 1 {
-			return fmt.Errorf("%w: element %d is a bucket, or none, in the wrong place", ErrDamaged, i)
+			return fmt.Errorf("%w: element %d has the wrong bucket flag", ErrDamaged, i)
 		}
 		keys[i], rests[i] = p[next:next+int(key)], p[next+int(key):next+int(key+value)]
 		next += int(key + value)
@@ -198,13 +198,13 @@ func (t *tree) below(kind uint16, rest []byte, s span, low, high []byte) error {
 	case !s.buckets:
 		return nil
 	case len(rest) < bucketHeader:
-		return fmt.Errorf("%w: a bucket of %d bytes", ErrDamaged, len(rest))
+		return fmt.Errorf("%w: invalid bucket of %d bytes", ErrDamaged, len(rest))
 	}
 	if root := binary.NativeEndian.Uint64(rest); root != 0 {
 		return t.check(root, span{})
 	}
 	if rest = rest[bucketHeader:]; len(rest) < pageHeader || binary.NativeEndian.Uint16(rest[8:]) != pageLeaf {
-		return fmt.Errorf("%w: a bucket without a page", ErrDamaged)
+		return fmt.Errorf("%w: a bucket has no page", ErrDamaged)
 	}
 	return t.elements(rest, span{})
 }

@@ -66,7 +66,7 @@ func OpenReader(f vfs.FS, dir string) (*Reader, error) {
 	r := &Reader{fs: f, dir: dir}
 	path := filepath.Join(dir, boltFile)
 	if there, err := vfs.Exists(f, path); err != nil || !there {
-		return nil, errors.Join(err, fmt.Errorf("there is no %s in %s: name the directory __raft_metadata-0 of a data directory", boltFile, dir))
+		return nil, errors.Join(err, fmt.Errorf("no %s in %s; specify the __raft_metadata-0 directory of a data directory", boltFile, dir))
 	}
 	err := catchDamage(path, func() error { return r.open(path) })
 	if err != nil {

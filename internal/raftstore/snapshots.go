@@ -100,10 +100,10 @@ func (s *snapshots) checkReaches(run uint64) error {
 		if run <= m.Index+1 {
 			return nil
 		}
-		return damaged(s.o.Dir, fmt.Errorf("the newest readable snapshot ends at entry %d, the log begins at %d", m.Index, run))
+		return damaged(s.o.Dir, fmt.Errorf("the newest readable snapshot ends at entry %d, but the log starts at %d", m.Index, run))
 	}
 	if bad != nil || run > 1 {
-		return damaged(s.o.Dir, errors.Join(fmt.Errorf("no snapshot can be read, and the log begins at entry %d", run), bad))
+		return damaged(s.o.Dir, errors.Join(fmt.Errorf("no snapshot is readable, and the log starts at entry %d", run), bad))
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	configurationIndex uint64, _ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if version != snapshotVersion {
-		return nil, fmt.Errorf("raftstore: snapshot version %d is not known", version)
+		return nil, fmt.Errorf("raftstore: unknown snapshot version %d", version)
 	}
 	name := fmt.Sprintf("%d-%d-%d", term, index, s.o.Clock.NowMillis())
 	k := &sink{s: s, dir: filepath.Join(s.dir, name+tmpSuffix), crc: crc64.New(ecma), meta: snapshotMeta{SnapshotMeta: raft.SnapshotMeta{
@@ -121,12 +121,12 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 		Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}}
 	if err := s.o.FS.MkdirAll(k.dir); err != nil {
-		return nil, fmt.Errorf("cannot begin a snapshot: %w", err)
+		return nil, fmt.Errorf("cannot create snapshot: %w", err)
 	}
 	s.o.protect(k.dir)
 	f, err := s.o.FS.Create(filepath.Join(k.dir, stateFile))
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot begin a snapshot: %w", err), s.o.FS.RemoveAll(k.dir))
+		return nil, errors.Join(fmt.Errorf("cannot create snapshot: %w", err), s.o.FS.RemoveAll(k.dir))
 	}
 	k.file = f
 	s.o.protect(filepath.Join(k.dir, stateFile))
@@ -179,20 +179,20 @@ func readMeta(f vfs.FS, dir, name string) (*snapshotMeta, error) {
 		return nil, err
 	}
 	if at := bytes.LastIndex(p, []byte(metaSumField)); at >= 0 && string(p[at:]) != metaEnd(p[:at]) {
-		return nil, fmt.Errorf("%w: the checksum of %s of snapshot %s does not match", ErrDamaged, metaFile, name)
+		return nil, fmt.Errorf("%w: checksum mismatch in %s of snapshot %s", ErrDamaged, metaFile, name)
 	}
 	m := &snapshotMeta{}
 	if err := json.Unmarshal(p, m); err != nil {
 		return nil, fmt.Errorf("%w: %s of snapshot %s: %w", ErrDamaged, metaFile, name, err)
 	}
 	if m.Version != snapshotVersion {
-		return nil, fmt.Errorf("raftstore: snapshot %s has version %d, which is not known", name, m.Version)
+		return nil, fmt.Errorf("raftstore: snapshot %s has the unknown version %d", name, m.Version)
 	}
 	if m.ID != name {
-		return nil, fmt.Errorf("%w: snapshot %s says that it is %q", ErrDamaged, name, m.ID)
+		return nil, fmt.Errorf("%w: snapshot %s has the mismatched id %q", ErrDamaged, name, m.ID)
 	}
 	if !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", m.Term, m.Index)) { // finds damage in a meta.json without a checksum
-		return nil, fmt.Errorf("%w: snapshot %s says that it ends at entry %d of term %d", ErrDamaged, name, m.Index, m.Term)
+		return nil, fmt.Errorf("%w: snapshot %s has the mismatched last entry %d of term %d", ErrDamaged, name, m.Index, m.Term)
 	}
 	return m, nil
 }
@@ -217,7 +217,7 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 }
 
 func (s *snapshots) bad(name string, err error) {
-	s.o.Logger.Warn("A snapshot of the metadata log cannot be used", "snapshot", filepath.Join(s.dir, name), "error", err)
+	s.o.Logger.Warn("skipping unusable metadata snapshot", "snapshot", filepath.Join(s.dir, name), "error", err)
 }
 
 // Open implements raft.SnapshotStore. It reads the whole snapshot once to check it.
@@ -241,7 +241,7 @@ func openSnapshot(f vfs.FS, dir, id string) (*snapshotMeta, io.ReadCloser, error
 	crc := crc64.New(ecma)
 	n, err := io.Copy(crc, io.NewSectionReader(file, 0, m.Size+1))
 	if err == nil && (n != m.Size || string(crc.Sum(nil)) != string(m.CRC)) {
-		err = fmt.Errorf("%w: snapshot %s: length or checksum of %s do not match", ErrDamaged, id, stateFile)
+		err = fmt.Errorf("%w: snapshot %s: length or checksum mismatch in %s", ErrDamaged, id, stateFile)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
@@ -300,7 +300,7 @@ func (k *sink) Close() error {
 	}
 	k.done = true
 	if err := k.finish(); err != nil {
-		return errors.Join(fmt.Errorf("cannot finish a snapshot: %w", err), k.s.o.FS.RemoveAll(k.dir))
+		return errors.Join(fmt.Errorf("cannot finish snapshot: %w", err), k.s.o.FS.RemoveAll(k.dir))
 	}
 	return k.s.reap()
 }
@@ -347,7 +347,7 @@ func (k *sink) writeMeta() error {
 // sync returns err, the result of a flush. If the flush has failed, it ends the store.
 func (s *snapshots) sync(err error) error {
 	if err != nil {
-		s.fail(fmt.Errorf("a snapshot cannot be flushed: %w", err))
+		s.fail(fmt.Errorf("cannot flush snapshot: %w", err))
 	}
 	return err
 }
@@ -369,7 +369,7 @@ func (s *snapshots) reap() error {
 	}
 	for _, m := range all[min(len(all), s.o.Retain):] {
 		if err := s.remove(filepath.Join(s.dir, m.ID)); err != nil {
-			return fmt.Errorf("cannot remove an old snapshot: %w", err)
+			return fmt.Errorf("cannot remove old snapshot: %w", err)
 		}
 	}
 	return nil

@@ -52,7 +52,7 @@ func valueCRC(key string, value []byte) uint32 {
 func unsealValue(key string, p []byte) ([]byte, error) {
 	k := len(p) - 4
 	if k < 0 || valueCRC(key, p[:k]) != binary.BigEndian.Uint32(p[k:]) {
-		return nil, fmt.Errorf("%w: the checksum of %s does not match", ErrDamaged, key)
+		return nil, fmt.Errorf("%w: checksum mismatch in %s", ErrDamaged, key)
 	}
 	return p[:k:k], nil
 }
@@ -78,7 +78,7 @@ func loadTerm(b getter) (term uint64, ok bool, err error) {
 	case err != nil:
 		return 0, false, err
 	case len(p) != 8:
-		return 0, false, fmt.Errorf("%w: the term has %d bytes", ErrDamaged, len(p))
+		return 0, false, fmt.Errorf("%w: the stored term has the invalid size of %d bytes", ErrDamaged, len(p))
 	}
 	return binary.BigEndian.Uint64(p), true, nil
 }
@@ -91,7 +91,7 @@ func loadVote(b getter) (v vote, err error) {
 	case err != nil:
 		return vote{}, err
 	case len(p) < 8:
-		return vote{}, fmt.Errorf("%w: the vote has %d bytes", ErrDamaged, len(p))
+		return vote{}, fmt.Errorf("%w: the stored vote has the invalid size of %d bytes", ErrDamaged, len(p))
 	}
 	return vote{cast: true, term: binary.BigEndian.Uint64(p), candidate: p[8:]}, nil
 }
@@ -168,7 +168,7 @@ func (t stableStore) SetUint64(key []byte, val uint64) error {
 			return nil // at each start, raft writes the term that it has read
 		}
 		if err := s.usable(); err != nil {
-			s.o.Logger.Error("Raft stops: its term cannot be stored", "term", val, "error", err)
+			s.o.Logger.Error("cannot store Raft term; stopping Raft", "term", val, "error", err)
 			runtime.Goexit()
 		}
 		s.term, s.hasTerm = val, true

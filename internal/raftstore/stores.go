@@ -102,13 +102,13 @@ type Stores struct {
 
 var (
 	// ErrDamaged says that the data on disk are damaged.
-	ErrDamaged = errors.New("raftstore: damaged")
+	ErrDamaged = errors.New("raftstore: corrupt")
 	// ErrLocked says that another process has the store open.
 	ErrLocked = errors.New("raftstore: in use by another process")
 	// ErrStalled is returned while the store is poisoned by a write that missed its deadline.
-	ErrStalled = errors.New("raftstore: the disk of the metadata log stalls")
+	ErrStalled = errors.New("raftstore: the metadata log disk is stalled")
 	// ErrFailed is returned after a write has failed.
-	ErrFailed = errors.New("raftstore: the disk of the metadata log has failed")
+	ErrFailed = errors.New("raftstore: the metadata log disk has failed")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("raftstore: closed")
 )
@@ -134,7 +134,7 @@ func open(o Options, b backend, run uint64) (*Stores, error) {
 // It syncs the parent even if the directory exists: an earlier process may have died before its sync.
 func makeDir(o Options) error {
 	if err := o.FS.MkdirAll(o.Dir); err != nil {
-		return fmt.Errorf("cannot make the directory of the metadata log: %w", err)
+		return fmt.Errorf("cannot create the metadata log directory: %w", err)
 	}
 	protectAll(o, o.Dir)
 	return syncParent(o.FS, o.Dir)
@@ -144,7 +144,7 @@ func makeDir(o Options) error {
 // brokers there. The node runs also where that cannot be done.
 func (o Options) protect(name string) {
 	if err := o.FS.Protect(name); err != nil {
-		o.Logger.Warn("others can read the metadata, for the rights of its files cannot be changed", "path", name, "error", err)
+		o.Logger.Warn("cannot restrict permissions of metadata files; other users can read them", "path", name, "error", err)
 	}
 }
 

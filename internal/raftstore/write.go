@@ -147,7 +147,7 @@ func (s *store) write(b batch, lateAfter time.Duration) error {
 			return
 		case <-time.After(s.o.HardDeadline - s.o.HardDeadline/2):
 		}
-		first := s.fence(fmt.Errorf("a write (%s) has not returned for %v: the disk hangs", b.operation, s.o.HardDeadline))
+		first := s.fence(fmt.Errorf("a write (%s) has not returned for %v: the disk is hanging", b.operation, s.o.HardDeadline))
 		close(hung)
 		if first {
 			s.reportFailure()
@@ -210,7 +210,7 @@ func (s *store) writeDone(b batch, took time.Duration, err error) {
 		return
 	}
 	if took > slowWrite {
-		s.o.Logger.Warn("Slow write to the metadata log", "operation", b.operation, "entries", len(b.entries), "took", took)
+		s.o.Logger.Warn("slow write to the metadata log", "operation", b.operation, "entries", len(b.entries), "took", took)
 	}
 }
 
@@ -229,7 +229,7 @@ func (s *store) writeEnded() {
 }
 
 func (s *store) reportDrained() {
-	s.o.Logger.Warn("The late write to the metadata log has returned: Raft is to be restarted in place")
+	s.o.Logger.Warn("stalled write to the metadata log returned; Raft will restart in place")
 	s.o.OnDrained()
 }
 
@@ -247,8 +247,8 @@ func (s *store) poison(operation string, took time.Duration) error {
 		return err
 	}
 	s.o.Metrics.stalls.Inc()
-	s.o.Logger.Error("The disk of the metadata log stalls: this node gives up its Raft role until the write has returned",
-		"operation", operation, "waited", took.Round(time.Millisecond), "raft.storage.stall.timeout.ms", s.o.WriteDeadline.Milliseconds())
+	s.o.Logger.Error("metadata log disk is stalled; leaving Raft role until the write returns",
+		"operation", operation, "waited", took.Round(time.Millisecond), "stall_timeout_ms", s.o.WriteDeadline.Milliseconds())
 	s.o.OnStall()
 	s.mu.Lock()
 	s.stallReported = true
@@ -275,9 +275,9 @@ func (s *store) fence(cause error) bool {
 		return false
 	}
 	s.state = failed
-	remedy := "look into the system's log for the device, and start this node again when it is repaired"
+	remedy := "check the system log for disk errors, and restart this node when the disk is repaired"
 	if vfs.OutOfSpace(cause) {
-		remedy = "give it space, and start this node again"
+		remedy = "free disk space and restart this node"
 	}
 	s.err = fmt.Errorf("%w: %s: %w; %s", ErrFailed, s.o.Dir, cause, remedy)
 	return true
@@ -286,7 +286,7 @@ func (s *store) fence(cause error) bool {
 // reportFailure logs the failure and calls OnFail.
 func (s *store) reportFailure() {
 	err := s.failure(ErrFailed)
-	s.o.Logger.Error("The store of the metadata log is lost", "error", err)
+	s.o.Logger.Error("metadata log store failed", "error", err)
 	s.o.OnFail(err)
 }
 
@@ -354,6 +354,6 @@ func (s *store) close() error {
 	case err := <-done:
 		return err
 	case <-hang.C:
-		return fmt.Errorf("%w: %s cannot be closed, for what was begun on it has not returned for %v: the disk hangs", ErrFailed, s.o.Dir, s.o.HardDeadline)
+		return fmt.Errorf("%w: cannot close %s because an operation has not returned for %v: the disk is hanging", ErrFailed, s.o.Dir, s.o.HardDeadline)
 	}
 }

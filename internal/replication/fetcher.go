@@ -188,7 +188,7 @@ func (f *fetcher) run(ctx context.Context) {
 		if time.Since(began) > f.lastPause() {
 			pause = firstPause
 		}
-		f.o.Logger.Debug("fetching from a leader again soon", "leader", f.leader, "catch_up", f.catchUp, "error", err, "in", pause)
+		f.o.Logger.Debug("replication stream to leader closed; reconnecting", "leader", f.leader, "catch_up", f.catchUp, "error", err, "retry_in", pause)
 		select {
 		case <-ctx.Done():
 		case <-f.news:
@@ -445,7 +445,7 @@ func (f *fetcher) well(p *followed, bytes int, missed bool) {
 	}
 	f.mu.Unlock()
 	if before >= f.lastPause() {
-		f.o.Logger.Info("a partition follows its leader again", "topic", p.Topic, "partition", p.Index, "leader", f.leader)
+		f.o.Logger.Info("partition is replicating from its leader again", "topic", p.Topic, "partition", p.Index, "leader", f.leader)
 	}
 }
 
@@ -490,7 +490,7 @@ func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	f.listLocked(p) // the leader is to send no more of it
 	f.mu.Unlock()
 	if last { // not for what an election brings with it
-		f.o.Logger.Warn("a partition cannot follow its leader; it is tried again and again", "topic", p.Topic, "partition", p.Index, "leader", f.leader, "error", err)
+		f.o.Logger.Warn("cannot replicate partition from its leader; retrying", "topic", p.Topic, "partition", p.Index, "leader", f.leader, "error", err)
 	}
 	if full {
 		time.AfterFunc(pause, func() { f.awaitSpace(p, fullPause-pause) })

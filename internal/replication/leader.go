@@ -88,7 +88,7 @@ func (l *Leader) Serve(ctx context.Context, c net.Conn, caller rpc.Caller) {
 	writing.Wait()
 	s.leave()
 	if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-		l.o.Logger.Debug("the stream of a follower has ended", "follower", caller.NodeID, "error", err)
+		l.o.Logger.Debug("replication stream from follower closed", "follower", caller.NodeID, "error", err)
 	}
 }
 

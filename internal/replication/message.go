@@ -40,7 +40,7 @@ func readMessage(r io.Reader, m proto.Message, buf []byte) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n > maxMessage {
-		return buf, fmt.Errorf("replication: a message of %d bytes, the most is %d", n, maxMessage)
+		return buf, fmt.Errorf("replication: a message of %d bytes exceeds the limit of %d", n, maxMessage)
 	}
 	if cap(buf) < int(n) {
 		buf = make([]byte, n)

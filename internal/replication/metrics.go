@@ -11,9 +11,10 @@ func newMetrics(r prometheus.Registerer, f *Fetchers) (received prometheus.Count
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 	}
 	r.MustRegister(received,
-		gauge("chronik_replication_memory_bytes", "Memory in use for records that were received from leaders and are not in the logs yet.",
+		gauge("chronik_replication_memory_bytes", "Memory held by records that were received from leaders but not appended yet.",
 			func() float64 { return float64(f.buffers.account.Used()) }),
-		gauge("chronik_replication_failing_partitions", "Partitions that could not follow their leader at the last try. They are tried again and again.",
+		gauge("chronik_replication_failing_partitions", "Partitions whose last attempt to replicate from the leader failed. "+
+			"They are retried indefinitely.",
 			func() float64 { return float64(f.failing()) }),
 	)
 	return received

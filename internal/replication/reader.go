@@ -90,7 +90,7 @@ func (r *reader) readRecords(ctx context.Context, share int) (err error) {
 	case size == 0:
 		return nil
 	case size > maxRecords:
-		return fmt.Errorf("replication: %d bytes of records, the most is %d", size, maxRecords)
+		return fmt.Errorf("replication: %d bytes of records exceed the limit of %d", size, maxRecords)
 	}
 	if a.buffer, err = r.buffers.get(ctx, size, share); err != nil {
 		return err

@@ -163,7 +163,7 @@ func (f *fetcher) answeredFor(q *replicav1.Records_Partition) (p *followed, curr
 }
 
 var (
-	errRefused   = errors.New("replication: the leader refuses")
+	errRefused   = errors.New("replication: the leader rejected the fetch")
 	errNotLeader = fmt.Errorf("%w: %s", errRefused, replicav1.Records_REFUSAL_NOT_LEADER)
 )
 

@@ -277,7 +277,7 @@ func (b *Book) Addresses(id int32) ([]string, error) {
 	add(b.peers[id])
 	addStored(b.told[id])
 	if len(all) == 0 {
-		return nil, fmt.Errorf("no address of node %d is known: it is neither in --peers nor registered, and has not introduced itself", id)
+		return nil, fmt.Errorf("no known address for node %d: it is not in --peers, is not registered, and has not contacted this node", id)
 	}
 	return all, nil
 }

@@ -91,8 +91,8 @@ func TestListenErrors(t *testing.T) {
 		is            error
 	}{
 		{"127.0.0.1:" + port, "the Raft port 127.0.0.1:" + port + " is in use", syscall.EADDRINUSE},
-		{"192.0.2.1:5001", "is not one of this machine's", syscall.EADDRNOTAVAIL},
-		{"5001", "--raft-addr is host:port", nil},
+		{"192.0.2.1:5001", "is not an address of this machine", syscall.EADDRNOTAVAIL},
+		{"5001", "--raft-addr must be host:port", nil},
 		{"127.0.0.1:x", "", nil},
 	} {
 		_, err := Listen(t.Context(), ServerOptions{Address: c.address, Network: TCP{}, Book: NewBook(identity(1))})

@@ -105,7 +105,7 @@ func checkAnswer(self Identity, id int32, directory [16]byte, header metadata.MD
 	}
 	got, err := parseIdentity(header)
 	if err != nil {
-		return refuse(fmt.Sprintf("node %d", id), "something that shows no identity of a node ("+err.Error()+")")
+		return refuse(fmt.Sprintf("node %d", id), "a server without a node identity ("+err.Error()+")")
 	}
 	if got.NodeID != id {
 		return refuse(fmt.Sprintf("node %d", id), fmt.Sprintf("node %d", got.NodeID))

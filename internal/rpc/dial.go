@@ -171,7 +171,7 @@ func newPeerConn(c net.Conn, ended func()) *peerConn {
 }
 
 // errNeedsTLS is what a node without TLS reads from one that insists on it.
-var errNeedsTLS = errors.New("that node takes only TLS: give this one RAFT:SSL in listener.security.protocol.map too, with a certificate")
+var errNeedsTLS = errors.New("that node accepts only TLS; add RAFT:SSL to this node's listener.security.protocol.map and give it a certificate")
 
 // Read implements net.Conn.
 func (c *peerConn) Read(p []byte) (int, error) {

@@ -102,7 +102,7 @@ func TestDuplicateAt(t *testing.T) {
 				t.Errorf("%s: %v, want %v", address, got, want)
 			}
 		}
-		if clone.log.count("Wrong identity") > 0 {
+		if clone.log.count("identity mismatch") > 0 {
 			t.Error("a former address that leads to the node itself is logged as an error")
 		}
 	})

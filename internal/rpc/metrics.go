@@ -13,11 +13,11 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_rpc_refused_total",
-			Help: "Calls between nodes that were refused because an identity did not match, by reason.",
+			Help: "Calls between nodes rejected because of an identity mismatch, by reason.",
 		}, []string{"reason"}),
 		redials: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_rpc_redials_total",
-			Help: "Connections to a peer that were given up after calls in a row had no answer.",
+			Help: "Peer connections that were reopened after consecutive calls timed out.",
 		}, []string{"peer"}),
 	}
 	if r != nil {

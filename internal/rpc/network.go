@@ -75,13 +75,15 @@ func listenError(address string, err error) error {
 	var parse *net.AddrError
 	switch {
 	case errors.Is(err, errAddressInUse):
-		return fmt.Errorf("the Raft port %s is in use: another process listens there, perhaps another chronik-server; stop it, or give --raft-addr another port: %w", address, err)
+		return fmt.Errorf("the Raft port %s is in use by another process, possibly another chronik-server; "+
+			"stop it, or choose another port with --raft-addr: %w", address, err)
 	case errors.Is(err, errAddressNotAvailable):
-		return fmt.Errorf("the Raft address %s is not one of this machine's: give --raft-addr an address that an interface has, or 0.0.0.0 for all: %w", address, err)
+		return fmt.Errorf("the Raft address %s is not an address of this machine; set --raft-addr to a local interface address, or to "+
+			"0.0.0.0 for all interfaces: %w", address, err)
 	case errors.Is(err, errAccess):
-		return fmt.Errorf("this user may not bind the Raft port %s: give --raft-addr a port above 1023: %w", address, err)
+		return fmt.Errorf("this user is not permitted to bind the Raft port %s; choose a port above 1023 with --raft-addr: %w", address, err)
 	case errors.As(err, &resolve), errors.As(err, &parse):
-		return fmt.Errorf("the Raft address %s cannot be understood: --raft-addr is host:port, such as 0.0.0.0:5001: %w", address, err)
+		return fmt.Errorf("invalid Raft address %s; --raft-addr must be host:port, such as 0.0.0.0:5001: %w", address, err)
 	}
 	return fmt.Errorf("cannot listen on the Raft address %s: %w", address, err)
 }

@@ -65,7 +65,7 @@ type linkKey struct {
 }
 
 // ErrClosed is returned for calls after Close.
-var ErrClosed = errors.New("rpc: the connections to the other nodes are closed: this node is stopping")
+var ErrClosed = errors.New("rpc: peer connections are closed because this node is shutting down")
 
 // NewPeers returns the connections of a node. It dials nothing.
 func NewPeers(o PeersOptions) *Peers {
@@ -285,7 +285,7 @@ func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error
 	l.mu.Unlock()
 	if dead {
 		l.peers.o.Metrics.redials.WithLabelValues(strconv.Itoa(int(l.key.id))).Inc()
-		l.peers.o.Logger.Warn("Dialling a node anew: its connection is open, but calls have no answer",
+		l.peers.o.Logger.Warn("reconnecting to peer: the connection is open but calls time out",
 			"peer", l.key.id, "calls", deadlinesInARow)
 		l.drop(cc)
 	}

@@ -117,8 +117,8 @@ func (p *processes) examinedAs(id int32, incarnation [16]byte, refused bool, now
 // noteProcess notes that a process of another node was heard.
 func (p *Peers) noteProcess(id int32, incarnation [16]byte) {
 	if p.processes.note(id, incarnation, time.Now()) {
-		p.o.Logger.Warn("A node's port refuses connections although its process lives; that is not taken for its end again for a while",
-			"peer", id, "while", distrustTime)
+		p.o.Logger.Warn("peer port refused connections while its process was running; temporarily not treating that as an exit",
+			"peer", id, "duration", distrustTime)
 	}
 }
 
@@ -159,7 +159,7 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 		if !s.examinedAs(id, incarnation, refused, time.Now()) {
 			return
 		}
-		p.o.Logger.Info("The process of a node has ended", "peer", id, "address", address.String())
+		p.o.Logger.Info("peer process exited", "peer", id, "address", address.String())
 		if p.o.OnGone != nil {
 			p.o.OnGone(id, incarnation)
 		}

@@ -27,40 +27,43 @@ type RefusedError struct {
 
 // Error says what, why, and what to do.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("node %d refuses: %s", e.By, e.text())
+	return fmt.Sprintf("node %d rejected the call: %s", e.By, e.text())
 }
 
 func (e *RefusedError) text() string {
 	switch e.Reason {
 	case raftv1.Refusal_REASON_NO_IDENTITY:
-		return fmt.Sprintf("the call carries no readable identity (%s); only nodes of the cluster may call the Raft port", e.Got)
+		return fmt.Sprintf("the call has no valid node identity (%s); only nodes of the cluster may call the Raft port", e.Got)
 	case raftv1.Refusal_REASON_PROTOCOL:
-		return fmt.Sprintf("it speaks protocol %s, the caller %s; upgrade one release at a time", e.Want, e.Got)
+		return fmt.Sprintf("it uses protocol %s, but the caller uses %s; upgrade one release at a time", e.Want, e.Got)
 	case raftv1.Refusal_REASON_WRONG_CLUSTER:
-		return fmt.Sprintf("it belongs to cluster %s, the caller to %s; check --peers of both, or the data directory if one of them was moved", e.Want, e.Got)
+		return fmt.Sprintf("it belongs to cluster %s, but the caller belongs to %s; check --peers on both nodes, and whether a data directory was moved", e.Want, e.Got)
 	case raftv1.Refusal_REASON_WRONG_NODE:
-		return fmt.Sprintf("behind this address is %s, not %s; check --peers, and whether the node was started on another data directory", e.Want, e.Got)
+		return fmt.Sprintf("this address leads to %s, not %s; check --peers, and whether the node was started with another data directory", e.Want, e.Got)
 	case raftv1.Refusal_REASON_UNKNOWN_DIRECTORY:
-		return fmt.Sprintf("the caller's node id stands in the cluster with directory %s, not %s; "+
-			"if its volume is not mounted, mount it; if two processes use one --node-id, stop one; if the disk was replaced, let the node rejoin as a new one", e.Want, e.Got)
+		return fmt.Sprintf("the caller's node id is registered with directory %s, not %s; if its volume is not mounted, mount it; "+
+			"if two processes use the same --node-id, stop one; if the disk was replaced, let the node rejoin as a new node", e.Want, e.Got)
 	case raftv1.Refusal_REASON_OLD_GENERATION:
-		return fmt.Sprintf("the cluster was recovered (generation %s) without the caller (generation %s); move the caller's data directory away, and start it with --replace-disk", e.Want, e.Got)
+		return fmt.Sprintf("the cluster was recovered (generation %s) without the caller (generation %s); "+
+			"move the caller's data directory away and start it with --replace-disk", e.Want, e.Got)
 	case raftv1.Refusal_REASON_OWN_NODE_ID:
-		return fmt.Sprintf("the caller shows its own node id (%s); if the address leads back to the caller itself, correct --peers or --advertised-addr, else two processes use one --node-id: stop one", e.Got)
+		return fmt.Sprintf("the caller has this node's own id (%s); if the address leads back to the caller, correct --peers or "+
+			"--advertised-addr; otherwise two processes use the same --node-id, so stop one of them", e.Got)
 	case raftv1.Refusal_REASON_NOT_PROVEN:
 		if e.Got == "" {
-			return fmt.Sprintf("%s has shown no certificate; give its Raft port TLS, with RAFT:SSL in listener.security.protocol.map", e.Want)
+			return fmt.Sprintf("%s presented no certificate; enable TLS on its Raft port with RAFT:SSL in listener.security.protocol.map", e.Want)
 		}
-		return fmt.Sprintf("the certificate of %s is for %s; have one issued for the host by which the others know that node, or name its host in raft.new.nodes", e.Want, e.Got)
+		return fmt.Sprintf("the certificate of %s is for %s; issue one for the host name that the other nodes use for it, or add its host to "+
+			"raft.new.nodes", e.Want, e.Got)
 	case raftv1.Refusal_REASON_UNKNOWN_NODE:
-		return fmt.Sprintf("the cluster does not know %s; if that node is to join, say so first: chronik-server config set raft.new.nodes=%[1]s", e.Got)
+		return fmt.Sprintf("the cluster does not know %s; to let that node join, first run: chronik-server config set raft.new.nodes=%[1]s", e.Got)
 	case raftv1.Refusal_REASON_URI_MISSING:
 		return fmt.Sprintf("the certificate for %s lacks the URI %s, which that node has presented before; issue one with that URI, "+
 			"or run all nodes with raft.ssl.optional=true while you replace the certificates", e.Got, e.Want)
 	case raftv1.Refusal_REASON_DUPLICATE_PROCESS:
-		return fmt.Sprintf("the caller runs on a copy of the data directory of a node that is alive at %s; stop the copy", e.Want)
+		return fmt.Sprintf("the caller runs on a copy of the data directory of a node that is running at %s; stop the copy", e.Want)
 	default:
-		return fmt.Sprintf("reason %v (has %q, was shown %q)", e.Reason, e.Want, e.Got)
+		return fmt.Sprintf("reason %v (expected %q, got %q)", e.Reason, e.Want, e.Got)
 	}
 }
 
@@ -133,7 +136,8 @@ func logRefusal(l *slog.Logger, limits *refusals, e *RefusedError) {
 			return
 		}
 	}
-	if _, ok := limits.Allow(key); ok {
-		l.Error("Wrong identity between nodes", "peer", e.Peer, "refused_by", e.By, "reason", e.Reason.String(), "error", e.text())
+	if suppressed, ok := limits.Allow(key); ok {
+		l.Error("identity mismatch between nodes", "peer", e.Peer, "rejected_by", e.By, "reason", e.Reason.String(), "error", e.text(),
+			logging.Suppressed(suppressed))
 	}
 }

@@ -249,19 +249,19 @@ func TestWrongIdentitiesAreRefused(t *testing.T) {
 	}{
 		{
 			"another cluster", func(a, b *end) [16]byte { a.book.SetCluster("c2", 0); return dir(2) },
-			raftv1.Refusal_REASON_WRONG_CLUSTER, "it belongs to cluster c1, the caller to c2", true,
+			raftv1.Refusal_REASON_WRONG_CLUSTER, "it belongs to cluster c1, but the caller belongs to c2", true,
 		},
 		{
 			"an address that leads to another node", func(a, b *end) [16]byte { a.book.SetPeers(map[int32]string{3: "b:5001", 2: "b:5001"}); return dir(3) },
-			raftv1.Refusal_REASON_WRONG_NODE, "behind this address is node 2, not node 3", false,
+			raftv1.Refusal_REASON_WRONG_NODE, "this address leads to node 2, not node 3", false,
 		},
 		{
 			"another directory behind the address", func(a, b *end) [16]byte { return dir(9) },
-			raftv1.Refusal_REASON_WRONG_NODE, "behind this address is directory 02000000", true,
+			raftv1.Refusal_REASON_WRONG_NODE, "this address leads to directory 02000000", true,
 		},
 		{
 			"a replaced disk", func(a, b *end) [16]byte { b.book.SetMembers(map[int32][16]byte{1: dir(7)}); return dir(2) },
-			raftv1.Refusal_REASON_UNKNOWN_DIRECTORY, "the caller's node id stands in the cluster with directory 07000000", true,
+			raftv1.Refusal_REASON_UNKNOWN_DIRECTORY, "the caller's node id is registered with directory 07000000", true,
 		},
 		{"a replaced disk, by the registration", func(a, b *end) [16]byte {
 			b.book.SetRegistered(map[int32]Registration{1: {Entry: Entry{Directory: dir(7)}}})
@@ -291,7 +291,7 @@ func TestWrongIdentitiesAreRefused(t *testing.T) {
 					if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), c.says) {
 						t.Errorf("%v: %v", status.Code(err), err)
 					}
-					if k := a.log.count("Wrong identity between nodes"); i == 0 && (k == 0) != strings.Contains(c.says, "directory") { // that passes when a disk was replaced
+					if k := a.log.count("identity mismatch between nodes"); i == 0 && (k == 0) != strings.Contains(c.says, "directory") { // that passes when a disk was replaced
 						t.Errorf("at first it was logged %d times", k)
 					}
 					time.Sleep(time.Second)
@@ -303,7 +303,7 @@ func TestWrongIdentitiesAreRefused(t *testing.T) {
 					t.Errorf("handshake: %v", err)
 				}
 				for who, l := range map[string]*buffer{"caller": a.log, "server": b.log} {
-					if k := l.count("Wrong identity between nodes"); k != 1 && (k != 0 || who == "caller") {
+					if k := l.count("identity mismatch between nodes"); k != 1 && (k != 0 || who == "caller") {
 						t.Errorf("the %s logged it %d times", who, k)
 					}
 				}
@@ -311,7 +311,7 @@ func TestWrongIdentitiesAreRefused(t *testing.T) {
 				if err := a.ask(to, want); err == nil {
 					t.Error("accepted")
 				}
-				if k := a.log.count("Wrong identity between nodes"); k < 2 {
+				if k := a.log.count("identity mismatch between nodes"); k < 2 {
 					t.Errorf("a minute later it was logged %d times", k)
 				}
 			})
@@ -698,7 +698,7 @@ func TestUnknownNodeHasNoAddress(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := raftv1.NewRaftClient(a.peers.Conn(9, dir(9))).RequestVote(ctx, &raftv1.RequestVoteRequest{})
-		if err == nil || !strings.Contains(err.Error(), "no address of node 9 is known") {
+		if err == nil || !strings.Contains(err.Error(), "no known address for node 9") {
 			t.Errorf("got %v", err)
 		}
 	})

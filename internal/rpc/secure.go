@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
@@ -68,7 +69,7 @@ func (s *Security) config(verify func(shown *x509.Certificate, chain error) erro
 	}
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if len(state.PeerCertificates) == 0 {
-			return verify(nil, errors.New("no certificate was shown"))
+			return verify(nil, errors.New("no certificate was presented"))
 		}
 		return verify(checkChain(state.PeerCertificates, base.ClientCAs))
 	}
@@ -88,10 +89,10 @@ func checkChain(shown []*x509.Certificate, roots *x509.CertPool) (leaf *x509.Cer
 		chains, err = shown[0].Verify(o)
 		var invalid x509.CertificateInvalidError
 		if errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage {
-			return shown[0], fmt.Errorf("the certificate for %s is not that of a node: its extended key usage lacks serverAuth or clientAuth", names(shown[0]))
+			return shown[0], fmt.Errorf("the certificate for %s is not a node certificate: its extended key usage lacks serverAuth or clientAuth", names(shown[0]))
 		}
 		if err != nil {
-			return shown[0], fmt.Errorf("the certificate for %s: %w", names(shown[0]), err)
+			return shown[0], fmt.Errorf("invalid certificate for %s: %w", names(shown[0]), err)
 		}
 	}
 	return authority.WithCommonName(shown[0], chains...), nil
@@ -204,16 +205,15 @@ func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
 	case p.certificate == nil:
 		return b.notProven(id, "")
 	case p.node != 0 && p.node != id: // nodes that share a host are still processes with connections of their own
-		return b.notProven(id, fmt.Sprintf("node %d, which has called on this connection", p.node))
+		return b.notProven(id, fmt.Sprintf("node %d, which already uses this connection", p.node))
 	}
 	return b.proves(p.server.o.Security, p.certificate, id, left)
 }
 
 // tolerate logs that a caller is let in that has proven nothing.
 func (s *Server) tolerate(p *proof, e *RefusedError) {
-	if _, ok := s.refusals.Allow(fmt.Sprint("tolerated ", e.Peer)); ok {
-		s.o.Logger.Warn("A node calls that does not prove who it is; without raft.ssl.optional it will be refused", "peer", e.Peer, "because", e.text())
-	}
+	s.refusals.Warn(s.o.Logger, fmt.Sprint("tolerated ", e.Peer),
+		"accepting unauthenticated peer only because raft.ssl.optional is set", "peer", e.Peer, "error", e.text())
 }
 
 // noteShared logs once if the certificate of a node is good for another one too.
@@ -226,7 +226,8 @@ func (s *Server) noteShared(c *x509.Certificate, id int32) {
 			continue
 		}
 		if _, again := s.shared.LoadOrStore(id, true); !again {
-			s.o.Logger.Warn("The certificate of a node is valid for another node too, so that it can pass for that one; one that names the node prevents it, as 'chronik-server cert node' makes it", "peer", id, "other", other, "certificate", names(c))
+			s.o.Logger.Warn("peer certificate is also valid for another node, which allows impersonation", "peer", id, "other", other, "certificate", names(c),
+				"advice", "issue a certificate that names the node, with 'chronik-server cert node'")
 		}
 		return
 	}
@@ -238,7 +239,7 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 	o := s.o.Security
 	if o == nil {
 		if first[0] == tlsHandshake {
-			s.o.Logger.Debug("A caller speaks TLS, and the Raft port is plaintext", "from", raw.RemoteAddr())
+			s.o.Logger.Debug("received TLS handshake on the plaintext Raft port", "from", raw.RemoteAddr())
 		}
 		return raw, nil, nil
 	}
@@ -248,7 +249,7 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 			return raw, who, nil
 		}
 		answerInTLS(raw)
-		return nil, nil, s.refuse(raw, errors.New("it speaks no TLS"))
+		return nil, nil, s.refuse(raw, errors.New("the caller does not use TLS"))
 	}
 	conn := tls.Server(&unreadConn{Conn: raw, unread: slices.Clone(first)}, o.config(func(shown *x509.Certificate, chain error) error {
 		if chain == nil {
@@ -288,10 +289,10 @@ func (s *Server) refuse(raw net.Conn, err error) error {
 	switch {
 	case !ok:
 	case errors.As(err, &told) && told.Op == "remote error":
-		s.o.Logger.Warn("Another node does not take the certificate of this one", "from", from, "because", err, "suppressed", suppressed,
-			"do", "give this node one of the cluster's authority, in date, for the host by which the others know it; their logs say more")
+		s.o.Logger.Warn("peer rejected this node's certificate", "from", from, "error", err, logging.Suppressed(suppressed),
+			"advice", "give this node an unexpired certificate from the cluster's CA for the host name that the other nodes use; their logs have details")
 	default:
-		s.o.Logger.Warn("The Raft port refuses a caller: only nodes with a certificate of the cluster may call", "from", from, "because", err, "suppressed", suppressed)
+		s.o.Logger.Warn("rejected caller on the Raft port: a node certificate from the cluster's CA is required", "from", from, "error", err, logging.Suppressed(suppressed))
 	}
 	return err
 }
@@ -331,7 +332,8 @@ func (p *Peers) open(ctx context.Context, address string, ended func(net.Addr), 
 		p.tolerate(address, err)
 		return p.openPlain(ctx, address, ended)
 	case isPlain:
-		return nil, fmt.Errorf("the Raft port %s speaks no TLS: give that node RAFT:SSL in listener.security.protocol.map, and all of them raft.ssl.optional=true for the time of the change", address)
+		return nil, fmt.Errorf("the Raft port %s does not use TLS; add RAFT:SSL to that node's listener.security.protocol.map, and set "+
+			"raft.ssl.optional=true on all nodes during the migration", address)
 	}
 	return nil, fmt.Errorf("the Raft port %s: %w", address, err)
 }
@@ -358,7 +360,6 @@ func (p *Peers) connectTo(ctx context.Context, address string, ended func(net.Ad
 }
 
 func (p *Peers) tolerate(address string, err error) {
-	if _, ok := p.refusals.Allow("tolerated " + address); ok {
-		p.o.Logger.Warn("The Raft port of another node proves nothing; this node would not use it without raft.ssl.optional", "address", address, "because", err)
-	}
+	p.refusals.Warn(p.o.Logger, "tolerated "+address,
+		"using unauthenticated Raft port of a peer only because raft.ssl.optional is set", "address", address, "error", err)
 }

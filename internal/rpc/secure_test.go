@@ -147,7 +147,7 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 			who  stranger
 			log  string
 		}{
-			{"without TLS", stranger{nil, 1}, "it speaks no TLS"},
+			{"without TLS", stranger{nil, 1}, "the caller does not use TLS"},
 			{"without a certificate", stranger{ca.Trust(), 1}, "client didn't provide a certificate"},
 			{"with another authority's", stranger{func() *tls.Config {
 				c := ca.Trust()
@@ -203,7 +203,7 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 			}
 			_, err := raftv1.NewRaftClient(cc).RequestVote(metadata.NewOutgoingContext(ctx, identity(3).metadata(2, dir(2))), &raftv1.RequestVoteRequest{Term: 9})
 			return err
-		}); err == nil || b.log.count("valid for another node too") != 1 {
+		}); err == nil || b.log.count("also valid for another node") != 1 {
 			t.Errorf("a connection of node 1 is used by node 3: %v", err)
 		}
 		if err := vote(t, a, 2); err != nil {
@@ -234,7 +234,7 @@ func TestServersAreChecked(t *testing.T) {
 			t.Error("a vote of something else counts")
 		}
 		synctest.Wait()
-		if b.log.count("Another node does not take the certificate of this one") == 0 {
+		if b.log.count("peer rejected this node's certificate") == 0 {
 			t.Errorf("the node itself does not say so: %s", b.log.b.String())
 		}
 	}, func(ca *certstest.Authority) (a, b *Security) {
@@ -262,7 +262,7 @@ func TestChangeToTLS(t *testing.T) {
 			say(t, c, "x")
 			_ = c.Close()
 		}
-		if a.log.count("does not prove who it is") == 0 || a.log.count("proves nothing") == 0 {
+		if a.log.count("accepting unauthenticated peer") == 0 || a.log.count("using unauthenticated Raft port") == 0 {
 			t.Errorf("the log does not name the node without TLS:\n%s", a.log.b.String())
 		}
 	}, func(ca *certstest.Authority) (a, b *Security) {

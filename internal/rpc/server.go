@@ -140,7 +140,7 @@ func (s *Server) Run(ctx context.Context) error {
 	case err := <-served:
 		s.stop()
 		s.grpc.Stop()
-		return fmt.Errorf("the Raft port %s is no longer served: %w", s.Addr(), err)
+		return fmt.Errorf("the Raft port %s stopped serving: %w", s.Addr(), err)
 	case <-ctx.Done():
 	}
 	s.stop()
@@ -186,7 +186,7 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	sv := s.services[name]
 	s.mu.RUnlock()
 	if sv == nil {
-		return status.Errorf(codes.Unavailable, "node %d is starting: %s is not served yet", self.NodeID, name)
+		return status.Errorf(codes.Unavailable, "node %d is starting: %s is not available yet", self.NodeID, name)
 	}
 	ctx := context.WithValue(stream.Context(), callerKey{}, caller)
 	if d := sv.streams[method]; d != nil {
@@ -197,7 +197,7 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	}
 	d := sv.unary[method]
 	if d == nil {
-		return status.Errorf(codes.Unimplemented, "node %d does not know the method %s", self.NodeID, full)
+		return status.Errorf(codes.Unimplemented, "node %d does not support the method %s", self.NodeID, full)
 	}
 	answer, err := d.Handler(sv.impl, ctx, stream.RecvMsg, nil)
 	if err != nil {

@@ -44,7 +44,7 @@ const (
 const maxStreamHead = 4 << 10
 
 // ErrNoStreams is returned by a node that does not serve streams, or not yet.
-var ErrNoStreams = errors.New("rpc: the node does not serve streams now")
+var ErrNoStreams = errors.New("rpc: the node is not accepting streams")
 
 // StreamHandler serves a stream, and returns when it is over; then the connection is closed. When the server stops, ctx ends and the connection is
 // closed.
@@ -67,7 +67,7 @@ type splitter struct {
 func (c splitter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	if !c.server.strangers.Enter(from) {
-		return nil, nil, fmt.Errorf("rpc: %s has %d connections on which it has not said who calls", from, mostStrangers)
+		return nil, nil, fmt.Errorf("rpc: %s already has %d unidentified connections", from, mostStrangers)
 	}
 	defer c.server.strangers.Leave(from)
 	defer context.AfterFunc(c.server.stopping, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })() // a stop waits for handshakes
@@ -106,7 +106,7 @@ func (c splitter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 func (s *Server) acceptStream(raw net.Conn, who *proof) (Caller, error) {
 	line, md, err := readStreamHead(raw)
 	if err == nil && line != streamLine[1:] {
-		err = fmt.Errorf("rpc: a stream begins with %q", streamLine[:1]+line)
+		err = fmt.Errorf("rpc: unexpected stream preamble %q", streamLine[:1]+line)
 	}
 	if err != nil {
 		return Caller{}, err
@@ -166,7 +166,7 @@ func (p *Peers) introduce(ctx context.Context, c net.Conn, id int32, directory [
 		return err
 	}
 	if line != streamLine {
-		return fmt.Errorf("rpc: node %d answers a stream with %q: it may run an older version", id, line)
+		return fmt.Errorf("rpc: node %d responded to a stream request with %q; it may run an older version", id, line)
 	}
 	if refusal := first(md, keyRefusal); refusal == "0" {
 		return ErrNoStreams
@@ -206,7 +206,7 @@ func readStreamHead(r io.Reader) (line string, md metadata.MD, err error) {
 	head := make([]byte, 0, 512)
 	for !bytes.HasSuffix(head, []byte("\r\n\r\n")) {
 		if len(head) == maxStreamHead {
-			return "", nil, errors.New("rpc: the head of a stream is too long")
+			return "", nil, errors.New("rpc: the stream header is too long")
 		}
 		head = append(head, 0)
 		if _, err := io.ReadFull(r, head[len(head)-1:]); err != nil {
@@ -219,7 +219,7 @@ func readStreamHead(r io.Reader) (line string, md metadata.MD, err error) {
 	}
 	fields, err := t.ReadMIMEHeader()
 	if err != nil {
-		return "", nil, fmt.Errorf("rpc: the head of a stream: %w", err)
+		return "", nil, fmt.Errorf("rpc: stream header: %w", err)
 	}
 	md = metadata.MD{}
 	for key, values := range fields {

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,7 +86,11 @@ func (d *Directory) Recover(ctx context.Context) error {
 	d.recovered = true
 	took := time.Since(p.began)
 	d.metrics.recoverySeconds.Set(took.Seconds())
-	d.logger.Info("opened logs", "logs", d.count(), "clean", d.clean, "scanned_bytes", p.bytes.Load(), "took", took.Round(time.Millisecond))
+	level := slog.LevelDebug
+	if !d.clean && d.count() > 0 {
+		level = slog.LevelInfo // recovery after a crash
+	}
+	d.logger.Log(ctx, level, "opened logs", "logs", d.count(), "clean", d.clean, "scanned_bytes", p.bytes.Load(), "took", took.Round(time.Millisecond))
 	return nil
 }
 

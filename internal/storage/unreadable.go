@@ -109,7 +109,7 @@ func (c *readChecks) logError(l *Log, from int64, err error) {
 	case !errors.Is(err, ErrCorrupt):
 		advice = "check the disk; consumers wait and resume automatically when it is readable"
 	}
-	c.dir.logger.Error("cannot read partition records", "log", l.id.String(), "offset", from, "error", err, "advice", advice, "suppressed", suppressed)
+	c.dir.logger.Error("cannot read partition records", "log", l.id.String(), "offset", from, "error", err, "advice", advice, logging.Suppressed(suppressed))
 }
 
 // run tries unreadable logs again, every readAgain as long as there is one, until ctx ends.

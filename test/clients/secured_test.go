@@ -230,7 +230,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 	if err := errors.Join(stranger.Stop(), stranger.Start()); err != nil {
 		t.Fatal(err)
 	}
-	for !strings.Contains(cl.Nodes[0].LogTail(1000), "The Raft port refuses a caller") {
+	for !strings.Contains(cl.Nodes[0].LogTail(1000), "rejected caller on the Raft port") {
 		if time.Sleep(50 * time.Millisecond); ctx.Err() != nil {
 			t.Fatal("a node without a certificate is not refused")
 		}

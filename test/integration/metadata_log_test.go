@@ -29,7 +29,7 @@ func TestMetadataLogThatCannotBeRead(t *testing.T) {
 	err := n.Wait()
 	var ended *exec.ExitError
 	log := n.LogTail(10)
-	if !errors.As(err, &ended) || ended.ExitCode() != 1 || !strings.Contains(log, "raft.db cannot be read") || strings.Contains(log, "goroutine ") {
+	if !errors.As(err, &ended) || ended.ExitCode() != 1 || !strings.Contains(log, "cannot read a page of") || strings.Contains(log, "goroutine ") {
 		t.Errorf("ended with %v:\n%s", err, log)
 	}
 }

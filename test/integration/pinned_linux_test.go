@@ -13,7 +13,7 @@ import (
 // A node locks its program and the store of its metadata log in memory, or says that it may not.
 func TestANodeIsLockedInMemory(t *testing.T) {
 	n := proctest.Run(t, proctest.Config{Nodes: 1}).Nodes[0]
-	if log := n.Log(); strings.Contains(log, "cannot lock the binary in memory") {
+	if log := n.Log(); strings.Contains(log, "memlock_error=") {
 		if !strings.Contains(log, "mlock2: ") {
 			t.Fatalf("it is not the system that refuses:\n%s", log)
 		}

@@ -195,7 +195,7 @@ func TestANodeIsUnregistered(t *testing.T) {
 			}
 		}
 		s.write(10)
-		refused("is alive")
+		refused("is still running")
 		gone.Kill()
 		time.Sleep(5 * time.Second)
 		refused("has replicas of 1 partitions")
@@ -214,7 +214,7 @@ func TestANodeIsUnregistered(t *testing.T) {
 		gone.Start()
 		select {
 		case <-gone.Ended():
-			if err := gone.Err(); err == nil || !strings.Contains(err.Error(), "node 3 was removed from the cluster") || !strings.Contains(err.Error(), "--join node") {
+			if err := gone.Err(); err == nil || !strings.Contains(err.Error(), "node 3 was removed from cluster") || !strings.Contains(err.Error(), "--join node") {
 				s.t.Errorf("the node ends with %v", err)
 			}
 		case <-time.After(time.Minute):

@@ -254,7 +254,7 @@ func TestRaftPortsChangeToTLSAndBack(t *testing.T) {
 				}
 			}
 		})
-		for _, text := range []string{"Wrong identity between nodes", "speaks no TLS", "no majority answered"} {
+		for _, text := range []string{"identity mismatch between nodes", "does not use TLS", "no majority responded"} {
 			for _, line := range log.with(text) {
 				if !strings.Contains(line, "from=10.0.0.4") {
 					s.t.Errorf("during the change: %s", line)

@@ -86,7 +86,7 @@ func TestBeforeTheUpgrade(t *testing.T) {
 	})
 }
 
-var gainedEffect = regexp.MustCompile(`that have an effect now.* properties=(.*)`)
+var gainedEffect = regexp.MustCompile(`now take effect" properties=(".*?"|\S+)`)
 
 // addUserAndACL returns the messages with which a user and an ACL are refused.
 func addUserAndACL(ctx context.Context, t *testing.T, adm *kadm.Client) []string {

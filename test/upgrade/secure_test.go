@@ -60,7 +60,8 @@ func TestEarlierNodesBesideTLS(t *testing.T) {
 		r.probe("after the end of a leader")
 	}
 	for _, n := range r.Nodes {
-		if strings.Contains(n.Log(), "Wrong identity between nodes") {
+		if log := n.Log(); strings.Contains(log, "identity mismatch between nodes") ||
+			strings.Contains(log, "Wrong identity between nodes") { // the wording of earlier releases
 			t.Errorf("node %d refuses another, or is refused:\n%s", n.ID, n.LogTail(20))
 		}
 	}

@@ -212,10 +212,7 @@ func (c *Client) warn(broker context.Context, id int32, at *metadata.Listener, e
 	if err == nil || broker.Err() != nil {
 		return
 	}
-	if _, ok := c.warnings.Allow(fmt.Sprint(id)); !ok {
-		return
-	}
-	c.log.Warn("cannot get high watermarks from a broker; consumer lag metrics are incomplete",
+	c.warnings.Warn(c.log, fmt.Sprint(id), "cannot get high watermarks from a broker; consumer lag metrics are incomplete",
 		"broker", id, "address", net.JoinHostPort(at.Host, fmt.Sprint(at.Port)), "error", err)
 }
 

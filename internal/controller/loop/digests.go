@@ -19,7 +19,7 @@ const (
 type DivergedError struct{ Index uint64 }
 
 func (e *DivergedError) Error() string {
-	return fmt.Sprintf("the metadata image of index %d differs from the majority's", e.Index)
+	return fmt.Sprintf("the metadata image at index %d differs from the majority's", e.Index)
 }
 
 // compare compares a broker's digest with that of this node's image of the same index. It
@@ -41,7 +41,7 @@ func (s *sessions) compare(x *session, b *clusterv1.Beat) error {
 	}
 	if x.agrees != differs {
 		s.m.mismatches.Inc()
-		s.log.Error("The metadata images of two nodes differ at the same index", "node", s.o.NodeID, "other", x.broker,
+		s.log.Error("metadata images of two nodes differ at the same index", "node", s.o.NodeID, "other", x.broker,
 			"index", index, "digest", fmt.Sprintf("%016x", digest), "other_digest", fmt.Sprintf("%016x", b.GetDigest()))
 	}
 	if !s.mismatch {

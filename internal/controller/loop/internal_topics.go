@@ -41,7 +41,7 @@ func (l *Loop) watchInternal(ctx context.Context) {
 			if moves == nil || l.Image() == nil {
 				continue
 			}
-			l.log.Info("An internal topic gets more replicas", "topic", name, "partitions", len(moves.GetTopics()[0].GetPartitions()))
+			l.log.Info("adding replicas to internal topic", "topic", name, "partitions", len(moves.GetTopics()[0].GetPartitions()))
 			// After an error another controller continues, or ctx has ended.
 			_, _ = l.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: moves}})
 		}

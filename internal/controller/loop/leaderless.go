@@ -49,8 +49,9 @@ func (l *Loop) watchLeaderless(ctx context.Context) {
 			continue
 		}
 		told = time.Now()
-		l.log.Warn("Partitions have no leader: they wait for nodes that may have records which no other node has. 'chronik-server cluster status' says what can be done",
-			"partitions", waiting, "one_is", example, "start_node", strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", "))
+		l.log.Warn("partitions have no leader; waiting for nodes that may have the only copy of some records",
+			"partitions", waiting, "example", example, "waiting_for", strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", "),
+			"advice", "run 'chronik-server cluster status' to see the options")
 	}
 }
 

@@ -51,7 +51,7 @@ func (l *Loop) placeLeaders(ctx context.Context) {
 	}
 	slices.SortFunc(due, partitionName.compare)
 	if len(due) > 0 {
-		l.log.Info("Preferred leaders take over again", "partitions", len(due))
+		l.log.Info("electing preferred leaders", "partitions", len(due))
 	}
 	for batch := range slices.Chunk(due, max(leadersAtOnce, len(due)/leaderRounds)) {
 		cmd := &clusterv1.ElectLeaders{}

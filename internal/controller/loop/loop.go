@@ -237,7 +237,7 @@ func (l *Loop) reportDelay() time.Duration {
 func (l *Loop) activate(lead *leadership) bool {
 	start := time.Now()
 	if err := l.await(lead, lead.log.Barrier); err != nil {
-		l.log.Debug("The new leader's barrier did not pass", "term", lead.term, "error", err)
+		l.log.Debug("barrier of new Raft leader failed", "term", lead.term, "error", err)
 		return false
 	}
 	if l.elected != lead {
@@ -252,7 +252,7 @@ func (l *Loop) activate(lead *leadership) bool {
 		form.ForkedFrom = img.ClusterID()
 		recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
 		if ans.GetCode() != 0 {
-			l.log.Error("The cluster cannot be formed", "error", ans.GetMessage())
+			l.log.Error("cannot bootstrap cluster", "error", ans.GetMessage())
 			return false
 		}
 		records = append(records, recs...)
@@ -260,12 +260,12 @@ func (l *Loop) activate(lead *leadership) bool {
 	act := &clusterv1.ActivateController{Node: l.o.NodeID, Term: lead.term}
 	recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)
 	if ans.GetCode() != 0 {
-		l.log.Error("The controller cannot become active", "term", lead.term, "error", ans.GetMessage())
+		l.log.Error("cannot activate controller", "term", lead.term, "error", ans.GetMessage())
 		return false
 	}
 	img, err := l.propose(lead, append(records, recs...))
 	if err != nil {
-		l.log.Debug("The new controller's first entry was not applied", "term", lead.term, "error", err)
+		l.log.Debug("first entry of new controller was not applied", "term", lead.term, "error", err)
 		return false
 	}
 
@@ -281,7 +281,11 @@ func (l *Loop) activate(lead *leadership) bool {
 	l.queue.repair()
 	l.sessions.tick(time.Now()) // brokers whose processes are gone need not wait for the next one
 	l.m.active.Set(1)
-	l.log.Info("The controller is active", "node", l.o.NodeID, "term", lead.term, "index", img.Index(), "took", time.Since(start))
+	level := slog.LevelInfo
+	if len(img.Brokers()) <= 1 {
+		level = slog.LevelDebug // no other broker was waiting for a controller
+	}
+	l.log.Log(context.Background(), level, "controller is active", "node", l.o.NodeID, "term", lead.term, "index", img.Index(), "took", time.Since(start))
 	return true
 }
 
@@ -326,7 +330,7 @@ func (l *Loop) failed(lead *leadership, err error) {
 	defer l.mu.Unlock()
 	l.active = nil
 	if l.lead == lead {
-		l.log.Debug("An entry of the controller did not go through", "term", lead.term, "error", err)
+		l.log.Debug("controller entry was not committed", "term", lead.term, "error", err)
 		l.refuseAll(ErrNotController)
 	}
 }
@@ -342,7 +346,7 @@ func (l *Loop) propose(lead *leadership, records []*metadatav1.Record) (*metadat
 	if err != nil {
 		// A decision whose records no node could read is a bug. It is refused, because a
 		// retry would fail in the same way for ever.
-		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "the entry cannot be written: %v", err)
+		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "cannot write the metadata log entry: %v", err)
 	}
 	start := time.Now()
 	var img *metadata.Image

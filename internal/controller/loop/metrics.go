@@ -23,19 +23,21 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 	seconds := prometheus.ExponentialBuckets(0.0005, 2, 14)
 	m := &metrics{
-		active: prometheus.NewGauge(prometheus.GaugeOpts{Name: "chronik_controller_active", Help: "1 on the node whose controller is active, else 0."}),
+		active: prometheus.NewGauge(prometheus.GaugeOpts{Name: "chronik_controller_active", Help: "1 on the active controller, 0 on other nodes."}),
 		queueDepth: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "chronik_controller_queue_depth", Help: "Commands that wait for the controller, by class: urgent, broker, client.",
+			Name: "chronik_controller_queue_depth", Help: "Commands in the controller's queue, by class: urgent, broker or client.",
 		}, []string{"class"}),
-		entryCommands: histogram("chronik_controller_entry_commands", "Commands answered by one entry.", prometheus.ExponentialBuckets(1, 2, 13)),
-		entryBytes:    histogram("chronik_controller_entry_bytes", "Size of an entry.", prometheus.ExponentialBuckets(64, 4, 8)),
-		applySeconds:  histogram("chronik_controller_apply_seconds", "Time from the proposal of an entry until it is applied.", seconds),
-		mismatches:    counter("chronik_controller_image_digest_mismatch_total", "Brokers found to have another image than the controller at the same index."),
+		entryCommands: histogram("chronik_controller_entry_commands", "Commands batched into one metadata log entry.", prometheus.ExponentialBuckets(1, 2, 13)),
+		entryBytes:    histogram("chronik_controller_entry_bytes", "Size of metadata log entries.", prometheus.ExponentialBuckets(64, 4, 8)),
+		applySeconds:  histogram("chronik_controller_apply_seconds", "Time from proposing a metadata log entry to applying it.", seconds),
+		mismatches: counter("chronik_controller_image_digest_mismatch_total", "Brokers whose metadata image differed from the "+
+			"controller's at the same index."),
 		fenced: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_session_ended_total", Help: "Brokers that this controller had fenced, by cause: expired, gone, storage, goodbye, other.",
+			Name: "chronik_session_ended_total", Help: "Brokers fenced by this controller, by cause: expired, gone, storage, goodbye or other.",
 		}, []string{"cause"}),
-		lateness: histogram("chronik_session_lateness_seconds", "Pauses of this process that prolonged broker sessions.", prometheus.ExponentialBuckets(0.1, 2, 10)),
-		unclean:  counter("chronik_controller_unclean_elections_total", "Elections by this controller of partition leaders that may lack acknowledged records."),
+		lateness: histogram("chronik_session_lateness_seconds", "Duration of process pauses that extended broker sessions.", prometheus.ExponentialBuckets(0.1, 2, 10)),
+		unclean: counter("chronik_controller_unclean_elections_total", "Unclean leader elections by this controller. "+
+			"The new leader may lack acknowledged records."),
 	}
 	r.MustRegister(m.active, m.queueDepth, m.entryCommands, m.entryBytes, m.applySeconds, m.mismatches, m.fenced, m.lateness, m.unclean)
 	return m

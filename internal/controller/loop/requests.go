@@ -15,7 +15,7 @@ var (
 	// ErrNotController means that this node does not lead. Nothing was written.
 	ErrNotController = errors.New("this node is not the controller")
 	// ErrStopped means that the node is shutting down.
-	ErrStopped = errors.New("the node is stopping")
+	ErrStopped = errors.New("the node is shutting down")
 
 	errOverloaded = errors.New("the controller's queue is full")
 )
@@ -25,7 +25,7 @@ var (
 func (l *Loop) Decide(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	j, err := l.queue.put(cmd)
 	if errors.Is(err, errOverloaded) {
-		return &clusterv1.Answer{Code: int32(metadata.CodeRequestTimedOut), Message: err.Error() + ": try again later"}, nil
+		return &clusterv1.Answer{Code: int32(metadata.CodeRequestTimedOut), Message: err.Error() + "; retry later"}, nil
 	}
 	if err != nil {
 		return nil, err

@@ -116,7 +116,7 @@ func (s *sessions) fenceGone(x *session) {
 	if reg := s.lead.log.Image().Broker(x.broker); reg == nil || reg.Epoch != x.epoch || reg.Fenced {
 		return
 	}
-	s.log.Warn("The process of a broker has ended: it is fenced", "broker", x.broker, "epoch", x.epoch)
+	s.log.Warn("fencing broker: its process exited", "broker", x.broker, "epoch", x.epoch)
 	s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_CONFIRMED_DEAD)
 }
 
@@ -144,7 +144,7 @@ func (s *sessions) beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 		reply.Code, reply.Message = int32(metadata.CodeBrokerIDNotRegistered), "this node id is not registered"
 		return reply, nil
 	case reg.Epoch != b.GetBrokerEpoch() || string(reg.Incarnation[:]) != string(b.GetIncarnation()):
-		reply.Code, reply.Message = int32(metadata.CodeStaleBrokerEpoch), "another process is registered under this node id, at "+reg.RaftAddr
+		reply.Code, reply.Message = int32(metadata.CodeStaleBrokerEpoch), "another process is registered with this node id at "+reg.RaftAddr
 		return reply, nil
 	}
 	x := s.sessionOf(reg)
@@ -371,7 +371,7 @@ func (s *sessions) tick(now time.Time) {
 		if late > warnLate {
 			level = slog.LevelWarn
 		}
-		s.log.Log(context.Background(), level, "This process stood still; all broker sessions are prolonged by that", "late", late)
+		s.log.Log(context.Background(), level, "process was paused; extending all broker sessions", "late", late)
 		s.m.lateness.Observe(late.Seconds())
 		for _, x := range s.byBroker {
 			x.ends = x.ends.Add(late)
@@ -414,7 +414,7 @@ func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 			s.fenceGone(x)
 			continue
 		}
-		s.log.Warn("The session of a broker has ended: it is fenced", "broker", x.broker, "epoch", x.epoch,
+		s.log.Warn("fencing broker: its session expired", "broker", x.broker, "epoch", x.epoch,
 			"silent", s.silence(x, now), "timeout", x.late.Timeout(s.o.Session, now).Round(time.Millisecond))
 		s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_SESSION_EXPIRED)
 	}
@@ -427,7 +427,7 @@ func (s *sessions) silence(x *session, now time.Time) any {
 		heard = s.o.Nodes.Heard(x.broker)
 	}
 	if heard.IsZero() {
-		return "since this node has started"
+		return "since this node started"
 	}
 	return now.Sub(heard).Round(time.Millisecond)
 }

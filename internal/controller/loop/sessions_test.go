@@ -187,7 +187,7 @@ func TestSilenceInTheLog(t *testing.T) {
 	if got := s.silence(&session{heard: now.Add(-3 * time.Second)}, now); got != 3*time.Second {
 		t.Errorf("heard three seconds ago: %v", got)
 	}
-	if got := s.silence(&session{}, now); got != "since this node has started" {
+	if got := s.silence(&session{}, now); got != "since this node started" {
 		t.Errorf("never heard: %v", got)
 	}
 }

@@ -59,13 +59,13 @@ func (s *sessions) noteStorage(x *session, reg *metadata.Broker, b *clusterv1.Be
 	}
 	switch storage {
 	case clusterv1.Storage_STORAGE_SUSPECT:
-		s.log.Warn("The disk of a broker is slow: others lead its partitions where they can", "broker", x.broker, "flush", x.flush)
+		s.log.Warn("broker disk is slow; moving leadership to other brokers where possible", "broker", x.broker, "flush", x.flush)
 	case clusterv1.Storage_STORAGE_LOW, clusterv1.Storage_STORAGE_FULL:
-		s.log.Warn("The disk of a broker is nearly full: others lead its partitions where they can", "broker", x.broker)
+		s.log.Warn("broker disk is nearly full; moving leadership to other brokers where possible", "broker", x.broker)
 	case clusterv1.Storage_STORAGE_SETTLING:
-		s.log.Info("The disk of a broker is quick again: the broker leads again if that lasts", "broker", x.broker, "for", settleFor)
+		s.log.Info("broker disk is fast again; leadership returns if it stays fast", "broker", x.broker, "settle_time", settleFor)
 	default:
-		s.log.Info("The disk of a broker is well again", "broker", x.broker)
+		s.log.Info("broker disk is healthy again", "broker", x.broker)
 	}
 }
 

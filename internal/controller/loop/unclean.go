@@ -30,18 +30,18 @@ func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 		if n++; n > maxUncleanLines {
 			continue
 		}
-		l.log.Warn("Unclean election: the new leader of a partition may lack records that were acknowledged", "topic", t.Name, "partition", p.Index,
-			"leader", p.Leader, "leader_epoch", p.LeaderEpoch, "cost", known.cost(p))
+		l.log.Warn("unclean leader election; the new leader may lack acknowledged records", "topic", t.Name, "partition", p.Index,
+			"leader", p.Leader, "leader_epoch", p.LeaderEpoch, "possible_loss", known.cost(p))
 	}
 	if n > maxUncleanLines {
-		l.log.Warn("Unclean elections of further partitions", "partitions", n-maxUncleanLines)
+		l.log.Warn("unclean leader elections in more partitions", "partitions", n-maxUncleanLines)
 	}
 }
 
 // cost says what an election may have lost.
 func (q *inquiry) cost(p *metadata.Partition) string {
 	if q == nil {
-		return "not known: no replica has said how far its log reaches"
+		return "unknown: no replica has reported its log end offset"
 	}
 	own, ok := q.ends[p.Leader]
 	if !ok || own.Failed {
@@ -52,17 +52,17 @@ func (q *inquiry) cost(p *metadata.Partition) string {
 		switch end, ok := q.ends[b]; {
 		case b == p.Leader:
 		case ok && !end.Failed:
-			others = append(others, fmt.Sprintf("%d (to offset %d of leader epoch %d)", b, end.Offset, end.Epoch))
+			others = append(others, fmt.Sprintf("%d (up to offset %d of leader epoch %d)", b, end.Offset, end.Epoch))
 		default:
 			silent = append(silent, fmt.Sprint(b))
 		}
 	}
-	text := fmt.Sprintf("what was acknowledged after offset %d of leader epoch %d", own.Offset, own.Epoch)
+	text := fmt.Sprintf("records acknowledged after offset %d of leader epoch %d", own.Offset, own.Epoch)
 	if len(silent) > 0 {
-		text += "; broker " + strings.Join(silent, ", ") + " may have it and has not reported"
+		text += "; broker " + strings.Join(silent, ", ") + " may have them and has not reported"
 	}
 	if len(others) > 0 {
-		text += "; broker " + strings.Join(others, ", ") + " has less"
+		text += "; broker " + strings.Join(others, ", ") + " has fewer records"
 	}
 	return text
 }

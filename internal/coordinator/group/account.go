@@ -158,8 +158,8 @@ func (a *Account) warns(now coordinator.Now, kind int) bool {
 // refuseMember returns ErrNoRoom, and logs that at most every warnEvery.
 func (m *Machine) refuseMember(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofMembers) {
-		m.o.Logger.Warn("rejecting group members: member memory limit reached; raise memory.limit or subscribe to fewer topics",
-			"group", groupID, "member_bytes", a.bytes.Load(), "limit", a.maxBytes)
+		m.o.Logger.Warn("rejecting group members: member memory limit reached",
+			"group", groupID, "member_bytes", a.bytes.Load(), "limit", a.maxBytes, "advice", "raise memory.limit or subscribe to fewer topics")
 	}
 	return ErrNoRoom
 }
@@ -167,8 +167,9 @@ func (m *Machine) refuseMember(now coordinator.Now, groupID string) error {
 // refuseID returns ErrNoRoom, and logs that at most every warnEvery.
 func (m *Machine) refuseID(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofIDs) {
-		m.o.Logger.Warn("rejecting group members: too many pending member ids; look for consumers that exit right after they connect",
-			"group", groupID, "unused_member_ids", a.pending.Load(), "limit", a.maxPending)
+		m.o.Logger.Warn("rejecting group members: too many pending member ids",
+			"group", groupID, "unused_member_ids", a.pending.Load(), "limit", a.maxPending,
+			"advice", "look for consumers that exit right after they connect")
 	}
 	return ErrNoRoom
 }
@@ -176,9 +177,9 @@ func (m *Machine) refuseID(now coordinator.Now, groupID string) error {
 // refuseOffset returns ErrNoRoomForOffsets, and logs that at most every warnEvery.
 func (m *Machine) refuseOffset(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofOffsets) {
-		m.o.Logger.Warn("rejecting new committed offsets: memory limit reached; "+
-			"delete unused groups, lower offsets.retention.minutes or raise memory.limit",
-			"group", groupID, "offset_bytes", a.offsets.Load(), "limit", a.maxBytes)
+		m.o.Logger.Warn("rejecting new committed offsets: memory limit reached",
+			"group", groupID, "offset_bytes", a.offsets.Load(), "limit", a.maxBytes,
+			"advice", "delete unused groups, lower offsets.retention.minutes or raise memory.limit")
 	}
 	return ErrNoRoomForOffsets
 }

@@ -408,8 +408,9 @@ func (m *Machine) record(g *group, awaitsSync bool) (coordinator.Record, bool) {
 	rec := groupRecord(g.id, g.metadata(awaitsSync))
 	size := coordinator.Size([]coordinator.Record{rec})
 	if m.o.MaxRecordBytes > 0 && size > m.o.MaxRecordBytes {
-		m.o.Logger.Error("group metadata exceeds the record size limit; use fewer members, or shorter subscriptions and assignments",
-			"group", g.id, "members", len(g.members), "bytes", size, "limit", m.o.MaxRecordBytes)
+		m.o.Logger.Error("group metadata exceeds the record size limit",
+			"group", g.id, "members", len(g.members), "bytes", size, "limit", m.o.MaxRecordBytes,
+			"advice", "use fewer members, or shorter subscriptions and assignments")
 		return rec, false
 	}
 	return rec, true

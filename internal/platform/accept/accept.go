@@ -38,7 +38,7 @@ func (r *retrying) Accept() (net.Conn, error) {
 		if err == nil || errors.Is(err, net.ErrClosed) {
 			return c, err
 		}
-		r.log.Warn("cannot accept connection; retrying", "address", r.Addr().String(), "error", err, "in", pause)
+		r.log.Warn("cannot accept connection; retrying", "address", r.Addr().String(), "error", err, "retry_in", pause)
 		select {
 		case <-time.After(pause):
 		case <-r.closed:

@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"log/slog"
 	"sync"
 	"time"
 )
@@ -56,4 +57,22 @@ func (l *Limiter) Allow(key string) (suppressed int, ok bool) {
 	w.logged++
 	suppressed, w.suppressed = w.suppressed, 0
 	return suppressed, true
+}
+
+// Warn logs a warning if Allow permits a line with this key.
+func (l *Limiter) Warn(log *slog.Logger, key, msg string, args ...any) {
+	if suppressed, ok := l.Allow(key); ok {
+		log.Warn(msg, append(args, Suppressed(suppressed))...)
+	}
+}
+
+// SuppressedKey is the key under which a log line reports how many similar lines were dropped before it.
+const SuppressedKey = "suppressed"
+
+// Suppressed returns the attribute for n dropped lines. For zero it returns the empty attribute, which slog omits.
+func Suppressed(n int) slog.Attr {
+	if n == 0 {
+		return slog.Attr{}
+	}
+	return slog.Int(SuppressedKey, n)
 }

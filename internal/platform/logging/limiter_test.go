@@ -2,7 +2,9 @@ package logging
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,6 +39,24 @@ func TestLimiter(t *testing.T) {
 			if n := len(c.limiter.keys); n > maxKeys {
 				t.Errorf("%d keys are remembered", n)
 			}
+		}
+	})
+}
+
+func TestLimiterWarnReportsOnlyNonzeroCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var (
+			out     strings.Builder
+			limiter Limiter
+		)
+		log := slog.New(slog.NewTextHandler(&out, nil))
+		for i := range 3 {
+			limiter.Warn(log, "key", "failed", "try", i)
+			time.Sleep(defaultEvery / 2)
+		}
+		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+		if len(lines) != 2 || !strings.HasSuffix(lines[0], "msg=failed try=0") || !strings.HasSuffix(lines[1], "msg=failed try=2 suppressed=1") {
+			t.Errorf("got %q", lines)
 		}
 	})
 }

@@ -133,7 +133,7 @@ func (k *Keeper) Check() {
 			k.trust(&s, from)
 			if k.early != from.digest {
 				k.early = from.digest
-				k.o.Logger.Info("new certificate is not valid yet; keeping the current one", "listener", k.o.Listener, "begins", next.begins().UTC().Format(time.DateTime))
+				k.o.Logger.Info("new certificate is not valid yet; keeping the current one", "listener", k.o.Listener, "valid_from", next.begins().UTC().Format(time.DateTime))
 			}
 		} else if err == nil {
 			k.now.Store(next)
@@ -200,12 +200,12 @@ func (k *Keeper) warn() {
 		k.o.Logger.Warn(what, append([]any{"listener", k.o.Listener, "expires", ends.UTC().Format(time.DateTime)}, about...)...)
 	}
 	log(k.Expires(), "listener certificate expires soon", "listener certificate has expired",
-		"do", "replace the key store file; the node reloads it automatically")
+		"advice", "replace the key store file; the node reloads it automatically")
 	for _, c := range k.now.Load().admitting() {
 		subject, _ := Subject(c)
 		log(c.NotAfter, "trusted CA certificate expires soon",
 			"trusted CA certificate has expired",
-			"subject", subject, "do", "add the new CA certificate to the trust store, and remove this one when no client depends on it")
+			"subject", subject, "advice", "add the new CA certificate to the trust store, and remove this one when no client depends on it")
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package arch is one test that parses the sources of the project and checks
-// its rules: which package may import which, where the outside
-// libraries may be used, and how long files and functions may grow.
+// Package arch is a test that parses the project's sources and enforces its rules: which package may import
+// which, where external libraries may be used, how long files and functions may be, and the style of log
+// messages.
 package arch

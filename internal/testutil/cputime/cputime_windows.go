@@ -1,4 +1,4 @@
-// Package cputime tells tests and benchmarks how much processor time their process has used.
+// Package cputime reports the CPU time that the process has used, for tests and benchmarks.
 package cputime
 
 import (

@@ -1,11 +1,10 @@
-// Package testcluster runs whole nodes of Chronik in one process: real hashicorp/raft, real
-// gRPC, the real broker, over a virtual network, disks in memory that can crash, and
-// the fake time of a testing/synctest bubble. It is for tests only.
+// Package testcluster runs complete Chronik nodes in one process, for tests only. It uses the real
+// hashicorp/raft, gRPC and broker, with a virtual network, in-memory disks that can crash, and the fake time of
+// a testing/synctest bubble.
 //
-// A node is killed as kill -9 does (what it wrote is there, its connections are
-// reset) or loses power (what it had not synced may be gone or torn). The process cannot
-// really be killed, so its disk, its Raft store and its network are taken away from it in one step;
-// what its goroutines still try then fails, and reaches nobody.
+// A node can be killed as with kill -9 (its writes survive and its connections are reset) or lose power
+// (unsynced writes may be lost or torn). The process cannot really be killed, so the node's disk, Raft store
+// and network are detached in one step. Anything that its goroutines try afterward fails and has no effect.
 package testcluster
 
 import (

@@ -1,14 +1,12 @@
-// Package vnet is a network of hosts inside one process, for tests in
-// testing/synctest bubbles: connections with latency, back-pressure and
-// deadlines in fake time, and links that can be cut, refused, reset and healed,
-// each direction by itself.
+// Package vnet is a virtual network of hosts in one process, for tests in testing/synctest bubbles. Connections
+// have latency, back-pressure and deadlines in fake time. Each direction of a link can be cut, set to refuse
+// connections, reset and healed independently.
 //
-// A connection behaves as TCP does to a program: bytes in order, 64 KiB on their
-// way, half-open when the network swallows its packets, reset when the other
-// host is gone. There is no loss inside a link that is up, and what a cut link
-// swallows arrives when it is healed, as TCP's repetitions would bring it.
+// To a program, a connection behaves like TCP: bytes arrive in order, up to 64 KiB are in flight, the
+// connection is half-open when the network drops its packets, and it is reset when the other host is gone. A
+// working link loses nothing. Data sent over a cut link arrives when the link is healed, as with TCP
+// retransmission.
 //
-// All waits are on sync.Cond, which is durably blocking in a bubble; the one
-// mutex of a Network is never held across a wait. It starts no goroutine of its
-// own; timers deliver what is on its way.
+// All waits use sync.Cond, which is durably blocking in a bubble. A Network's single mutex is never held across
+// a wait. The package starts no goroutines; timers deliver the data in flight.
 package vnet

@@ -4,17 +4,16 @@
 // 	protoc        (unknown)
 // source: cluster/v1/cluster.proto
 
-// chronik.cluster.v1 is what nodes say to each other about the cluster itself:
-// who they are, whom they hear, and the commands that the controller decides.
+// chronik.cluster.v1 defines the messages that nodes exchange about the cluster itself: their identities, the
+// peers that they can reach, and the commands that the controller decides.
 //
-// Rules of this file
-//   - Field and enum numbers are never reused; what goes is `reserved`.
-//   - Ids of directories, incarnations and topics are 16 bytes.
-//   - A gRPC status tells of transport and fencing only. Every refusal of a
-//     command is a field: Kafka's error code and a message for a person.
-//   - Command and Answer are also what the controller's pure core speaks, and an
-//     Answer stands in the metadata log (metadata/v1 CommandResult): a change of
-//     either is a change of a stored format.
+// Rules for this file:
+//   - Field and enum numbers are never reused. Mark removed ones `reserved`.
+//   - Directory, incarnation and topic ids are 16 bytes.
+//   - A gRPC status reports only transport and fencing errors. A rejected command is reported in fields: a Kafka
+//     error code and a human-readable message.
+//   - The controller's pure core also uses Command and Answer, and the metadata log stores an Answer
+//     (metadata/v1 CommandResult). Changing either one changes a stored format.
 
 package clusterv1
 

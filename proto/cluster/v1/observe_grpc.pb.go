@@ -4,8 +4,7 @@
 // - protoc             (unknown)
 // source: cluster/v1/observe.proto
 
-// What nodes ask each other about the state of the metadata quorum. It changes
-// nothing. The rules of cluster.proto hold.
+// Read-only queries between nodes about the state of the metadata quorum. The rules of cluster.proto apply.
 
 package clusterv1
 

@@ -4,17 +4,17 @@
 // 	protoc        (unknown)
 // source: metadata/v1/metadata.proto
 
-// chronik.metadata.v1 is what stands in the entries of __raft_metadata and in
-// its snapshots. docs/reference/formats/metadata-log.md shows the bytes.
+// chronik.metadata.v1 defines the contents of the entries and snapshots of __raft_metadata.
+// docs/reference/formats/metadata-log.md describes the encoding.
 //
-// Rules of this file
-//   - Field numbers are never reused; what goes is `reserved`. No maps: their
-//     order on the wire is not fixed.
-//   - A node that meets a record kind or a field that it does not know stops. So
-//     a new kind or field is written only once every node can read it.
-//   - A record holds the outcome of a decision, never its reasons: replaying it
-//     checks nothing, reads no clock and draws no random.
-//   - Ids of topics, directories and incarnations are 16 bytes.
+// Rules for this file:
+//   - Field numbers are never reused. Mark removed ones `reserved`.
+//   - Do not use maps: their order on the wire is not deterministic.
+//   - A node exits when it reads an unknown record kind or field. Write a new kind or field only after every node
+//     can read it.
+//   - A record holds the outcome of a decision, never its inputs. Replaying it validates nothing, reads no clock
+//     and uses no randomness.
+//   - Topic, directory and incarnation ids are 16 bytes.
 
 package metadatav1
 

@@ -4,12 +4,13 @@
 // 	protoc        (unknown)
 // source: replica/v1/replica.proto
 
-// chronik.replica.v1 is what a follower and the leader of partitions say to each other, on a stream of the Raft port (internal/rpc/stream.go). Each
-// message follows its length in four bytes, the greatest first. The records follow the Records message that announces them.
+// chronik.replica.v1 defines the messages between a follower and a partition leader, on a stream of the Raft port
+// (internal/rpc/stream.go). Each message is preceded by its length as a 4-byte big-endian integer. Record batches
+// follow the Records message that announces them.
 //
-// Rules of this file
-//   - Field and enum numbers are never reused; what goes is `reserved`.
-//   - Unknown fields are ignored: nodes of two versions replicate from each other.
+// Rules for this file:
+//   - Field and enum numbers are never reused. Mark removed ones `reserved`.
+//   - Unknown fields are ignored, so that nodes of different versions can replicate from each other.
 
 package replicav1
 
