@@ -83,6 +83,59 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
+// Roles are those of process.roles. A node has only one of them from chronik.membership.version 1 on.
+type Roles int32
+
+const (
+	// Broker and controller.
+	Roles_ROLES_UNSPECIFIED Roles = 0
+	// The node never votes.
+	Roles_ROLES_BROKER Roles = 1
+	// The node has no listeners and no replicas.
+	Roles_ROLES_CONTROLLER Roles = 2
+)
+
+// Enum value maps for Roles.
+var (
+	Roles_name = map[int32]string{
+		0: "ROLES_UNSPECIFIED",
+		1: "ROLES_BROKER",
+		2: "ROLES_CONTROLLER",
+	}
+	Roles_value = map[string]int32{
+		"ROLES_UNSPECIFIED": 0,
+		"ROLES_BROKER":      1,
+		"ROLES_CONTROLLER":  2,
+	}
+)
+
+func (x Roles) Enum() *Roles {
+	p := new(Roles)
+	*p = x
+	return p
+}
+
+func (x Roles) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Roles) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_v1_cluster_proto_enumTypes[1].Descriptor()
+}
+
+func (Roles) Type() protoreflect.EnumType {
+	return &file_cluster_v1_cluster_proto_enumTypes[1]
+}
+
+func (x Roles) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Roles.Descriptor instead.
+func (Roles) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+}
+
 type Want int32
 
 const (
@@ -116,11 +169,11 @@ func (x Want) String() string {
 }
 
 func (Want) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[1].Descriptor()
+	return file_cluster_v1_cluster_proto_enumTypes[2].Descriptor()
 }
 
 func (Want) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[1]
+	return &file_cluster_v1_cluster_proto_enumTypes[2]
 }
 
 func (x Want) Number() protoreflect.EnumNumber {
@@ -129,7 +182,7 @@ func (x Want) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Want.Descriptor instead.
 func (Want) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 type Storage int32
@@ -180,11 +233,11 @@ func (x Storage) String() string {
 }
 
 func (Storage) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[2].Descriptor()
+	return file_cluster_v1_cluster_proto_enumTypes[3].Descriptor()
 }
 
 func (Storage) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[2]
+	return &file_cluster_v1_cluster_proto_enumTypes[3]
 }
 
 func (x Storage) Number() protoreflect.EnumNumber {
@@ -193,7 +246,7 @@ func (x Storage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Storage.Descriptor instead.
 func (Storage) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
 }
 
 // ConfigOp is Kafka's number of what is done to a setting, plus one.
@@ -237,11 +290,11 @@ func (x ConfigOp) String() string {
 }
 
 func (ConfigOp) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[3].Descriptor()
+	return file_cluster_v1_cluster_proto_enumTypes[4].Descriptor()
 }
 
 func (ConfigOp) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[3]
+	return &file_cluster_v1_cluster_proto_enumTypes[4]
 }
 
 func (x ConfigOp) Number() protoreflect.EnumNumber {
@@ -250,7 +303,7 @@ func (x ConfigOp) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConfigOp.Descriptor instead.
 func (ConfigOp) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 // UpgradeType is Kafka's number of what may become of a feature's level.
@@ -293,11 +346,11 @@ func (x UpgradeType) String() string {
 }
 
 func (UpgradeType) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[4].Descriptor()
+	return file_cluster_v1_cluster_proto_enumTypes[5].Descriptor()
 }
 
 func (UpgradeType) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[4]
+	return &file_cluster_v1_cluster_proto_enumTypes[5]
 }
 
 func (x UpgradeType) Number() protoreflect.EnumNumber {
@@ -306,7 +359,7 @@ func (x UpgradeType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpgradeType.Descriptor instead.
 func (UpgradeType) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 type FenceCause int32
@@ -348,11 +401,11 @@ func (x FenceCause) String() string {
 }
 
 func (FenceCause) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[5].Descriptor()
+	return file_cluster_v1_cluster_proto_enumTypes[6].Descriptor()
 }
 
 func (FenceCause) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[5]
+	return &file_cluster_v1_cluster_proto_enumTypes[6]
 }
 
 func (x FenceCause) Number() protoreflect.EnumNumber {
@@ -361,7 +414,7 @@ func (x FenceCause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FenceCause.Descriptor instead.
 func (FenceCause) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 type IdentifyRequest struct {
@@ -869,9 +922,11 @@ type Hello struct {
 	// In an answer: the registered nodes. The caller may have been down when some of them came, and with TLS believes only those that it knows. One that has just joined learns where they are.
 	Members []*PeerAddress `protobuf:"bytes,17,rep,name=members,proto3" json:"members,omitempty"`
 	// In an answer with removed: the data directory with which the caller's node id is a member now; empty if it is none.
-	ReplacedBy    []byte `protobuf:"bytes,18,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReplacedBy []byte `protobuf:"bytes,18,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	// The cluster.id that the sender is configured with. All initial voters must have the same.
+	PresetClusterId string `protobuf:"bytes,19,opt,name=preset_cluster_id,json=presetClusterId,proto3" json:"preset_cluster_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -1030,6 +1085,13 @@ func (x *Hello) GetReplacedBy() []byte {
 	return nil
 }
 
+func (x *Hello) GetPresetClusterId() string {
+	if x != nil {
+		return x.PresetClusterId
+	}
+	return ""
+}
+
 type Ping struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message of each direction, and only there.
@@ -1136,7 +1198,8 @@ type JoinRequest struct {
 	// The node was a member before, and its disk is lost.
 	ReplaceDisk bool `protobuf:"varint,5,opt,name=replace_disk,json=replaceDisk,proto3" json:"replace_disk,omitempty"`
 	// A member passes the request on. It is not passed on a second time.
-	Forwarded     bool `protobuf:"varint,6,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Forwarded     bool  `protobuf:"varint,6,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Roles         Roles `protobuf:"varint,7,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1211,6 +1274,13 @@ func (x *JoinRequest) GetForwarded() bool {
 		return x.Forwarded
 	}
 	return false
+}
+
+func (x *JoinRequest) GetRoles() Roles {
+	if x != nil {
+		return x.Roles
+	}
+	return Roles_ROLES_UNSPECIFIED
 }
 
 type JoinResponse struct {
@@ -1412,7 +1482,9 @@ type CurrentIndexResponse struct {
 	// The Raft leader as the answering node knows it; 0 if unknown.
 	Leader int32 `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Of the last entry in the answering node's log that changes the image, committed or not. Left out with `shown`.
-	LastChange    uint64 `protobuf:"varint,4,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"`
+	LastChange uint64 `protobuf:"varint,4,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"`
+	// Distinguishes node 0 from an unknown leader. Releases without node 0 do not set it.
+	LeaderKnown   bool `protobuf:"varint,5,opt,name=leader_known,json=leaderKnown,proto3" json:"leader_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1473,6 +1545,13 @@ func (x *CurrentIndexResponse) GetLastChange() uint64 {
 		return x.LastChange
 	}
 	return 0
+}
+
+func (x *CurrentIndexResponse) GetLeaderKnown() bool {
+	if x != nil {
+		return x.LeaderKnown
+	}
+	return false
 }
 
 // Listener is an endpoint of the Kafka protocol.
@@ -1634,6 +1713,7 @@ type RegisterRequest struct {
 	InterruptedBefore [][]byte `protobuf:"bytes,14,rep,name=interrupted_before,json=interruptedBefore,proto3" json:"interrupted_before,omitempty"`
 	// Users that a founder wants the cluster to begin with. Ignored at every later registration, and once there was a user.
 	InitialUsers  []*AlterScramCredentials_Credential `protobuf:"bytes,15,rep,name=initial_users,json=initialUsers,proto3" json:"initial_users,omitempty"`
+	Roles         Roles                               `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1771,6 +1851,13 @@ func (x *RegisterRequest) GetInitialUsers() []*AlterScramCredentials_Credential 
 		return x.InitialUsers
 	}
 	return nil
+}
+
+func (x *RegisterRequest) GetRoles() Roles {
+	if x != nil {
+		return x.Roles
+	}
+	return Roles_ROLES_UNSPECIFIED
 }
 
 type RegisterResponse struct {
@@ -7754,7 +7841,7 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06age_ms\x18\x02 \x01(\x12R\x05ageMs\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\x8d\x05\n" +
+	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xb9\x05\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12\x1d\n" +
@@ -7780,7 +7867,8 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"authorizer\x129\n" +
 	"\amembers\x18\x11 \x03(\v2\x1f.chronik.cluster.v1.PeerAddressR\amembers\x12\x1f\n" +
 	"\vreplaced_by\x18\x12 \x01(\fR\n" +
-	"replacedBy\"\xe8\x01\n" +
+	"replacedBy\x12*\n" +
+	"\x11preset_cluster_id\x18\x13 \x01(\tR\x0fpresetClusterId\"\xe8\x01\n" +
 	"\x04Ping\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x19.chronik.cluster.v1.HelloR\x05hello\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x1b\n" +
@@ -7790,14 +7878,15 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vimage_index\x18\x05 \x01(\x04R\n" +
 	"imageIndex\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\x05R\x06leader\x12\x18\n" +
-	"\agoodbye\x18\a \x01(\bR\agoodbye\"\xeb\x01\n" +
+	"\agoodbye\x18\a \x01(\bR\agoodbye\"\x9c\x02\n" +
 	"\vJoinRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\x12!\n" +
 	"\fraft_address\x18\x03 \x01(\tR\vraftAddress\x12<\n" +
 	"\bfeatures\x18\x04 \x03(\v2 .chronik.cluster.v1.FeatureRangeR\bfeatures\x12!\n" +
 	"\freplace_disk\x18\x05 \x01(\bR\vreplaceDisk\x12\x1c\n" +
-	"\tforwarded\x18\x06 \x01(\bR\tforwarded\"\xa4\x02\n" +
+	"\tforwarded\x18\x06 \x01(\bR\tforwarded\x12/\n" +
+	"\x05roles\x18\a \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"\xa4\x02\n" +
 	"\fJoinResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1d\n" +
@@ -7814,13 +7903,14 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fLeaveRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\"+\n" +
 	"\x13CurrentIndexRequest\x12\x14\n" +
-	"\x05shown\x18\x01 \x01(\x04R\x05shown\"\x86\x01\n" +
+	"\x05shown\x18\x01 \x01(\x04R\x05shown\"\xa9\x01\n" +
 	"\x14CurrentIndexResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12!\n" +
 	"\fcommit_index\x18\x02 \x01(\x04R\vcommitIndex\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x05R\x06leader\x12\x1f\n" +
 	"\vlast_change\x18\x04 \x01(\x04R\n" +
-	"lastChange\"s\n" +
+	"lastChange\x12!\n" +
+	"\fleader_known\x18\x05 \x01(\bR\vleaderKnown\"s\n" +
 	"\bListener\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -7829,7 +7919,7 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\x82\x05\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xb3\x05\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -7849,7 +7939,8 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x10directory_epochs\x18\f \x03(\x03R\x0fdirectoryEpochs\x12 \n" +
 	"\vinterrupted\x18\r \x01(\fR\vinterrupted\x12-\n" +
 	"\x12interrupted_before\x18\x0e \x03(\fR\x11interruptedBefore\x12Y\n" +
-	"\rinitial_users\x18\x0f \x03(\v24.chronik.cluster.v1.AlterScramCredentials.CredentialR\finitialUsers\"y\n" +
+	"\rinitial_users\x18\x0f \x03(\v24.chronik.cluster.v1.AlterScramCredentials.CredentialR\finitialUsers\x12/\n" +
+	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"y\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -8267,7 +8358,11 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13NODE_STATE_PRISTINE\x10\x01\x12\x15\n" +
-	"\x11NODE_STATE_MEMBER\x10\x02*A\n" +
+	"\x11NODE_STATE_MEMBER\x10\x02*F\n" +
+	"\x05Roles\x12\x15\n" +
+	"\x11ROLES_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fROLES_BROKER\x10\x01\x12\x14\n" +
+	"\x10ROLES_CONTROLLER\x10\x02*A\n" +
 	"\x04Want\x12\x14\n" +
 	"\x10WANT_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWANT_UNFENCE\x10\x01\x12\x11\n" +
@@ -8326,263 +8421,266 @@ func file_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
 var file_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
 var file_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
-	(Want)(0),                                           // 1: chronik.cluster.v1.Want
-	(Storage)(0),                                        // 2: chronik.cluster.v1.Storage
-	(ConfigOp)(0),                                       // 3: chronik.cluster.v1.ConfigOp
-	(UpgradeType)(0),                                    // 4: chronik.cluster.v1.UpgradeType
-	(FenceCause)(0),                                     // 5: chronik.cluster.v1.FenceCause
-	(*IdentifyRequest)(nil),                             // 6: chronik.cluster.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),                            // 7: chronik.cluster.v1.IdentifyResponse
-	(*ProbeRequest)(nil),                                // 8: chronik.cluster.v1.ProbeRequest
-	(*ProbeResponse)(nil),                               // 9: chronik.cluster.v1.ProbeResponse
-	(*LogEndsRequest)(nil),                              // 10: chronik.cluster.v1.LogEndsRequest
-	(*LogEndsResponse)(nil),                             // 11: chronik.cluster.v1.LogEndsResponse
-	(*HighWatermarksRequest)(nil),                       // 12: chronik.cluster.v1.HighWatermarksRequest
-	(*HighWatermarksResponse)(nil),                      // 13: chronik.cluster.v1.HighWatermarksResponse
-	(*BacklogsRequest)(nil),                             // 14: chronik.cluster.v1.BacklogsRequest
-	(*BacklogsResponse)(nil),                            // 15: chronik.cluster.v1.BacklogsResponse
-	(*Founder)(nil),                                     // 16: chronik.cluster.v1.Founder
-	(*Hello)(nil),                                       // 17: chronik.cluster.v1.Hello
-	(*Ping)(nil),                                        // 18: chronik.cluster.v1.Ping
-	(*JoinRequest)(nil),                                 // 19: chronik.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),                                // 20: chronik.cluster.v1.JoinResponse
-	(*LeaveRequest)(nil),                                // 21: chronik.cluster.v1.LeaveRequest
-	(*CurrentIndexRequest)(nil),                         // 22: chronik.cluster.v1.CurrentIndexRequest
-	(*CurrentIndexResponse)(nil),                        // 23: chronik.cluster.v1.CurrentIndexResponse
-	(*Listener)(nil),                                    // 24: chronik.cluster.v1.Listener
-	(*FeatureRange)(nil),                                // 25: chronik.cluster.v1.FeatureRange
-	(*RegisterRequest)(nil),                             // 26: chronik.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),                            // 27: chronik.cluster.v1.RegisterResponse
-	(*Beat)(nil),                                        // 28: chronik.cluster.v1.Beat
-	(*BeatReply)(nil),                                   // 29: chronik.cluster.v1.BeatReply
-	(*PeerAddress)(nil),                                 // 30: chronik.cluster.v1.PeerAddress
-	(*RequestId)(nil),                                   // 31: chronik.cluster.v1.RequestId
-	(*Client)(nil),                                      // 32: chronik.cluster.v1.Client
-	(*Command)(nil),                                     // 33: chronik.cluster.v1.Command
-	(*Answer)(nil),                                      // 34: chronik.cluster.v1.Answer
-	(*ConfigEntry)(nil),                                 // 35: chronik.cluster.v1.ConfigEntry
-	(*ReplicaAssignment)(nil),                           // 36: chronik.cluster.v1.ReplicaAssignment
-	(*CreateTopics)(nil),                                // 37: chronik.cluster.v1.CreateTopics
-	(*CreateTopicsAnswer)(nil),                          // 38: chronik.cluster.v1.CreateTopicsAnswer
-	(*DeleteTopics)(nil),                                // 39: chronik.cluster.v1.DeleteTopics
-	(*DeleteTopicsAnswer)(nil),                          // 40: chronik.cluster.v1.DeleteTopicsAnswer
-	(*CreatePartitions)(nil),                            // 41: chronik.cluster.v1.CreatePartitions
-	(*CreatePartitionsAnswer)(nil),                      // 42: chronik.cluster.v1.CreatePartitionsAnswer
-	(*AllocateProducerIds)(nil),                         // 43: chronik.cluster.v1.AllocateProducerIds
-	(*AllocateProducerIdsAnswer)(nil),                   // 44: chronik.cluster.v1.AllocateProducerIdsAnswer
-	(*AlterConfigs)(nil),                                // 45: chronik.cluster.v1.AlterConfigs
-	(*AlterConfigsAnswer)(nil),                          // 46: chronik.cluster.v1.AlterConfigsAnswer
-	(*QuotaEntity)(nil),                                 // 47: chronik.cluster.v1.QuotaEntity
-	(*QuotaValue)(nil),                                  // 48: chronik.cluster.v1.QuotaValue
-	(*AlterClientQuotas)(nil),                           // 49: chronik.cluster.v1.AlterClientQuotas
-	(*AlterClientQuotasAnswer)(nil),                     // 50: chronik.cluster.v1.AlterClientQuotasAnswer
-	(*AlterScramCredentials)(nil),                       // 51: chronik.cluster.v1.AlterScramCredentials
-	(*AlterScramCredentialsAnswer)(nil),                 // 52: chronik.cluster.v1.AlterScramCredentialsAnswer
-	(*Acl)(nil),                                         // 53: chronik.cluster.v1.Acl
-	(*CreateAcls)(nil),                                  // 54: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 55: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 56: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 57: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 58: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 59: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 60: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 61: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 62: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 63: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 64: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 65: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 66: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 67: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 68: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 69: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 70: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 71: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 72: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 73: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 74: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 75: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 76: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 77: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 78: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 79: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 80: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 81: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 82: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 83: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 84: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*CreateTopics_Topic)(nil),                          // 85: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 86: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 87: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 88: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 89: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 90: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 91: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 92: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 93: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 94: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 95: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 96: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 97: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 98: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*CreateAclsAnswer_Result)(nil),                     // 99: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 100: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 101: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 102: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 103: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 104: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 105: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 106: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 107: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 108: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 110: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 111: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 112: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 113: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 114: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 115: chronik.cluster.v1.FailReplicas.Partition
+	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
+	(Want)(0),                                           // 2: chronik.cluster.v1.Want
+	(Storage)(0),                                        // 3: chronik.cluster.v1.Storage
+	(ConfigOp)(0),                                       // 4: chronik.cluster.v1.ConfigOp
+	(UpgradeType)(0),                                    // 5: chronik.cluster.v1.UpgradeType
+	(FenceCause)(0),                                     // 6: chronik.cluster.v1.FenceCause
+	(*IdentifyRequest)(nil),                             // 7: chronik.cluster.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),                            // 8: chronik.cluster.v1.IdentifyResponse
+	(*ProbeRequest)(nil),                                // 9: chronik.cluster.v1.ProbeRequest
+	(*ProbeResponse)(nil),                               // 10: chronik.cluster.v1.ProbeResponse
+	(*LogEndsRequest)(nil),                              // 11: chronik.cluster.v1.LogEndsRequest
+	(*LogEndsResponse)(nil),                             // 12: chronik.cluster.v1.LogEndsResponse
+	(*HighWatermarksRequest)(nil),                       // 13: chronik.cluster.v1.HighWatermarksRequest
+	(*HighWatermarksResponse)(nil),                      // 14: chronik.cluster.v1.HighWatermarksResponse
+	(*BacklogsRequest)(nil),                             // 15: chronik.cluster.v1.BacklogsRequest
+	(*BacklogsResponse)(nil),                            // 16: chronik.cluster.v1.BacklogsResponse
+	(*Founder)(nil),                                     // 17: chronik.cluster.v1.Founder
+	(*Hello)(nil),                                       // 18: chronik.cluster.v1.Hello
+	(*Ping)(nil),                                        // 19: chronik.cluster.v1.Ping
+	(*JoinRequest)(nil),                                 // 20: chronik.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),                                // 21: chronik.cluster.v1.JoinResponse
+	(*LeaveRequest)(nil),                                // 22: chronik.cluster.v1.LeaveRequest
+	(*CurrentIndexRequest)(nil),                         // 23: chronik.cluster.v1.CurrentIndexRequest
+	(*CurrentIndexResponse)(nil),                        // 24: chronik.cluster.v1.CurrentIndexResponse
+	(*Listener)(nil),                                    // 25: chronik.cluster.v1.Listener
+	(*FeatureRange)(nil),                                // 26: chronik.cluster.v1.FeatureRange
+	(*RegisterRequest)(nil),                             // 27: chronik.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),                            // 28: chronik.cluster.v1.RegisterResponse
+	(*Beat)(nil),                                        // 29: chronik.cluster.v1.Beat
+	(*BeatReply)(nil),                                   // 30: chronik.cluster.v1.BeatReply
+	(*PeerAddress)(nil),                                 // 31: chronik.cluster.v1.PeerAddress
+	(*RequestId)(nil),                                   // 32: chronik.cluster.v1.RequestId
+	(*Client)(nil),                                      // 33: chronik.cluster.v1.Client
+	(*Command)(nil),                                     // 34: chronik.cluster.v1.Command
+	(*Answer)(nil),                                      // 35: chronik.cluster.v1.Answer
+	(*ConfigEntry)(nil),                                 // 36: chronik.cluster.v1.ConfigEntry
+	(*ReplicaAssignment)(nil),                           // 37: chronik.cluster.v1.ReplicaAssignment
+	(*CreateTopics)(nil),                                // 38: chronik.cluster.v1.CreateTopics
+	(*CreateTopicsAnswer)(nil),                          // 39: chronik.cluster.v1.CreateTopicsAnswer
+	(*DeleteTopics)(nil),                                // 40: chronik.cluster.v1.DeleteTopics
+	(*DeleteTopicsAnswer)(nil),                          // 41: chronik.cluster.v1.DeleteTopicsAnswer
+	(*CreatePartitions)(nil),                            // 42: chronik.cluster.v1.CreatePartitions
+	(*CreatePartitionsAnswer)(nil),                      // 43: chronik.cluster.v1.CreatePartitionsAnswer
+	(*AllocateProducerIds)(nil),                         // 44: chronik.cluster.v1.AllocateProducerIds
+	(*AllocateProducerIdsAnswer)(nil),                   // 45: chronik.cluster.v1.AllocateProducerIdsAnswer
+	(*AlterConfigs)(nil),                                // 46: chronik.cluster.v1.AlterConfigs
+	(*AlterConfigsAnswer)(nil),                          // 47: chronik.cluster.v1.AlterConfigsAnswer
+	(*QuotaEntity)(nil),                                 // 48: chronik.cluster.v1.QuotaEntity
+	(*QuotaValue)(nil),                                  // 49: chronik.cluster.v1.QuotaValue
+	(*AlterClientQuotas)(nil),                           // 50: chronik.cluster.v1.AlterClientQuotas
+	(*AlterClientQuotasAnswer)(nil),                     // 51: chronik.cluster.v1.AlterClientQuotasAnswer
+	(*AlterScramCredentials)(nil),                       // 52: chronik.cluster.v1.AlterScramCredentials
+	(*AlterScramCredentialsAnswer)(nil),                 // 53: chronik.cluster.v1.AlterScramCredentialsAnswer
+	(*Acl)(nil),                                         // 54: chronik.cluster.v1.Acl
+	(*CreateAcls)(nil),                                  // 55: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 56: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 57: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 58: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 59: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 60: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 61: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 62: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 63: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 64: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 65: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 66: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 67: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 68: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 69: chronik.cluster.v1.AssignDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 70: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 71: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 72: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 73: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 74: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 75: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 76: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 77: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 78: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 79: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 80: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 81: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 82: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 83: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 84: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 85: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*CreateTopics_Topic)(nil),                          // 86: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 87: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 88: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 89: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 90: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 91: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 92: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 93: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 94: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 95: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 96: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 97: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 98: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 99: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*CreateAclsAnswer_Result)(nil),                     // 100: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 101: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 102: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 103: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 104: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 105: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 106: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 107: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 108: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 110: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 111: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 112: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 113: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 114: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 115: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 116: chronik.cluster.v1.FailReplicas.Partition
 }
 var file_cluster_v1_cluster_proto_depIdxs = []int32{
-	80,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	81,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	82,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	83,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
-	84,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	81,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	82,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	83,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	84,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	85,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
-	16,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
-	30,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
-	17,  // 8: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
-	25,  // 9: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	16,  // 10: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	30,  // 11: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
-	24,  // 12: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
-	25,  // 13: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	97,  // 14: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	1,   // 15: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
-	2,   // 16: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	30,  // 17: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	31,  // 18: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	32,  // 19: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	37,  // 20: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	39,  // 21: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	41,  // 22: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	43,  // 23: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	45,  // 24: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	49,  // 25: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	58,  // 26: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	59,  // 27: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	61,  // 28: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	51,  // 29: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	54,  // 30: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	56,  // 31: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	63,  // 32: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	65,  // 33: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	66,  // 34: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	67,  // 35: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	68,  // 36: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	70,  // 37: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	72,  // 38: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	74,  // 39: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	75,  // 40: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	76,  // 41: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	77,  // 42: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	79,  // 43: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	78,  // 44: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	38,  // 45: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	40,  // 46: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	42,  // 47: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	44,  // 48: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	46,  // 49: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	50,  // 50: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	60,  // 51: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	62,  // 52: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	52,  // 53: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	55,  // 54: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	57,  // 55: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	64,  // 56: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	69,  // 57: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	71,  // 58: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	73,  // 59: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	85,  // 60: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	86,  // 61: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	87,  // 62: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	88,  // 63: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	89,  // 64: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	90,  // 65: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	92,  // 66: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	93,  // 67: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	94,  // 68: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	95,  // 69: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	96,  // 70: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	97,  // 71: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	98,  // 72: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	53,  // 73: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	99,  // 74: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	100, // 75: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	101, // 76: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	102, // 77: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	103, // 78: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	105, // 79: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	107, // 80: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	109, // 81: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	26,  // 82: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	5,   // 83: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	110, // 84: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	111, // 85: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	113, // 86: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	114, // 87: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	115, // 88: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	2,   // 89: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	16,  // 90: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	19,  // 91: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	36,  // 92: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	35,  // 93: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	36,  // 94: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	3,   // 95: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	91,  // 96: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	47,  // 97: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	48,  // 98: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	53,  // 99: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	4,   // 100: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	104, // 101: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	106, // 102: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	108, // 103: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	112, // 104: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	17,  // 105: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	6,   // 106: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	18,  // 107: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	22,  // 108: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	26,  // 109: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	28,  // 110: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	33,  // 111: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	8,   // 112: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	10,  // 113: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	12,  // 114: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	14,  // 115: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	19,  // 116: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	21,  // 117: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	17,  // 118: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	7,   // 119: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	18,  // 120: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	23,  // 121: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	27,  // 122: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	29,  // 123: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	34,  // 124: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	9,   // 125: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	11,  // 126: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	13,  // 127: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	15,  // 128: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	20,  // 129: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	34,  // 130: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	118, // [118:131] is the sub-list for method output_type
-	105, // [105:118] is the sub-list for method input_type
-	105, // [105:105] is the sub-list for extension type_name
-	105, // [105:105] is the sub-list for extension extendee
-	0,   // [0:105] is the sub-list for field type_name
+	17,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
+	31,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
+	18,  // 8: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
+	26,  // 9: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	1,   // 10: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
+	17,  // 11: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
+	31,  // 12: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	25,  // 13: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
+	26,  // 14: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	98,  // 15: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	1,   // 16: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
+	2,   // 17: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
+	3,   // 18: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
+	31,  // 19: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	32,  // 20: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	33,  // 21: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	38,  // 22: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	40,  // 23: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	42,  // 24: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	44,  // 25: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	46,  // 26: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	50,  // 27: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	59,  // 28: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	60,  // 29: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	62,  // 30: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	52,  // 31: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	55,  // 32: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	57,  // 33: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	64,  // 34: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	66,  // 35: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	67,  // 36: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	68,  // 37: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	69,  // 38: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	71,  // 39: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	73,  // 40: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	75,  // 41: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	76,  // 42: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	77,  // 43: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	78,  // 44: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	80,  // 45: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	79,  // 46: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	39,  // 47: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	41,  // 48: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	43,  // 49: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	45,  // 50: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	47,  // 51: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	51,  // 52: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	61,  // 53: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	63,  // 54: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	53,  // 55: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	56,  // 56: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	58,  // 57: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	65,  // 58: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	70,  // 59: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	72,  // 60: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	74,  // 61: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	86,  // 62: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	87,  // 63: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	88,  // 64: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	89,  // 65: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	90,  // 66: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	91,  // 67: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	93,  // 68: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	94,  // 69: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	95,  // 70: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	96,  // 71: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	97,  // 72: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	98,  // 73: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	99,  // 74: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	54,  // 75: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	100, // 76: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	101, // 77: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	102, // 78: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	103, // 79: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	104, // 80: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	106, // 81: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	108, // 82: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	110, // 83: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	27,  // 84: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 85: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	111, // 86: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	112, // 87: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	114, // 88: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	115, // 89: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	116, // 90: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 91: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	17,  // 92: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	20,  // 93: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	37,  // 94: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	36,  // 95: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	37,  // 96: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 97: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	92,  // 98: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	48,  // 99: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	49,  // 100: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	54,  // 101: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 102: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	105, // 103: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	107, // 104: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	109, // 105: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	113, // 106: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	18,  // 107: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	7,   // 108: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	19,  // 109: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	23,  // 110: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	27,  // 111: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	29,  // 112: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	34,  // 113: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	9,   // 114: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	11,  // 115: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	13,  // 116: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	15,  // 117: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	20,  // 118: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	22,  // 119: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	18,  // 120: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	8,   // 121: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	19,  // 122: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	24,  // 123: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	28,  // 124: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	30,  // 125: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	35,  // 126: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	10,  // 127: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	12,  // 128: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	14,  // 129: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	16,  // 130: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	21,  // 131: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	35,  // 132: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	120, // [120:133] is the sub-list for method output_type
+	107, // [107:120] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_cluster_proto_init() }
@@ -8643,7 +8741,7 @@ func file_cluster_v1_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_cluster_proto_rawDesc), len(file_cluster_v1_cluster_proto_rawDesc)),
-			NumEnums:      6,
+			NumEnums:      7,
 			NumMessages:   110,
 			NumExtensions: 0,
 			NumServices:   1,

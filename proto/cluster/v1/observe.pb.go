@@ -66,6 +66,8 @@ type QuorumResponse struct {
 	HighWatermark uint64                 `protobuf:"varint,3,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	Voters        []*QuorumReplica       `protobuf:"bytes,4,rep,name=voters,proto3" json:"voters,omitempty"`
 	Observers     []*QuorumReplica       `protobuf:"bytes,5,rep,name=observers,proto3" json:"observers,omitempty"`
+	// The change of the voters that is due, as a sentence; empty if none is. Earlier releases do not set it.
+	PendingChange *string `protobuf:"bytes,6,opt,name=pending_change,json=pendingChange,proto3,oneof" json:"pending_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +135,13 @@ func (x *QuorumResponse) GetObservers() []*QuorumReplica {
 		return x.Observers
 	}
 	return nil
+}
+
+func (x *QuorumResponse) GetPendingChange() string {
+	if x != nil && x.PendingChange != nil {
+		return *x.PendingChange
+	}
+	return ""
 }
 
 type QuorumReplica struct {
@@ -330,13 +339,15 @@ var File_cluster_v1_observe_proto protoreflect.FileDescriptor
 const file_cluster_v1_observe_proto_rawDesc = "" +
 	"\n" +
 	"\x18cluster/v1/observe.proto\x12\x12chronik.cluster.v1\"\x0f\n" +
-	"\rQuorumRequest\"\xdf\x01\n" +
+	"\rQuorumRequest\"\x9e\x02\n" +
 	"\x0eQuorumResponse\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\x05R\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12%\n" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x04R\rhighWatermark\x129\n" +
 	"\x06voters\x18\x04 \x03(\v2!.chronik.cluster.v1.QuorumReplicaR\x06voters\x12?\n" +
-	"\tobservers\x18\x05 \x03(\v2!.chronik.cluster.v1.QuorumReplicaR\tobservers\"\xd6\x01\n" +
+	"\tobservers\x18\x05 \x03(\v2!.chronik.cluster.v1.QuorumReplicaR\tobservers\x12*\n" +
+	"\x0epending_change\x18\x06 \x01(\tH\x00R\rpendingChange\x88\x01\x01B\x11\n" +
+	"\x0f_pending_change\"\xd6\x01\n" +
 	"\rQuorumReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\x12\x17\n" +
@@ -393,6 +404,7 @@ func file_cluster_v1_observe_proto_init() {
 	if File_cluster_v1_observe_proto != nil {
 		return
 	}
+	file_cluster_v1_observe_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
