@@ -28,7 +28,7 @@ var levels = map[string]int{
 	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2,
 	"internal/raftrpc": 2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
 
-	"internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
+	"internal/cluster/voters": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
 
