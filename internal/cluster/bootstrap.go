@@ -192,8 +192,8 @@ func (b *bootstrap) join(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.node })
 	switch {
 	case at < 0:
-		return nil, fatalf(ReasonUnwanted, "node %d is not an initial voter of cluster %s, to which its peer, node %d, belongs (initial "+
-			"voters: %s); to add it to that cluster, replace --peers with --join and the address of a member; "+
+		return nil, fatalf(ReasonUnwanted, "node %d is not an initial voter of cluster %s, to which its peer, node %d, belongs "+
+			"(initial voters: %s); to add it to that cluster, replace --peers with --join and the address of a member; "+
 			"otherwise correct --node-id or --peers",
 			b.node, h.GetClusterId(), h.GetNodeId(), idList(founderIDs(founders)))
 	case founders[at].Directory != b.directory:

@@ -14,7 +14,7 @@ type Check struct {
 	Run  func() error // nil: well
 }
 
-var errNoRaft = errors.New("Raft is not running on this node")
+var errNoRaft = errors.New("this node is not running Raft")
 
 // Checks are the readiness checks of this node as a member of its cluster.
 func (c *Cluster) Checks() []Check {

@@ -10,7 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -78,17 +78,20 @@ type keys struct {
 	server, client *tls.Config
 }
 
-var issued atomic.Pointer[keys]
+// issued holds the keys by year: a certificate from the fake time of a bubble is not valid in real time, and vice versa.
+var issued sync.Map
 
-// tlsKeys issues a certificate for all tests.
+// tlsKeys issues a certificate for all tests that use the same clock.
 func tlsKeys(t *testing.T) *keys {
 	t.Helper()
-	if issued.Load() == nil {
+	year := time.Now().Year()
+	k, ok := issued.Load(year)
+	if !ok {
 		ca := certstest.New(t, "ca")
 		server := &tls.Config{Certificates: []tls.Certificate{ca.Server("node").Pair(t)}, DynamicRecordSizingDisabled: true}
-		issued.Store(&keys{ca, server, ca.Trust()})
+		k, _ = issued.LoadOrStore(year, &keys{ca, server, ca.Trust()})
 	}
-	return issued.Load()
+	return k.(*keys)
 }
 
 func tcpPair(t *testing.T) (server, client net.Conn) {

@@ -43,11 +43,12 @@ func (n *Node) logRaftPort() {
 	ip := net.ParseIP(host)
 	switch {
 	case n.raft == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()):
-		n.log.Warn("plaintext Raft port; anyone who can reach it has full control of the cluster", "raft", addr, "advice", "keep it on a private network, or enable TLS; "+
-			"see docs/SECURITY.md")
+		n.log.Warn("plaintext Raft port; anyone who can reach it has full control of the cluster", "raft", addr,
+			"advice", "keep it on a private network, or enable TLS; see docs/SECURITY.md")
 	case n.raft == nil:
 	case n.raft.Optional:
-		n.log.Warn("optional TLS on the Raft port; anyone who can reach it can act as a node", "raft", addr, "advice", "remove raft.ssl.optional when every node uses TLS")
+		n.log.Warn("optional TLS on the Raft port; anyone who can reach it can act as a node", "raft", addr,
+			"advice", "remove raft.ssl.optional when every node uses TLS")
 	}
 	if n.raft == nil {
 		return
