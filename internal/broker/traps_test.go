@@ -196,13 +196,14 @@ func TestTrap16_FeaturesWithoutAZeroMinimum(t *testing.T) {
 			for _, f := range resp.SupportedFeatures {
 				names = append(names, f.Name)
 			}
-			want := []any{metadata.MetadataVersion, metadata.ELRVersion}
+			want := []any{metadata.MetadataVersion, metadata.MembershipVersion, metadata.ELRVersion}
+			finalized := len(want)
 			if v == 3 {
 				want = want[:1]
 			}
 			// Other features would make clients use APIs that are not served.
 			wantEqual(t, "supported features", names, want)
-			wantEqual(t, "finalized features", len(resp.FinalizedFeatures), 2)
+			wantEqual(t, "finalized features", len(resp.FinalizedFeatures), finalized)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,7 +48,9 @@ func TestUpdateFeatures(t *testing.T) {
 			level := func(want int16) {
 				t.Helper()
 				resp := askVersions(c, 3+version)
-				is := resp.FinalizedFeatures[0]
+				is := resp.FinalizedFeatures[slices.IndexFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+					return f.Name == metadata.MetadataVersion
+				})]
 				wantEqual(t, "finalized", []any{is.Name, is.MinVersionLevel, is.MaxVersionLevel}, []any{metadata.MetadataVersion, want, want})
 				wantEqual(t, "epoch", resp.FinalizedFeaturesEpoch, int64(b.ctl.Image().Index()))
 			}

@@ -176,13 +176,10 @@ func (s *script) decide(img *metadata.Image, w words) ([]*metadatav1.Record, *cl
 		env.Mutations = &m
 		defer func() { s.mutations.Left -= float64(m.Done) }()
 	}
-	recs, answer := Decide(img, s.command(img, w), env)
-	for _, r := range recs {
-		if f := r.GetFeatureLevel(); f != nil && w.verb == "form" {
-			f.Level = w.int("level", f.Level) // as a version does whose newest level that is
-		}
+	if level := w.int("level", 0); level > 0 && w.verb == "form" { // by a release whose newest level that is
+		env.Features = []metadata.FeatureRange{{Name: metadata.MetadataVersion, Min: metadata.LevelBase, Max: level}}
 	}
-	return recs, answer
+	return Decide(img, s.command(img, w), env)
 }
 
 // put makes a topic with one partition in a state that no command can produce yet. With formed, it forms the cluster as an older version does;

@@ -98,6 +98,10 @@ func (d *Draft) apply(r *Record) {
 		d.changeBroker(k.BrokerChange)
 	case *metadatav1.Record_BrokerRemoved:
 		d.removeBroker(k.BrokerRemoved.GetId())
+	case *metadatav1.Record_NodeState:
+		d.setNodeState(k.NodeState)
+	case *metadatav1.Record_Balancer:
+		d.setBalancer(k.Balancer)
 	case *metadatav1.Record_Topic:
 		d.createTopic(toID(k.Topic.GetId()), k.Topic.GetName())
 	case *metadatav1.Record_TopicRemoved:

@@ -129,6 +129,12 @@ func (d *Draft) changePartition(r *metadatav1.PartitionChange) {
 	if r.Durable != nil {
 		p.Durable = r.GetDurable()
 	}
+	if r.Pinned != nil {
+		p.Pinned = r.GetPinned()
+	}
+	if r.Balancing != nil {
+		p.Balancing = r.GetBalancing()
+	}
 	d.putPartition(topic, &p)
 }
 

@@ -25,6 +25,8 @@ func (d *Draft) checkPartition(t *Topic, old, p *Partition) {
 		"a reassignment adds and removes replicas")
 	check(len(p.ELR)+len(p.Adding)+len(p.Removing) == 0 && !p.Durable || d.img.Replicates(), "partition-state",
 		"fields that the cluster's level does not have")
+	check(!p.Pinned && !p.Balancing || d.img.HasMembership(), "partition-state", "fields that the cluster's level does not have")
+	check(!p.Balancing || len(p.Adding)+len(p.Removing) > 0, "partition-state", "the balancer's mark outlasts its reassignment")
 	elected := p.Leader != NoLeader && (old == nil || old.Leader != p.Leader || old.LeaderEpoch != p.LeaderEpoch)
 	if elected {
 		b := d.img.Broker(p.Leader)
@@ -54,7 +56,8 @@ func partitionChanged(old, p *Partition) bool {
 	return old.Leader != p.Leader || old.LeaderEpoch != p.LeaderEpoch || old.Recovering != p.Recovering ||
 		!slices.Equal(old.Replicas, p.Replicas) || !slices.Equal(old.Directories, p.Directories) ||
 		!slices.Equal(old.ISR, p.ISR) || !slices.Equal(old.LastKnownELR, p.LastKnownELR) || !slices.Equal(old.ELR, p.ELR) ||
-		!slices.Equal(old.Adding, p.Adding) || !slices.Equal(old.Removing, p.Removing) || old.Durable != p.Durable
+		!slices.Equal(old.Adding, p.Adding) || !slices.Equal(old.Removing, p.Removing) || old.Durable != p.Durable ||
+		old.Pinned != p.Pinned || old.Balancing != p.Balancing
 }
 
 func distinct(list []int32) bool {

@@ -25,6 +25,27 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutMembership(tb)
+	recs = append(recs,
+		metadata.FeatureRecord(metadata.MembershipVersion, 1),
+		metadata.BrokerRecord(&metadata.Broker{
+			ID: 4, Incarnation: metadata.ID{2}, Directories: []metadata.ID{{5}}, Cordoned: true, Listeners: []metadata.Listener{{Host: "h4", Port: 9095}},
+		}),
+		metadata.NodeStateRecord(1, metadata.NodeDraining),
+		metadata.NodeStateRecord(7, metadata.NodeRemoved),
+		metadata.Balancer{AutoByDefault: true, Rebalancing: true}.Record(),
+		metadata.PartitionRecord(metadata.ID{4}, &metadata.Partition{
+			Leader: metadata.NoLeader, Replicas: []int32{3, 1}, Directories: make([]metadata.ID, 2),
+			ISR: []int32{1}, Adding: []int32{3}, Removing: []int32{1}, Pinned: true, Balancing: true,
+		}),
+	)
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+// sampleWithoutMembership has everything that a cluster can have without metadata.MembershipVersion.
+func sampleWithoutMembership(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	d1, d2, inc, t1, t2 := metadata.ID{1, 1}, metadata.ID{1, 2}, metadata.ID{2}, metadata.ID{3}, metadata.ID{4}
 	answer := &clusterv1.Answer{Code: 1, Message: "m", More: true, Kind: &clusterv1.Answer_CreateTopics{CreateTopics: &clusterv1.CreateTopicsAnswer{
 		Topics: []*clusterv1.CreateTopicsAnswer_Topic{{Name: "a", TopicId: t1[:], Code: 36, Message: "x", NumPartitions: 2, ReplicationFactor: 1}},
@@ -412,9 +433,11 @@ func TestSizes(t *testing.T) {
 
 // The golden files were written by releases, and every later release must read them. The files with number 1 have settings
 // of topics only; those with number 2 have neither client quotas nor feature levels; those with number 3 are of the level before replication; in
-// those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs.
+// those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "8", img, recs)
+	img, recs = sampleWithoutMembership(t)
 	testGolden(t, "7", img, recs)
 	recs = slices.DeleteFunc(recs, func(r *metadatav1.Record) bool { return r.GetAcl() != nil })
 	img, _ = metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})

@@ -51,6 +51,7 @@ func brokerOf(r *metadatav1.Broker) *Broker {
 		Fenced:               r.GetFenced(),
 		InControlledShutdown: r.GetInControlledShutdown(),
 		Storage:              r.GetStorage(),
+		Cordoned:             r.GetCordoned(),
 	}
 	for _, l := range r.GetListeners() {
 		b.Listeners = append(b.Listeners, Listener{
@@ -77,6 +78,7 @@ func BrokerRecord(b *Broker) *Record {
 		Fenced:               b.Fenced,
 		InControlledShutdown: b.InControlledShutdown,
 		Storage:              b.Storage,
+		Cordoned:             b.Cordoned,
 	}
 	for _, l := range b.Listeners {
 		r.Listeners = append(r.Listeners, &clusterv1.Listener{
@@ -109,6 +111,8 @@ func partitionOf(r *metadatav1.Partition) *Partition {
 		Adding:         slices.Clone(r.GetAdding()),
 		Removing:       slices.Clone(r.GetRemoving()),
 		Durable:        r.GetDurable(),
+		Pinned:         r.GetPinned(),
+		Balancing:      r.GetBalancing(),
 	}
 }
 
@@ -127,6 +131,8 @@ func PartitionRecord(topic ID, p *Partition) *Record {
 		Adding:         p.Adding,
 		Removing:       p.Removing,
 		Durable:        p.Durable,
+		Pinned:         p.Pinned,
+		Balancing:      p.Balancing,
 	}
 	if slices.ContainsFunc(p.Directories, func(id ID) bool { return id != ID{} }) {
 		r.Directories = idBytes(p.Directories)

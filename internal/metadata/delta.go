@@ -10,7 +10,7 @@ import (
 // earlier one. It holds no values: they are read from the image, so deltas that
 // were merged, or made by Diff, serve as well as those of single entries.
 type Delta struct {
-	// Cluster: the cluster was formed, its generation rose, or a feature has another level.
+	// Cluster: the cluster was formed, its generation rose, or a feature level, a node state or the balancer has changed.
 	Cluster bool
 	// Controller: another controller, or another term of it.
 	Controller bool

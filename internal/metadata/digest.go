@@ -98,6 +98,8 @@ func hashPartition(topic ID, p *Partition) uint64 {
 	c.nodes(12, p.Adding)
 	c.nodes(13, p.Removing)
 	c.flag(14, p.Durable)
+	c.flag(15, p.Pinned)
+	c.flag(16, p.Balancing)
 	return c.sum()
 }
 
@@ -148,6 +150,7 @@ func hashBroker(b *Broker) uint64 {
 	c.flag(10, b.Fenced)
 	c.flag(11, b.InControlledShutdown)
 	c.num(12, int64(b.Storage))
+	c.flag(14, b.Cordoned)
 	return c.sum()
 }
 
@@ -186,6 +189,12 @@ func (i *Image) clusterDigest() uint64 {
 		c.num(5, int64(f.Level))
 	}
 	c.str(6, string(i.loginSecret))
+	for _, id := range sortedKeys(i.nodeStates) {
+		c.num(7, int64(id))
+		c.num(8, int64(i.nodeStates[id]))
+	}
+	c.flag(9, i.balancer.AutoByDefault)
+	c.flag(10, i.balancer.Rebalancing)
 	return c.sum()
 }
 

@@ -22,6 +22,10 @@ const (
 	ShareVersion       = "share.version"
 )
 
+// MembershipVersion is the feature for growing and shrinking a cluster. Level 1 adds node states, the balancer, pinned
+// partitions, node roles, and voters that follow the racks.
+const MembershipVersion = "chronik.membership.version"
+
 // The levels of metadata.version. A new record or field needs a new level, and is written only when the cluster has reached that level.
 const (
 	// LevelBase is the level of clusters without a FeatureLevel record: 4.2-IV1.
@@ -47,6 +51,7 @@ const LevelFeatures = LevelUsers
 func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
+		{Name: MembershipVersion, Max: 1},
 	}
 }
 
@@ -102,6 +107,14 @@ func (i *Image) CheckSupported(features []FeatureRange) error {
 
 // Replicates reports whether the cluster has reached LevelReplication.
 func (i *Image) Replicates() bool { return i.FeatureLevel(MetadataVersion) >= LevelReplication }
+
+// HasMembership reports whether the cluster has reached level 1 of MembershipVersion.
+func (i *Image) HasMembership() bool { return i.FeatureLevel(MembershipVersion) >= 1 }
+
+// RequireMembership is RequireFeature for level 1 of MembershipVersion.
+func (i *Image) RequireMembership(what string) *Error {
+	return i.RequireFeature(what, MembershipVersion, 1)
+}
 
 func (i *Image) findFeature(name string) (int, bool) {
 	return slices.BinarySearchFunc(i.features, name, func(f Feature, name string) int { return cmp.Compare(f.Name, name) })

@@ -302,13 +302,14 @@ func facts(img *metadata.Image) map[string]string {
 	m := map[string]string{}
 	put := func(key, format string, args ...any) { m[key] = fmt.Sprintf(format, args...) }
 	node, term := img.Controller()
-	put("cluster", "%s %v %d %v %x", img.ClusterID(), img.Founders(), img.Generation(), img.Features(), img.LoginSecret())
+	put("cluster", "%s %v %d %v %x %v %v", img.ClusterID(), img.Founders(), img.Generation(), img.Features(), img.LoginSecret(),
+		img.RemovedNodes(), img.Balancer())
 	put("controller", "%d %d", node, term)
 	put("producer-ids", "%d", img.NextProducerID())
 	put("counts", "%d %d", img.TopicCount(), img.PartitionCount())
 	for _, b := range img.Brokers() {
-		put(fmt.Sprintf("broker %d", b.ID), "%x %d %x %s %v %s %s %v %t %t %v", b.Incarnation, b.Epoch, b.Directories, b.BootID, b.Listeners,
-			b.RaftAddr, b.Rack, b.Features, b.Fenced, b.InControlledShutdown, b.Storage)
+		put(fmt.Sprintf("broker %d", b.ID), "%x %d %x %s %v %s %s %v %t %t %v %t", b.Incarnation, b.Epoch, b.Directories, b.BootID, b.Listeners,
+			b.RaftAddr, b.Rack, b.Features, b.Fenced, b.InControlledShutdown, b.Storage, b.Cordoned)
 	}
 	for _, r := range img.Resources() {
 		put(fmt.Sprintf("resource %d %s", r.Type, r.Name), "%v", r.Configs)
@@ -329,8 +330,8 @@ func facts(img *metadata.Image) map[string]string {
 		put(fmt.Sprintf("topic %x", t.ID), "%s", t.Name)
 		put(fmt.Sprintf("config %x", t.ID), "%v", t.Configs)
 		for _, p := range t.Partitions {
-			put(fmt.Sprintf("partition %x %d", t.ID, p.Index), "%d %d %d %d %v %x %v %v %t %v %v %v %t", p.Index, p.Leader, p.LeaderEpoch, p.PartitionEpoch,
-				p.Replicas, p.Directories, p.ISR, p.LastKnownELR, p.Recovering, p.ELR, p.Adding, p.Removing, p.Durable)
+			put(fmt.Sprintf("partition %x %d", t.ID, p.Index), "%d %d %d %d %v %x %v %v %t %v %v %v %t %t %t", p.Index, p.Leader, p.LeaderEpoch, p.PartitionEpoch,
+				p.Replicas, p.Directories, p.ISR, p.LastKnownELR, p.Recovering, p.ELR, p.Adding, p.Removing, p.Durable, p.Pinned, p.Balancing)
 		}
 	}
 	return m

@@ -21,6 +21,9 @@ type Image struct {
 	generation uint64
 	features   []Feature // sorted by name
 
+	nodeStates map[int32]NodeState // of the nodes that are not active
+	balancer   Balancer
+
 	controller int32
 	term       uint64
 

@@ -81,6 +81,8 @@ type Broker struct {
 	InControlledShutdown bool
 	// Storage is the state of the broker's disk, unspecified if it is well.
 	Storage clusterv1.Storage
+	// Cordoned: the node was started with cordoned.log.dirs. Image.NodeState takes that into account.
+	Cordoned bool
 
 	hash uint64
 }
@@ -185,6 +187,10 @@ type Partition struct {
 	// Durable: every member of the ISR has flushed all that was acknowledged. While it is set, the leader acknowledges only what is
 	// flushed.
 	Durable bool
+	// Pinned: an operator has chosen the replicas, so only a drain moves them.
+	Pinned bool
+	// Balancing: the balancer has started the reassignment in progress.
+	Balancing bool
 
 	hash uint64
 }

@@ -196,7 +196,7 @@ func (m *modelCluster) start(b *modelBroker) {
 	incarnation, directory := metadata.ID{0: 2, 1: byte(b.id), 7: byte(len(m.images) >> 8), 8: byte(len(m.images))}, modelDirectory(b.id)
 	answer := m.decide(&clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{RegisterBroker: &clusterv1.RegisterBroker{Request: &clusterv1.RegisterRequest{
 		NodeId: b.id, Incarnation: incarnation[:], ClusterId: "model", Generation: 1, PreviousBrokerEpoch: -1, BootId: fmt.Sprint("boot", b.boot),
-		Listeners: []*clusterv1.Listener{{Host: "h", Port: 1}}, Features: []*clusterv1.FeatureRange{{Name: metadata.MetadataVersion, Min: metadata.LevelBase, Max: metadata.LevelReplication}}, Directories: [][]byte{directory[:]},
+		Listeners: []*clusterv1.Listener{{Host: "h", Port: 1}}, Features: metadata.AnnouncedFeatures(), Directories: [][]byte{directory[:]},
 	}}}})
 	if answer.GetCode() != 0 {
 		m.fail("broker %d cannot register: %s", b.id, answer.GetMessage())

@@ -269,9 +269,11 @@ type Record struct {
 	//	*Record_ClusterFormed
 	//	*Record_ControllerActive
 	//	*Record_FeatureLevel
+	//	*Record_Balancer
 	//	*Record_Broker
 	//	*Record_BrokerChange
 	//	*Record_BrokerRemoved
+	//	*Record_NodeState
 	//	*Record_Topic
 	//	*Record_TopicRemoved
 	//	*Record_Partition
@@ -353,6 +355,15 @@ func (x *Record) GetFeatureLevel() *FeatureLevel {
 	return nil
 }
 
+func (x *Record) GetBalancer() *Balancer {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Balancer); ok {
+			return x.Balancer
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetBroker() *Broker {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_Broker); ok {
@@ -375,6 +386,15 @@ func (x *Record) GetBrokerRemoved() *BrokerRemoved {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_BrokerRemoved); ok {
 			return x.BrokerRemoved
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetNodeState() *NodeStateChange {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_NodeState); ok {
+			return x.NodeState
 		}
 	}
 	return nil
@@ -505,6 +525,11 @@ type Record_FeatureLevel struct {
 	FeatureLevel *FeatureLevel `protobuf:"bytes,3,opt,name=feature_level,json=featureLevel,proto3,oneof"`
 }
 
+type Record_Balancer struct {
+	// Written from chronik.membership.version 1 on.
+	Balancer *Balancer `protobuf:"bytes,4,opt,name=balancer,proto3,oneof"`
+}
+
 type Record_Broker struct {
 	// 10 to 19: nodes.
 	Broker *Broker `protobuf:"bytes,10,opt,name=broker,proto3,oneof"`
@@ -517,6 +542,11 @@ type Record_BrokerChange struct {
 type Record_BrokerRemoved struct {
 	// Written from metadata.version 31 on.
 	BrokerRemoved *BrokerRemoved `protobuf:"bytes,12,opt,name=broker_removed,json=brokerRemoved,proto3,oneof"`
+}
+
+type Record_NodeState struct {
+	// Written from chronik.membership.version 1 on.
+	NodeState *NodeStateChange `protobuf:"bytes,13,opt,name=node_state,json=nodeState,proto3,oneof"`
 }
 
 type Record_Topic struct {
@@ -577,11 +607,15 @@ func (*Record_ControllerActive) isRecord_Kind() {}
 
 func (*Record_FeatureLevel) isRecord_Kind() {}
 
+func (*Record_Balancer) isRecord_Kind() {}
+
 func (*Record_Broker) isRecord_Kind() {}
 
 func (*Record_BrokerChange) isRecord_Kind() {}
 
 func (*Record_BrokerRemoved) isRecord_Kind() {}
+
+func (*Record_NodeState) isRecord_Kind() {}
 
 func (*Record_Topic) isRecord_Kind() {}
 
@@ -792,7 +826,9 @@ type Broker struct {
 	Fenced               bool               `protobuf:"varint,10,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	InControlledShutdown bool               `protobuf:"varint,11,opt,name=in_controlled_shutdown,json=inControlledShutdown,proto3" json:"in_controlled_shutdown,omitempty"`
 	// Of its disk; unspecified: it is well. Written from metadata.version 31 on.
-	Storage       v1.Storage `protobuf:"varint,12,opt,name=storage,proto3,enum=chronik.cluster.v1.Storage" json:"storage,omitempty"`
+	Storage v1.Storage `protobuf:"varint,12,opt,name=storage,proto3,enum=chronik.cluster.v1.Storage" json:"storage,omitempty"`
+	// The node was started with cordoned.log.dirs. Written from chronik.membership.version 1 on.
+	Cordoned      bool `protobuf:"varint,14,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -911,6 +947,13 @@ func (x *Broker) GetStorage() v1.Storage {
 	return v1.Storage(0)
 }
 
+func (x *Broker) GetCordoned() bool {
+	if x != nil {
+		return x.Cordoned
+	}
+	return false
+}
+
 // BrokerChange sets the fields that are present.
 type BrokerChange struct {
 	state                protoimpl.MessageState `protogen:"open.v1"`
@@ -1026,6 +1069,114 @@ func (x *BrokerRemoved) GetId() int32 {
 	return 0
 }
 
+// NodeStateChange sets the state of a node id. The state outlasts registrations.
+type NodeStateChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	State         v1.AdminState          `protobuf:"varint,2,opt,name=state,proto3,enum=chronik.cluster.v1.AdminState" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeStateChange) Reset() {
+	*x = NodeStateChange{}
+	mi := &file_metadata_v1_metadata_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeStateChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeStateChange) ProtoMessage() {}
+
+func (x *NodeStateChange) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_v1_metadata_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeStateChange.ProtoReflect.Descriptor instead.
+func (*NodeStateChange) Descriptor() ([]byte, []int) {
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *NodeStateChange) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *NodeStateChange) GetState() v1.AdminState {
+	if x != nil {
+		return x.State
+	}
+	return v1.AdminState(0)
+}
+
+// Balancer replaces the state of the balancer.
+type Balancer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The default of cluster.balance.auto. It is set when a cluster is bootstrapped, and not by an upgrade.
+	AutoByDefault bool `protobuf:"varint,1,opt,name=auto_by_default,json=autoByDefault,proto3" json:"auto_by_default,omitempty"`
+	// A rebalance has been requested and has not finished.
+	Rebalancing   bool `protobuf:"varint,2,opt,name=rebalancing,proto3" json:"rebalancing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Balancer) Reset() {
+	*x = Balancer{}
+	mi := &file_metadata_v1_metadata_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Balancer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Balancer) ProtoMessage() {}
+
+func (x *Balancer) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_v1_metadata_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
+func (*Balancer) Descriptor() ([]byte, []int) {
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Balancer) GetAutoByDefault() bool {
+	if x != nil {
+		return x.AutoByDefault
+	}
+	return false
+}
+
+func (x *Balancer) GetRebalancing() bool {
+	if x != nil {
+		return x.Rebalancing
+	}
+	return false
+}
+
 // Topic is followed by its partitions, in order, in the same entry.
 type Topic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1037,7 +1188,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[8]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1200,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[8]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1213,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{8}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Topic) GetId() []byte {
@@ -1089,7 +1240,7 @@ type TopicRemoved struct {
 
 func (x *TopicRemoved) Reset() {
 	*x = TopicRemoved{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[9]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1252,7 @@ func (x *TopicRemoved) String() string {
 func (*TopicRemoved) ProtoMessage() {}
 
 func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[9]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1265,7 @@ func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRemoved.ProtoReflect.Descriptor instead.
 func (*TopicRemoved) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{9}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TopicRemoved) GetId() []byte {
@@ -1147,14 +1298,19 @@ type Partition struct {
 	Removing []int32 `protobuf:"varint,13,rep,packed,name=removing,proto3" json:"removing,omitempty"`
 	// Whatever was acknowledged is on the disk of every ISR member, so a loss of power takes nothing from them. While it
 	// is set the leader acknowledges nothing that is not.
-	Durable       bool `protobuf:"varint,14,opt,name=durable,proto3" json:"durable,omitempty"`
+	Durable bool `protobuf:"varint,14,opt,name=durable,proto3" json:"durable,omitempty"`
+	// 15 and 16 are written from chronik.membership.version 1 on.
+	// An operator has chosen the replicas, so only a drain moves them.
+	Pinned bool `protobuf:"varint,15,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	// The balancer has started the reassignment in progress.
+	Balancing     bool `protobuf:"varint,16,opt,name=balancing,proto3" json:"balancing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[10]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1322,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[10]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1335,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{10}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Partition) GetTopicId() []byte {
@@ -1280,6 +1436,20 @@ func (x *Partition) GetDurable() bool {
 	return false
 }
 
+func (x *Partition) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
+func (x *Partition) GetBalancing() bool {
+	if x != nil {
+		return x.Balancing
+	}
+	return false
+}
+
 // PartitionChange sets the fields that are present.
 type PartitionChange struct {
 	state          protoimpl.MessageState       `protogen:"open.v1"`
@@ -1294,17 +1464,20 @@ type PartitionChange struct {
 	LastKnownElr   *PartitionChange_Nodes       `protobuf:"bytes,9,opt,name=last_known_elr,json=lastKnownElr,proto3" json:"last_known_elr,omitempty"`
 	Recovery       *Recovery                    `protobuf:"varint,10,opt,name=recovery,proto3,enum=chronik.metadata.v1.Recovery,oneof" json:"recovery,omitempty"`
 	// From metadata.version 31 on, as in Partition.
-	Elr           *PartitionChange_Nodes `protobuf:"bytes,11,opt,name=elr,proto3" json:"elr,omitempty"`
-	Adding        *PartitionChange_Nodes `protobuf:"bytes,12,opt,name=adding,proto3" json:"adding,omitempty"`
-	Removing      *PartitionChange_Nodes `protobuf:"bytes,13,opt,name=removing,proto3" json:"removing,omitempty"`
-	Durable       *bool                  `protobuf:"varint,14,opt,name=durable,proto3,oneof" json:"durable,omitempty"`
+	Elr      *PartitionChange_Nodes `protobuf:"bytes,11,opt,name=elr,proto3" json:"elr,omitempty"`
+	Adding   *PartitionChange_Nodes `protobuf:"bytes,12,opt,name=adding,proto3" json:"adding,omitempty"`
+	Removing *PartitionChange_Nodes `protobuf:"bytes,13,opt,name=removing,proto3" json:"removing,omitempty"`
+	Durable  *bool                  `protobuf:"varint,14,opt,name=durable,proto3,oneof" json:"durable,omitempty"`
+	// From chronik.membership.version 1 on, as in Partition.
+	Pinned        *bool `protobuf:"varint,15,opt,name=pinned,proto3,oneof" json:"pinned,omitempty"`
+	Balancing     *bool `protobuf:"varint,16,opt,name=balancing,proto3,oneof" json:"balancing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionChange) Reset() {
 	*x = PartitionChange{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[11]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1489,7 @@ func (x *PartitionChange) String() string {
 func (*PartitionChange) ProtoMessage() {}
 
 func (x *PartitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[11]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1502,7 @@ func (x *PartitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange.ProtoReflect.Descriptor instead.
 func (*PartitionChange) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{11}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PartitionChange) GetTopicId() []byte {
@@ -1430,6 +1603,20 @@ func (x *PartitionChange) GetDurable() bool {
 	return false
 }
 
+func (x *PartitionChange) GetPinned() bool {
+	if x != nil && x.Pinned != nil {
+		return *x.Pinned
+	}
+	return false
+}
+
+func (x *PartitionChange) GetBalancing() bool {
+	if x != nil && x.Balancing != nil {
+		return *x.Balancing
+	}
+	return false
+}
+
 // Config sets the entries that carry a value and takes the others away.
 type Config struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1442,7 +1629,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1641,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1654,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -1502,7 +1689,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1701,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1714,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -1559,7 +1746,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1758,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1771,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -1640,7 +1827,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1839,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1852,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -1685,7 +1872,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1884,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1897,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -1733,7 +1920,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1932,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1945,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -1791,7 +1978,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +1990,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +2003,7 @@ func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Nodes.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Nodes) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{11, 0}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *PartitionChange_Nodes) GetIds() []int32 {
@@ -1835,7 +2022,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +2034,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +2047,7 @@ func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Directories.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Directories) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{11, 1}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 1}
 }
 
 func (x *PartitionChange_Directories) GetIds() [][]byte {
@@ -1880,7 +2067,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2079,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2092,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{12, 0}
+	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -1926,20 +2113,24 @@ var File_metadata_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1ametadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a\x18cluster/v1/cluster.proto\"\x84\x01\n" +
+	"\x1ametadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a\x18cluster/v1/balance.proto\x1a\x18cluster/v1/cluster.proto\"\x84\x01\n" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf1\t\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf5\n" +
+	"\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
-	"\rfeature_level\x18\x03 \x01(\v2!.chronik.metadata.v1.FeatureLevelH\x00R\ffeatureLevel\x125\n" +
+	"\rfeature_level\x18\x03 \x01(\v2!.chronik.metadata.v1.FeatureLevelH\x00R\ffeatureLevel\x12;\n" +
+	"\bbalancer\x18\x04 \x01(\v2\x1d.chronik.metadata.v1.BalancerH\x00R\bbalancer\x125\n" +
 	"\x06broker\x18\n" +
 	" \x01(\v2\x1b.chronik.metadata.v1.BrokerH\x00R\x06broker\x12H\n" +
 	"\rbroker_change\x18\v \x01(\v2!.chronik.metadata.v1.BrokerChangeH\x00R\fbrokerChange\x12K\n" +
-	"\x0ebroker_removed\x18\f \x01(\v2\".chronik.metadata.v1.BrokerRemovedH\x00R\rbrokerRemoved\x122\n" +
+	"\x0ebroker_removed\x18\f \x01(\v2\".chronik.metadata.v1.BrokerRemovedH\x00R\rbrokerRemoved\x12E\n" +
+	"\n" +
+	"node_state\x18\r \x01(\v2$.chronik.metadata.v1.NodeStateChangeH\x00R\tnodeState\x122\n" +
 	"\x05topic\x18\x14 \x01(\v2\x1a.chronik.metadata.v1.TopicH\x00R\x05topic\x12H\n" +
 	"\rtopic_removed\x18\x15 \x01(\v2!.chronik.metadata.v1.TopicRemovedH\x00R\ftopicRemoved\x12>\n" +
 	"\tpartition\x18\x16 \x01(\v2\x1e.chronik.metadata.v1.PartitionH\x00R\tpartition\x12Q\n" +
@@ -1966,7 +2157,7 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\xc1\x03\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\xdd\x03\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x14\n" +
@@ -1980,7 +2171,8 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06fenced\x18\n" +
 	" \x01(\bR\x06fenced\x124\n" +
 	"\x16in_controlled_shutdown\x18\v \x01(\bR\x14inControlledShutdown\x125\n" +
-	"\astorage\x18\f \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\"\xe4\x01\n" +
+	"\astorage\x18\f \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\x12\x1a\n" +
+	"\bcordoned\x18\x0e \x01(\bR\bcordoned\"\xe4\x01\n" +
 	"\fBrokerChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x1b\n" +
 	"\x06fenced\x18\x02 \x01(\bH\x00R\x06fenced\x88\x01\x01\x129\n" +
@@ -1991,12 +2183,18 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"\b_storage\"\x1f\n" +
 	"\rBrokerRemoved\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x05R\x02id\"+\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\"W\n" +
+	"\x0fNodeStateChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x124\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1e.chronik.cluster.v1.AdminStateR\x05state\"T\n" +
+	"\bBalancer\x12&\n" +
+	"\x0fauto_by_default\x18\x01 \x01(\bR\rautoByDefault\x12 \n" +
+	"\vrebalancing\x18\x02 \x01(\bR\vrebalancing\"+\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x1e\n" +
 	"\fTopicRemoved\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"\xb1\x03\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\"\xe7\x03\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x16\n" +
@@ -2012,7 +2210,9 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x03elr\x18\v \x03(\x05R\x03elr\x12\x16\n" +
 	"\x06adding\x18\f \x03(\x05R\x06adding\x12\x1a\n" +
 	"\bremoving\x18\r \x03(\x05R\bremoving\x12\x18\n" +
-	"\adurable\x18\x0e \x01(\bR\adurable\"\x8f\a\n" +
+	"\adurable\x18\x0e \x01(\bR\adurable\x12\x16\n" +
+	"\x06pinned\x18\x0f \x01(\bR\x06pinned\x12\x1c\n" +
+	"\tbalancing\x18\x10 \x01(\bR\tbalancing\"\xe8\a\n" +
 	"\x0fPartitionChange\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x1b\n" +
@@ -2028,7 +2228,9 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x03elr\x18\v \x01(\v2*.chronik.metadata.v1.PartitionChange.NodesR\x03elr\x12B\n" +
 	"\x06adding\x18\f \x01(\v2*.chronik.metadata.v1.PartitionChange.NodesR\x06adding\x12F\n" +
 	"\bremoving\x18\r \x01(\v2*.chronik.metadata.v1.PartitionChange.NodesR\bremoving\x12\x1d\n" +
-	"\adurable\x18\x0e \x01(\bH\x04R\adurable\x88\x01\x01\x1a\x19\n" +
+	"\adurable\x18\x0e \x01(\bH\x04R\adurable\x88\x01\x01\x12\x1b\n" +
+	"\x06pinned\x18\x0f \x01(\bH\x05R\x06pinned\x88\x01\x01\x12!\n" +
+	"\tbalancing\x18\x10 \x01(\bH\x06R\tbalancing\x88\x01\x01\x1a\x19\n" +
 	"\x05Nodes\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x05R\x03ids\x1a\x1f\n" +
 	"\vDirectories\x12\x10\n" +
@@ -2038,7 +2240,10 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x10_partition_epochB\v\n" +
 	"\t_recoveryB\n" +
 	"\n" +
-	"\b_durable\"\xd0\x01\n" +
+	"\b_durableB\t\n" +
+	"\a_pinnedB\f\n" +
+	"\n" +
+	"_balancing\"\xd0\x01\n" +
 	"\x06Config\x123\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1f.chronik.metadata.v1.ConfigTypeR\x04type\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12;\n" +
@@ -2098,7 +2303,7 @@ func file_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -2111,75 +2316,81 @@ var file_metadata_v1_metadata_proto_goTypes = []any{
 	(*Broker)(nil),                      // 8: chronik.metadata.v1.Broker
 	(*BrokerChange)(nil),                // 9: chronik.metadata.v1.BrokerChange
 	(*BrokerRemoved)(nil),               // 10: chronik.metadata.v1.BrokerRemoved
-	(*Topic)(nil),                       // 11: chronik.metadata.v1.Topic
-	(*TopicRemoved)(nil),                // 12: chronik.metadata.v1.TopicRemoved
-	(*Partition)(nil),                   // 13: chronik.metadata.v1.Partition
-	(*PartitionChange)(nil),             // 14: chronik.metadata.v1.PartitionChange
-	(*Config)(nil),                      // 15: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 16: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 17: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 18: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 19: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 20: chronik.metadata.v1.CommandResult
-	(*PartitionChange_Nodes)(nil),       // 21: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 22: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 23: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 24: chronik.cluster.v1.Acl
-	(*v1.Founder)(nil),                  // 25: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 26: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 27: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 28: chronik.cluster.v1.Storage
-	(*v1.QuotaEntity)(nil),              // 29: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 30: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 31: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 32: chronik.cluster.v1.Answer
+	(*NodeStateChange)(nil),             // 11: chronik.metadata.v1.NodeStateChange
+	(*Balancer)(nil),                    // 12: chronik.metadata.v1.Balancer
+	(*Topic)(nil),                       // 13: chronik.metadata.v1.Topic
+	(*TopicRemoved)(nil),                // 14: chronik.metadata.v1.TopicRemoved
+	(*Partition)(nil),                   // 15: chronik.metadata.v1.Partition
+	(*PartitionChange)(nil),             // 16: chronik.metadata.v1.PartitionChange
+	(*Config)(nil),                      // 17: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 18: chronik.metadata.v1.ClientQuota
+	(*ScramCredential)(nil),             // 19: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 20: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 21: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 22: chronik.metadata.v1.CommandResult
+	(*PartitionChange_Nodes)(nil),       // 23: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 24: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 25: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 26: chronik.cluster.v1.Acl
+	(*v1.Founder)(nil),                  // 27: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 28: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 29: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 30: chronik.cluster.v1.Storage
+	(v1.AdminState)(0),                  // 31: chronik.cluster.v1.AdminState
+	(*v1.QuotaEntity)(nil),              // 32: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 33: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 34: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 35: chronik.cluster.v1.Answer
 }
 var file_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
 	5,  // 1: chronik.metadata.v1.Record.cluster_formed:type_name -> chronik.metadata.v1.ClusterFormed
 	6,  // 2: chronik.metadata.v1.Record.controller_active:type_name -> chronik.metadata.v1.ControllerActive
 	7,  // 3: chronik.metadata.v1.Record.feature_level:type_name -> chronik.metadata.v1.FeatureLevel
-	8,  // 4: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
-	9,  // 5: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
-	10, // 6: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
-	11, // 7: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
-	12, // 8: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
-	13, // 9: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
-	14, // 10: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	15, // 11: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	16, // 12: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	17, // 13: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	18, // 14: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	24, // 15: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	24, // 16: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	19, // 17: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	20, // 18: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	25, // 19: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	26, // 20: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	27, // 21: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	28, // 22: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	28, // 23: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	0,  // 24: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	21, // 25: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	22, // 26: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	21, // 27: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	21, // 28: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 29: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	21, // 30: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	21, // 31: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	21, // 32: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	1,  // 33: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	23, // 34: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	29, // 35: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	30, // 36: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 37: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	31, // 38: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	32, // 39: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	12, // 4: chronik.metadata.v1.Record.balancer:type_name -> chronik.metadata.v1.Balancer
+	8,  // 5: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
+	9,  // 6: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
+	10, // 7: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
+	11, // 8: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
+	13, // 9: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
+	14, // 10: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
+	15, // 11: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
+	16, // 12: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
+	17, // 13: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	18, // 14: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	19, // 15: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	20, // 16: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	26, // 17: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	26, // 18: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	21, // 19: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	22, // 20: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	27, // 21: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	28, // 22: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	29, // 23: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	30, // 24: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	30, // 25: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	31, // 26: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	0,  // 27: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	23, // 28: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	24, // 29: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	23, // 30: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	23, // 31: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 32: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	23, // 33: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	23, // 34: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	23, // 35: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	1,  // 36: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	25, // 37: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	32, // 38: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	33, // 39: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 40: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	34, // 41: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	35, // 42: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_metadata_v1_metadata_proto_init() }
@@ -2191,9 +2402,11 @@ func file_metadata_v1_metadata_proto_init() {
 		(*Record_ClusterFormed)(nil),
 		(*Record_ControllerActive)(nil),
 		(*Record_FeatureLevel)(nil),
+		(*Record_Balancer)(nil),
 		(*Record_Broker)(nil),
 		(*Record_BrokerChange)(nil),
 		(*Record_BrokerRemoved)(nil),
+		(*Record_NodeState)(nil),
 		(*Record_Topic)(nil),
 		(*Record_TopicRemoved)(nil),
 		(*Record_Partition)(nil),
@@ -2208,15 +2421,15 @@ func file_metadata_v1_metadata_proto_init() {
 		(*Record_CommandResult)(nil),
 	}
 	file_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
-	file_metadata_v1_metadata_proto_msgTypes[11].OneofWrappers = []any{}
-	file_metadata_v1_metadata_proto_msgTypes[20].OneofWrappers = []any{}
+	file_metadata_v1_metadata_proto_msgTypes[13].OneofWrappers = []any{}
+	file_metadata_v1_metadata_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_v1_metadata_proto_rawDesc), len(file_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
