@@ -86,11 +86,1248 @@ func (AdminState) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{0}
 }
 
+type SetRebalancing_Action int32
+
+const (
+	SetRebalancing_ACTION_UNSPECIFIED SetRebalancing_Action = 0
+	SetRebalancing_ACTION_START       SetRebalancing_Action = 1
+	// Also cancels the moves in progress, except those of drains.
+	SetRebalancing_ACTION_CANCEL SetRebalancing_Action = 2
+	// Only the balancer sends it.
+	SetRebalancing_ACTION_FINISH SetRebalancing_Action = 3
+)
+
+// Enum value maps for SetRebalancing_Action.
+var (
+	SetRebalancing_Action_name = map[int32]string{
+		0: "ACTION_UNSPECIFIED",
+		1: "ACTION_START",
+		2: "ACTION_CANCEL",
+		3: "ACTION_FINISH",
+	}
+	SetRebalancing_Action_value = map[string]int32{
+		"ACTION_UNSPECIFIED": 0,
+		"ACTION_START":       1,
+		"ACTION_CANCEL":      2,
+		"ACTION_FINISH":      3,
+	}
+)
+
+func (x SetRebalancing_Action) Enum() *SetRebalancing_Action {
+	p := new(SetRebalancing_Action)
+	*p = x
+	return p
+}
+
+func (x SetRebalancing_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SetRebalancing_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_v1_balance_proto_enumTypes[1].Descriptor()
+}
+
+func (SetRebalancing_Action) Type() protoreflect.EnumType {
+	return &file_cluster_v1_balance_proto_enumTypes[1]
+}
+
+func (x SetRebalancing_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SetRebalancing_Action.Descriptor instead.
+func (SetRebalancing_Action) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{1, 0}
+}
+
+// SetNodeStates is the command that cordons, uncordons, drains or decommissions nodes: all of them, or none.
+type SetNodeStates struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeIds       []int32                `protobuf:"varint,1,rep,packed,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
+	State         AdminState             `protobuf:"varint,2,opt,name=state,proto3,enum=chronik.cluster.v1.AdminState" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetNodeStates) Reset() {
+	*x = SetNodeStates{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetNodeStates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetNodeStates) ProtoMessage() {}
+
+func (x *SetNodeStates) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetNodeStates.ProtoReflect.Descriptor instead.
+func (*SetNodeStates) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *SetNodeStates) GetNodeIds() []int32 {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
+}
+
+func (x *SetNodeStates) GetState() AdminState {
+	if x != nil {
+		return x.State
+	}
+	return AdminState_ADMIN_STATE_ACTIVE
+}
+
+// SetRebalancing is the command that starts or stops a rebalance.
+type SetRebalancing struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Action SetRebalancing_Action  `protobuf:"varint,1,opt,name=action,proto3,enum=chronik.cluster.v1.SetRebalancing_Action" json:"action,omitempty"`
+	// With ACTION_START: the topics whose partitions are unpinned first, or "*" for all.
+	Unpin         []string `protobuf:"bytes,2,rep,name=unpin,proto3" json:"unpin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRebalancing) Reset() {
+	*x = SetRebalancing{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRebalancing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRebalancing) ProtoMessage() {}
+
+func (x *SetRebalancing) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRebalancing.ProtoReflect.Descriptor instead.
+func (*SetRebalancing) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *SetRebalancing) GetAction() SetRebalancing_Action {
+	if x != nil {
+		return x.Action
+	}
+	return SetRebalancing_ACTION_UNSPECIFIED
+}
+
+func (x *SetRebalancing) GetUnpin() []string {
+	if x != nil {
+		return x.Unpin
+	}
+	return nil
+}
+
+// BalanceChange is a change that an operator requests. Clients send it in a tagged field (internal/wire).
+type BalanceChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Kind:
+	//
+	//	*BalanceChange_Nodes
+	//	*BalanceChange_Rebalancing
+	Kind          isBalanceChange_Kind `protobuf_oneof:"kind"`
+	DryRun        bool                 `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalanceChange) Reset() {
+	*x = BalanceChange{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalanceChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalanceChange) ProtoMessage() {}
+
+func (x *BalanceChange) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalanceChange.ProtoReflect.Descriptor instead.
+func (*BalanceChange) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BalanceChange) GetKind() isBalanceChange_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return nil
+}
+
+func (x *BalanceChange) GetNodes() *SetNodeStates {
+	if x != nil {
+		if x, ok := x.Kind.(*BalanceChange_Nodes); ok {
+			return x.Nodes
+		}
+	}
+	return nil
+}
+
+func (x *BalanceChange) GetRebalancing() *SetRebalancing {
+	if x != nil {
+		if x, ok := x.Kind.(*BalanceChange_Rebalancing); ok {
+			return x.Rebalancing
+		}
+	}
+	return nil
+}
+
+func (x *BalanceChange) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type isBalanceChange_Kind interface {
+	isBalanceChange_Kind()
+}
+
+type BalanceChange_Nodes struct {
+	Nodes *SetNodeStates `protobuf:"bytes,1,opt,name=nodes,proto3,oneof"`
+}
+
+type BalanceChange_Rebalancing struct {
+	Rebalancing *SetRebalancing `protobuf:"bytes,2,opt,name=rebalancing,proto3,oneof"`
+}
+
+func (*BalanceChange_Nodes) isBalanceChange_Kind() {}
+
+func (*BalanceChange_Rebalancing) isBalanceChange_Kind() {}
+
+// BalancePlan is what a change moves.
+type BalancePlan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Kafka's error code if the change is rejected. The other fields are then empty.
+	Code    int32               `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message string              `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Nodes   []*BalancePlan_Node `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The most urgent first. A long list is cut off.
+	Moves []*BalancePlan_Move `protobuf:"bytes,4,rep,name=moves,proto3" json:"moves,omitempty"`
+	// Of all moves: how many there are, how many replicas they copy, and the size of those.
+	Partitions int32 `protobuf:"varint,5,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Copies     int32 `protobuf:"varint,6,opt,name=copies,proto3" json:"copies,omitempty"`
+	Bytes      int64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// What the plan leaves alone, and why.
+	Notes         []string `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalancePlan) Reset() {
+	*x = BalancePlan{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalancePlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalancePlan) ProtoMessage() {}
+
+func (x *BalancePlan) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalancePlan.ProtoReflect.Descriptor instead.
+func (*BalancePlan) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BalancePlan) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *BalancePlan) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *BalancePlan) GetNodes() []*BalancePlan_Node {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *BalancePlan) GetMoves() []*BalancePlan_Move {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *BalancePlan) GetPartitions() int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *BalancePlan) GetCopies() int32 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+func (x *BalancePlan) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *BalancePlan) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+type BalanceStatusRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalanceStatusRequest) Reset() {
+	*x = BalanceStatusRequest{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalanceStatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalanceStatusRequest) ProtoMessage() {}
+
+func (x *BalanceStatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalanceStatusRequest.ProtoReflect.Descriptor instead.
+func (*BalanceStatusRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{4}
+}
+
+// BalanceStatus is the state of the nodes and of the balancer.
+type BalanceStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted by id, including removed nodes.
+	Nodes       []*BalanceStatus_Node `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Rebalancing bool                  `protobuf:"varint,2,opt,name=rebalancing,proto3" json:"rebalancing,omitempty"`
+	// The effective value of cluster.balance.auto.
+	Auto bool `protobuf:"varint,3,opt,name=auto,proto3" json:"auto,omitempty"`
+	// Of the drains, and of all moves.
+	Drains *BalanceStatus_Work `protobuf:"bytes,4,opt,name=drains,proto3" json:"drains,omitempty"`
+	All    *BalanceStatus_Work `protobuf:"bytes,5,opt,name=all,proto3" json:"all,omitempty"`
+	// The controller's replica.copy.rate.
+	CopyRate      int64 `protobuf:"varint,6,opt,name=copy_rate,json=copyRate,proto3" json:"copy_rate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalanceStatus) Reset() {
+	*x = BalanceStatus{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalanceStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalanceStatus) ProtoMessage() {}
+
+func (x *BalanceStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalanceStatus.ProtoReflect.Descriptor instead.
+func (*BalanceStatus) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BalanceStatus) GetNodes() []*BalanceStatus_Node {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *BalanceStatus) GetRebalancing() bool {
+	if x != nil {
+		return x.Rebalancing
+	}
+	return false
+}
+
+func (x *BalanceStatus) GetAuto() bool {
+	if x != nil {
+		return x.Auto
+	}
+	return false
+}
+
+func (x *BalanceStatus) GetDrains() *BalanceStatus_Work {
+	if x != nil {
+		return x.Drains
+	}
+	return nil
+}
+
+func (x *BalanceStatus) GetAll() *BalanceStatus_Work {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
+func (x *BalanceStatus) GetCopyRate() int64 {
+	if x != nil {
+		return x.CopyRate
+	}
+	return 0
+}
+
+type DiskUsageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Report every log, not only those of partitions.
+	All           bool                          `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	Partitions    []*DiskUsageRequest_Partition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsageRequest) Reset() {
+	*x = DiskUsageRequest{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsageRequest) ProtoMessage() {}
+
+func (x *DiskUsageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsageRequest.ProtoReflect.Descriptor instead.
+func (*DiskUsageRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DiskUsageRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *DiskUsageRequest) GetPartitions() []*DiskUsageRequest_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type DiskUsageResponse struct {
+	state         protoimpl.MessageState     `protogen:"open.v1"`
+	Volume        *DiskUsageResponse_Volume  `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Topics        []*DiskUsageResponse_Topic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsageResponse) Reset() {
+	*x = DiskUsageResponse{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsageResponse) ProtoMessage() {}
+
+func (x *DiskUsageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsageResponse.ProtoReflect.Descriptor instead.
+func (*DiskUsageResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DiskUsageResponse) GetVolume() *DiskUsageResponse_Volume {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *DiskUsageResponse) GetTopics() []*DiskUsageResponse_Topic {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type BalancePlan_Load struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Replicas int32                  `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	// Partitions that have the node as their preferred leader.
+	Leaders       int32 `protobuf:"varint,2,opt,name=leaders,proto3" json:"leaders,omitempty"`
+	Bytes         int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalancePlan_Load) Reset() {
+	*x = BalancePlan_Load{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalancePlan_Load) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalancePlan_Load) ProtoMessage() {}
+
+func (x *BalancePlan_Load) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalancePlan_Load.ProtoReflect.Descriptor instead.
+func (*BalancePlan_Load) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 0}
+}
+
+func (x *BalancePlan_Load) GetReplicas() int32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *BalancePlan_Load) GetLeaders() int32 {
+	if x != nil {
+		return x.Leaders
+	}
+	return 0
+}
+
+func (x *BalancePlan_Load) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type BalancePlan_Node struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Rack  string                 `protobuf:"bytes,2,opt,name=rack,proto3" json:"rack,omitempty"`
+	// After the change.
+	State         AdminState        `protobuf:"varint,3,opt,name=state,proto3,enum=chronik.cluster.v1.AdminState" json:"state,omitempty"`
+	Before        *BalancePlan_Load `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
+	After         *BalancePlan_Load `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalancePlan_Node) Reset() {
+	*x = BalancePlan_Node{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalancePlan_Node) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalancePlan_Node) ProtoMessage() {}
+
+func (x *BalancePlan_Node) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalancePlan_Node.ProtoReflect.Descriptor instead.
+func (*BalancePlan_Node) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 1}
+}
+
+func (x *BalancePlan_Node) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *BalancePlan_Node) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
+func (x *BalancePlan_Node) GetState() AdminState {
+	if x != nil {
+		return x.State
+	}
+	return AdminState_ADMIN_STATE_ACTIVE
+}
+
+func (x *BalancePlan_Node) GetBefore() *BalancePlan_Load {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *BalancePlan_Node) GetAfter() *BalancePlan_Load {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type BalancePlan_Move struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	From      []int32                `protobuf:"varint,3,rep,packed,name=from,proto3" json:"from,omitempty"`
+	To        []int32                `protobuf:"varint,4,rep,packed,name=to,proto3" json:"to,omitempty"`
+	// To copy.
+	Bytes         int64  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalancePlan_Move) Reset() {
+	*x = BalancePlan_Move{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalancePlan_Move) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalancePlan_Move) ProtoMessage() {}
+
+func (x *BalancePlan_Move) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalancePlan_Move.ProtoReflect.Descriptor instead.
+func (*BalancePlan_Move) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 2}
+}
+
+func (x *BalancePlan_Move) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *BalancePlan_Move) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *BalancePlan_Move) GetFrom() []int32 {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *BalancePlan_Move) GetTo() []int32 {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *BalancePlan_Move) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *BalancePlan_Move) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type BalanceStatus_Node struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Rack     string                 `protobuf:"bytes,2,opt,name=rack,proto3" json:"rack,omitempty"`
+	State    AdminState             `protobuf:"varint,3,opt,name=state,proto3,enum=chronik.cluster.v1.AdminState" json:"state,omitempty"`
+	Down     bool                   `protobuf:"varint,4,opt,name=down,proto3" json:"down,omitempty"`
+	Replicas int32                  `protobuf:"varint,5,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	// Partitions that the node leads now.
+	Leaders int32 `protobuf:"varint,6,opt,name=leaders,proto3" json:"leaders,omitempty"`
+	// Absent if the node has not responded.
+	Volume        *DiskUsageResponse_Volume `protobuf:"bytes,7,opt,name=volume,proto3" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalanceStatus_Node) Reset() {
+	*x = BalanceStatus_Node{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalanceStatus_Node) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalanceStatus_Node) ProtoMessage() {}
+
+func (x *BalanceStatus_Node) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalanceStatus_Node.ProtoReflect.Descriptor instead.
+func (*BalanceStatus_Node) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{5, 0}
+}
+
+func (x *BalanceStatus_Node) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *BalanceStatus_Node) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
+func (x *BalanceStatus_Node) GetState() AdminState {
+	if x != nil {
+		return x.State
+	}
+	return AdminState_ADMIN_STATE_ACTIVE
+}
+
+func (x *BalanceStatus_Node) GetDown() bool {
+	if x != nil {
+		return x.Down
+	}
+	return false
+}
+
+func (x *BalanceStatus_Node) GetReplicas() int32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *BalanceStatus_Node) GetLeaders() int32 {
+	if x != nil {
+		return x.Leaders
+	}
+	return 0
+}
+
+func (x *BalanceStatus_Node) GetVolume() *DiskUsageResponse_Volume {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+// Work is what remains to be done.
+type BalanceStatus_Work struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Partitions to move, including those in progress.
+	Partitions int32 `protobuf:"varint,1,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	InProgress int32 `protobuf:"varint,2,opt,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
+	Bytes      int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Why partitions or nodes are waiting.
+	Waiting       []string `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BalanceStatus_Work) Reset() {
+	*x = BalanceStatus_Work{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BalanceStatus_Work) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BalanceStatus_Work) ProtoMessage() {}
+
+func (x *BalanceStatus_Work) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BalanceStatus_Work.ProtoReflect.Descriptor instead.
+func (*BalanceStatus_Work) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{5, 1}
+}
+
+func (x *BalanceStatus_Work) GetPartitions() int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *BalanceStatus_Work) GetInProgress() int32 {
+	if x != nil {
+		return x.InProgress
+	}
+	return 0
+}
+
+func (x *BalanceStatus_Work) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *BalanceStatus_Work) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+type DiskUsageRequest_Partition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index         int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsageRequest_Partition) Reset() {
+	*x = DiskUsageRequest_Partition{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsageRequest_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsageRequest_Partition) ProtoMessage() {}
+
+func (x *DiskUsageRequest_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsageRequest_Partition.ProtoReflect.Descriptor instead.
+func (*DiskUsageRequest_Partition) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{6, 0}
+}
+
+func (x *DiskUsageRequest_Partition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *DiskUsageRequest_Partition) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+type DiskUsageResponse_Volume struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 if unknown.
+	Capacity int64 `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Free     int64 `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
+	// Of all partition logs.
+	LogBytes      int64 `protobuf:"varint,3,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsageResponse_Volume) Reset() {
+	*x = DiskUsageResponse_Volume{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsageResponse_Volume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsageResponse_Volume) ProtoMessage() {}
+
+func (x *DiskUsageResponse_Volume) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsageResponse_Volume.ProtoReflect.Descriptor instead.
+func (*DiskUsageResponse_Volume) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 0}
+}
+
+func (x *DiskUsageResponse_Volume) GetCapacity() int64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *DiskUsageResponse_Volume) GetFree() int64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *DiskUsageResponse_Volume) GetLogBytes() int64 {
+	if x != nil {
+		return x.LogBytes
+	}
+	return 0
+}
+
+// The logs of one topic, as parallel lists. A log that is not open is left out.
+type DiskUsageResponse_Topic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Indexes       []int32                `protobuf:"varint,2,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
+	Bytes         []int64                `protobuf:"varint,3,rep,packed,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsageResponse_Topic) Reset() {
+	*x = DiskUsageResponse_Topic{}
+	mi := &file_cluster_v1_balance_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsageResponse_Topic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsageResponse_Topic) ProtoMessage() {}
+
+func (x *DiskUsageResponse_Topic) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_balance_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsageResponse_Topic.ProtoReflect.Descriptor instead.
+func (*DiskUsageResponse_Topic) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 1}
+}
+
+func (x *DiskUsageResponse_Topic) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *DiskUsageResponse_Topic) GetIndexes() []int32 {
+	if x != nil {
+		return x.Indexes
+	}
+	return nil
+}
+
+func (x *DiskUsageResponse_Topic) GetBytes() []int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return nil
+}
+
 var File_cluster_v1_balance_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_balance_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/balance.proto\x12\x12chronik.cluster.v1*\xab\x01\n" +
+	"\x18cluster/v1/balance.proto\x12\x12chronik.cluster.v1\"`\n" +
+	"\rSetNodeStates\x12\x19\n" +
+	"\bnode_ids\x18\x01 \x03(\x05R\anodeIds\x124\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1e.chronik.cluster.v1.AdminStateR\x05state\"\xc3\x01\n" +
+	"\x0eSetRebalancing\x12A\n" +
+	"\x06action\x18\x01 \x01(\x0e2).chronik.cluster.v1.SetRebalancing.ActionR\x06action\x12\x14\n" +
+	"\x05unpin\x18\x02 \x03(\tR\x05unpin\"X\n" +
+	"\x06Action\x12\x16\n" +
+	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fACTION_START\x10\x01\x12\x11\n" +
+	"\rACTION_CANCEL\x10\x02\x12\x11\n" +
+	"\rACTION_FINISH\x10\x03\"\xb3\x01\n" +
+	"\rBalanceChange\x129\n" +
+	"\x05nodes\x18\x01 \x01(\v2!.chronik.cluster.v1.SetNodeStatesH\x00R\x05nodes\x12F\n" +
+	"\vrebalancing\x18\x02 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\vrebalancing\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRunB\x06\n" +
+	"\x04kind\"\xd7\x05\n" +
+	"\vBalancePlan\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12:\n" +
+	"\x05nodes\x18\x03 \x03(\v2$.chronik.cluster.v1.BalancePlan.NodeR\x05nodes\x12:\n" +
+	"\x05moves\x18\x04 \x03(\v2$.chronik.cluster.v1.BalancePlan.MoveR\x05moves\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x05 \x01(\x05R\n" +
+	"partitions\x12\x16\n" +
+	"\x06copies\x18\x06 \x01(\x05R\x06copies\x12\x14\n" +
+	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12\x14\n" +
+	"\x05notes\x18\b \x03(\tR\x05notes\x1aR\n" +
+	"\x04Load\x12\x1a\n" +
+	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x18\n" +
+	"\aleaders\x18\x02 \x01(\x05R\aleaders\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x1a\xda\x01\n" +
+	"\x04Node\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
+	"\x04rack\x18\x02 \x01(\tR\x04rack\x124\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x1e.chronik.cluster.v1.AdminStateR\x05state\x12<\n" +
+	"\x06before\x18\x04 \x01(\v2$.chronik.cluster.v1.BalancePlan.LoadR\x06before\x12:\n" +
+	"\x05after\x18\x05 \x01(\v2$.chronik.cluster.v1.BalancePlan.LoadR\x05after\x1a\x8c\x01\n" +
+	"\x04Move\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
+	"\x04from\x18\x03 \x03(\x05R\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x03(\x05R\x02to\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x16\n" +
+	"\x14BalanceStatusRequest\"\x86\x05\n" +
+	"\rBalanceStatus\x12<\n" +
+	"\x05nodes\x18\x01 \x03(\v2&.chronik.cluster.v1.BalanceStatus.NodeR\x05nodes\x12 \n" +
+	"\vrebalancing\x18\x02 \x01(\bR\vrebalancing\x12\x12\n" +
+	"\x04auto\x18\x03 \x01(\bR\x04auto\x12>\n" +
+	"\x06drains\x18\x04 \x01(\v2&.chronik.cluster.v1.BalanceStatus.WorkR\x06drains\x128\n" +
+	"\x03all\x18\x05 \x01(\v2&.chronik.cluster.v1.BalanceStatus.WorkR\x03all\x12\x1b\n" +
+	"\tcopy_rate\x18\x06 \x01(\x03R\bcopyRate\x1a\xf0\x01\n" +
+	"\x04Node\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
+	"\x04rack\x18\x02 \x01(\tR\x04rack\x124\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x1e.chronik.cluster.v1.AdminStateR\x05state\x12\x12\n" +
+	"\x04down\x18\x04 \x01(\bR\x04down\x12\x1a\n" +
+	"\breplicas\x18\x05 \x01(\x05R\breplicas\x12\x18\n" +
+	"\aleaders\x18\x06 \x01(\x05R\aleaders\x12D\n" +
+	"\x06volume\x18\a \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x1aw\n" +
+	"\x04Work\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x01 \x01(\x05R\n" +
+	"partitions\x12\x1f\n" +
+	"\vin_progress\x18\x02 \x01(\x05R\n" +
+	"inProgress\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x18\n" +
+	"\awaiting\x18\x04 \x03(\tR\awaiting\"\xb2\x01\n" +
+	"\x10DiskUsageRequest\x12\x10\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12N\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\v2..chronik.cluster.v1.DiskUsageRequest.PartitionR\n" +
+	"partitions\x1a<\n" +
+	"\tPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\"\xbe\x02\n" +
+	"\x11DiskUsageResponse\x12D\n" +
+	"\x06volume\x18\x01 \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x12C\n" +
+	"\x06topics\x18\x02 \x03(\v2+.chronik.cluster.v1.DiskUsageResponse.TopicR\x06topics\x1aU\n" +
+	"\x06Volume\x12\x1a\n" +
+	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
+	"\x04free\x18\x02 \x01(\x03R\x04free\x12\x1b\n" +
+	"\tlog_bytes\x18\x03 \x01(\x03R\blogBytes\x1aG\n" +
+	"\x05Topic\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
+	"\aindexes\x18\x02 \x03(\x05R\aindexes\x12\x14\n" +
+	"\x05bytes\x18\x03 \x03(\x03R\x05bytes*\xab\x01\n" +
 	"\n" +
 	"AdminState\x12\x16\n" +
 	"\x12ADMIN_STATE_ACTIVE\x10\x00\x12\x17\n" +
@@ -98,7 +1335,11 @@ const file_cluster_v1_balance_proto_rawDesc = "" +
 	"\x14ADMIN_STATE_CORDONED\x10\x02\x12\x18\n" +
 	"\x14ADMIN_STATE_DRAINING\x10\x03\x12\x1f\n" +
 	"\x1bADMIN_STATE_DECOMMISSIONING\x10\x04\x12\x17\n" +
-	"\x13ADMIN_STATE_REMOVED\x10\x05B>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
+	"\x13ADMIN_STATE_REMOVED\x10\x052\x89\x02\n" +
+	"\aBalance\x12U\n" +
+	"\x06Status\x12(.chronik.cluster.v1.BalanceStatusRequest\x1a!.chronik.cluster.v1.BalanceStatus\x12M\n" +
+	"\aPreview\x12!.chronik.cluster.v1.BalanceChange\x1a\x1f.chronik.cluster.v1.BalancePlan\x12X\n" +
+	"\tDiskUsage\x12$.chronik.cluster.v1.DiskUsageRequest\x1a%.chronik.cluster.v1.DiskUsageResponseB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_cluster_v1_balance_proto_rawDescOnce sync.Once
@@ -112,16 +1353,57 @@ func file_cluster_v1_balance_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_balance_proto_rawDescData
 }
 
-var file_cluster_v1_balance_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_cluster_v1_balance_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_cluster_v1_balance_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_cluster_v1_balance_proto_goTypes = []any{
-	(AdminState)(0), // 0: chronik.cluster.v1.AdminState
+	(AdminState)(0),                    // 0: chronik.cluster.v1.AdminState
+	(SetRebalancing_Action)(0),         // 1: chronik.cluster.v1.SetRebalancing.Action
+	(*SetNodeStates)(nil),              // 2: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),             // 3: chronik.cluster.v1.SetRebalancing
+	(*BalanceChange)(nil),              // 4: chronik.cluster.v1.BalanceChange
+	(*BalancePlan)(nil),                // 5: chronik.cluster.v1.BalancePlan
+	(*BalanceStatusRequest)(nil),       // 6: chronik.cluster.v1.BalanceStatusRequest
+	(*BalanceStatus)(nil),              // 7: chronik.cluster.v1.BalanceStatus
+	(*DiskUsageRequest)(nil),           // 8: chronik.cluster.v1.DiskUsageRequest
+	(*DiskUsageResponse)(nil),          // 9: chronik.cluster.v1.DiskUsageResponse
+	(*BalancePlan_Load)(nil),           // 10: chronik.cluster.v1.BalancePlan.Load
+	(*BalancePlan_Node)(nil),           // 11: chronik.cluster.v1.BalancePlan.Node
+	(*BalancePlan_Move)(nil),           // 12: chronik.cluster.v1.BalancePlan.Move
+	(*BalanceStatus_Node)(nil),         // 13: chronik.cluster.v1.BalanceStatus.Node
+	(*BalanceStatus_Work)(nil),         // 14: chronik.cluster.v1.BalanceStatus.Work
+	(*DiskUsageRequest_Partition)(nil), // 15: chronik.cluster.v1.DiskUsageRequest.Partition
+	(*DiskUsageResponse_Volume)(nil),   // 16: chronik.cluster.v1.DiskUsageResponse.Volume
+	(*DiskUsageResponse_Topic)(nil),    // 17: chronik.cluster.v1.DiskUsageResponse.Topic
 }
 var file_cluster_v1_balance_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	0,  // 0: chronik.cluster.v1.SetNodeStates.state:type_name -> chronik.cluster.v1.AdminState
+	1,  // 1: chronik.cluster.v1.SetRebalancing.action:type_name -> chronik.cluster.v1.SetRebalancing.Action
+	2,  // 2: chronik.cluster.v1.BalanceChange.nodes:type_name -> chronik.cluster.v1.SetNodeStates
+	3,  // 3: chronik.cluster.v1.BalanceChange.rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	11, // 4: chronik.cluster.v1.BalancePlan.nodes:type_name -> chronik.cluster.v1.BalancePlan.Node
+	12, // 5: chronik.cluster.v1.BalancePlan.moves:type_name -> chronik.cluster.v1.BalancePlan.Move
+	13, // 6: chronik.cluster.v1.BalanceStatus.nodes:type_name -> chronik.cluster.v1.BalanceStatus.Node
+	14, // 7: chronik.cluster.v1.BalanceStatus.drains:type_name -> chronik.cluster.v1.BalanceStatus.Work
+	14, // 8: chronik.cluster.v1.BalanceStatus.all:type_name -> chronik.cluster.v1.BalanceStatus.Work
+	15, // 9: chronik.cluster.v1.DiskUsageRequest.partitions:type_name -> chronik.cluster.v1.DiskUsageRequest.Partition
+	16, // 10: chronik.cluster.v1.DiskUsageResponse.volume:type_name -> chronik.cluster.v1.DiskUsageResponse.Volume
+	17, // 11: chronik.cluster.v1.DiskUsageResponse.topics:type_name -> chronik.cluster.v1.DiskUsageResponse.Topic
+	0,  // 12: chronik.cluster.v1.BalancePlan.Node.state:type_name -> chronik.cluster.v1.AdminState
+	10, // 13: chronik.cluster.v1.BalancePlan.Node.before:type_name -> chronik.cluster.v1.BalancePlan.Load
+	10, // 14: chronik.cluster.v1.BalancePlan.Node.after:type_name -> chronik.cluster.v1.BalancePlan.Load
+	0,  // 15: chronik.cluster.v1.BalanceStatus.Node.state:type_name -> chronik.cluster.v1.AdminState
+	16, // 16: chronik.cluster.v1.BalanceStatus.Node.volume:type_name -> chronik.cluster.v1.DiskUsageResponse.Volume
+	6,  // 17: chronik.cluster.v1.Balance.Status:input_type -> chronik.cluster.v1.BalanceStatusRequest
+	4,  // 18: chronik.cluster.v1.Balance.Preview:input_type -> chronik.cluster.v1.BalanceChange
+	8,  // 19: chronik.cluster.v1.Balance.DiskUsage:input_type -> chronik.cluster.v1.DiskUsageRequest
+	7,  // 20: chronik.cluster.v1.Balance.Status:output_type -> chronik.cluster.v1.BalanceStatus
+	5,  // 21: chronik.cluster.v1.Balance.Preview:output_type -> chronik.cluster.v1.BalancePlan
+	9,  // 22: chronik.cluster.v1.Balance.DiskUsage:output_type -> chronik.cluster.v1.DiskUsageResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_balance_proto_init() }
@@ -129,19 +1411,24 @@ func file_cluster_v1_balance_proto_init() {
 	if File_cluster_v1_balance_proto != nil {
 		return
 	}
+	file_cluster_v1_balance_proto_msgTypes[2].OneofWrappers = []any{
+		(*BalanceChange_Nodes)(nil),
+		(*BalanceChange_Rebalancing)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_balance_proto_rawDesc), len(file_cluster_v1_balance_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   0,
+			NumEnums:      2,
+			NumMessages:   16,
 			NumExtensions: 0,
-			NumServices:   0,
+			NumServices:   1,
 		},
 		GoTypes:           file_cluster_v1_balance_proto_goTypes,
 		DependencyIndexes: file_cluster_v1_balance_proto_depIdxs,
 		EnumInfos:         file_cluster_v1_balance_proto_enumTypes,
+		MessageInfos:      file_cluster_v1_balance_proto_msgTypes,
 	}.Build()
 	File_cluster_v1_balance_proto = out.File
 	file_cluster_v1_balance_proto_goTypes = nil

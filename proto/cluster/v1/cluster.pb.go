@@ -417,6 +417,57 @@ func (FenceCause) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
+type AlterPartitionReassignments_Origin int32
+
+const (
+	// An operator has chosen the replicas, which pins the partitions.
+	AlterPartitionReassignments_ORIGIN_OPERATOR AlterPartitionReassignments_Origin = 0
+	// The placement rules have chosen them, for another replication factor.
+	AlterPartitionReassignments_ORIGIN_PLACEMENT AlterPartitionReassignments_Origin = 1
+	AlterPartitionReassignments_ORIGIN_BALANCER  AlterPartitionReassignments_Origin = 2
+)
+
+// Enum value maps for AlterPartitionReassignments_Origin.
+var (
+	AlterPartitionReassignments_Origin_name = map[int32]string{
+		0: "ORIGIN_OPERATOR",
+		1: "ORIGIN_PLACEMENT",
+		2: "ORIGIN_BALANCER",
+	}
+	AlterPartitionReassignments_Origin_value = map[string]int32{
+		"ORIGIN_OPERATOR":  0,
+		"ORIGIN_PLACEMENT": 1,
+		"ORIGIN_BALANCER":  2,
+	}
+)
+
+func (x AlterPartitionReassignments_Origin) Enum() *AlterPartitionReassignments_Origin {
+	p := new(AlterPartitionReassignments_Origin)
+	*p = x
+	return p
+}
+
+func (x AlterPartitionReassignments_Origin) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AlterPartitionReassignments_Origin) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_v1_cluster_proto_enumTypes[7].Descriptor()
+}
+
+func (AlterPartitionReassignments_Origin) Type() protoreflect.EnumType {
+	return &file_cluster_v1_cluster_proto_enumTypes[7]
+}
+
+func (x AlterPartitionReassignments_Origin) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AlterPartitionReassignments_Origin.Descriptor instead.
+func (AlterPartitionReassignments_Origin) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
+}
+
 type IdentifyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1712,8 +1763,10 @@ type RegisterRequest struct {
 	// Those before that one, if no epoch was noted in between.
 	InterruptedBefore [][]byte `protobuf:"bytes,14,rep,name=interrupted_before,json=interruptedBefore,proto3" json:"interrupted_before,omitempty"`
 	// Users that a founder wants the cluster to begin with. Ignored at every later registration, and once there was a user.
-	InitialUsers  []*AlterScramCredentials_Credential `protobuf:"bytes,15,rep,name=initial_users,json=initialUsers,proto3" json:"initial_users,omitempty"`
-	Roles         Roles                               `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	InitialUsers []*AlterScramCredentials_Credential `protobuf:"bytes,15,rep,name=initial_users,json=initialUsers,proto3" json:"initial_users,omitempty"`
+	// The node was started with cordoned.log.dirs.
+	Cordoned      bool  `protobuf:"varint,20,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	Roles         Roles `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1851,6 +1904,13 @@ func (x *RegisterRequest) GetInitialUsers() []*AlterScramCredentials_Credential 
 		return x.InitialUsers
 	}
 	return nil
+}
+
+func (x *RegisterRequest) GetCordoned() bool {
+	if x != nil {
+		return x.Cordoned
+	}
+	return false
 }
 
 func (x *RegisterRequest) GetRoles() Roles {
@@ -2342,6 +2402,8 @@ type Command struct {
 	//	*Command_AlterScramCredentials
 	//	*Command_CreateAcls
 	//	*Command_DeleteAcls
+	//	*Command_SetNodeStates
+	//	*Command_SetRebalancing
 	//	*Command_RegisterBroker
 	//	*Command_FenceBroker
 	//	*Command_UnfenceBroker
@@ -2526,6 +2588,24 @@ func (x *Command) GetDeleteAcls() *DeleteAcls {
 	return nil
 }
 
+func (x *Command) GetSetNodeStates() *SetNodeStates {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetNodeStates); ok {
+			return x.SetNodeStates
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetRebalancing() *SetRebalancing {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetRebalancing); ok {
+			return x.SetRebalancing
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRegisterBroker() *RegisterBroker {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_RegisterBroker); ok {
@@ -2696,6 +2776,14 @@ type Command_DeleteAcls struct {
 	DeleteAcls *DeleteAcls `protobuf:"bytes,21,opt,name=delete_acls,json=deleteAcls,proto3,oneof"`
 }
 
+type Command_SetNodeStates struct {
+	SetNodeStates *SetNodeStates `protobuf:"bytes,22,opt,name=set_node_states,json=setNodeStates,proto3,oneof"`
+}
+
+type Command_SetRebalancing struct {
+	SetRebalancing *SetRebalancing `protobuf:"bytes,23,opt,name=set_rebalancing,json=setRebalancing,proto3,oneof"`
+}
+
 type Command_RegisterBroker struct {
 	// What brokers report.
 	RegisterBroker *RegisterBroker `protobuf:"bytes,30,opt,name=register_broker,json=registerBroker,proto3,oneof"`
@@ -2773,6 +2861,10 @@ func (*Command_AlterScramCredentials) isCommand_Kind() {}
 func (*Command_CreateAcls) isCommand_Kind() {}
 
 func (*Command_DeleteAcls) isCommand_Kind() {}
+
+func (*Command_SetNodeStates) isCommand_Kind() {}
+
+func (*Command_SetRebalancing) isCommand_Kind() {}
 
 func (*Command_RegisterBroker) isCommand_Kind() {}
 
@@ -4483,7 +4575,8 @@ type AlterPartitionReassignments struct {
 	state  protoimpl.MessageState               `protogen:"open.v1"`
 	Topics []*AlterPartitionReassignments_Topic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
 	// A partition is to have as many replicas as before.
-	KeepReplicationFactor bool `protobuf:"varint,2,opt,name=keep_replication_factor,json=keepReplicationFactor,proto3" json:"keep_replication_factor,omitempty"`
+	KeepReplicationFactor bool                               `protobuf:"varint,2,opt,name=keep_replication_factor,json=keepReplicationFactor,proto3" json:"keep_replication_factor,omitempty"`
+	Origin                AlterPartitionReassignments_Origin `protobuf:"varint,3,opt,name=origin,proto3,enum=chronik.cluster.v1.AlterPartitionReassignments_Origin" json:"origin,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -4530,6 +4623,13 @@ func (x *AlterPartitionReassignments) GetKeepReplicationFactor() bool {
 		return x.KeepReplicationFactor
 	}
 	return false
+}
+
+func (x *AlterPartitionReassignments) GetOrigin() AlterPartitionReassignments_Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return AlterPartitionReassignments_ORIGIN_OPERATOR
 }
 
 type AlterPartitionReassignmentsAnswer struct {
@@ -5409,11 +5509,13 @@ func (*RepairPartitions) Descriptor() ([]byte, []int) {
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
 type UnregisterBroker struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BrokerId      int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	ValidateOnly  bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	BrokerId     int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	ValidateOnly bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// The last step of a decommission. The node may be running, and must still be in that state.
+	Decommissioned bool `protobuf:"varint,3,opt,name=decommissioned,proto3" json:"decommissioned,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UnregisterBroker) Reset() {
@@ -5456,6 +5558,13 @@ func (x *UnregisterBroker) GetBrokerId() int32 {
 func (x *UnregisterBroker) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *UnregisterBroker) GetDecommissioned() bool {
+	if x != nil {
+		return x.Decommissioned
 	}
 	return false
 }
@@ -7798,7 +7907,7 @@ var File_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\"\x11\n" +
+	"\x18cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x18cluster/v1/balance.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -7919,7 +8028,7 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xb3\x05\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xcf\x05\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -7939,7 +8048,8 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x10directory_epochs\x18\f \x03(\x03R\x0fdirectoryEpochs\x12 \n" +
 	"\vinterrupted\x18\r \x01(\fR\vinterrupted\x12-\n" +
 	"\x12interrupted_before\x18\x0e \x03(\fR\x11interruptedBefore\x12Y\n" +
-	"\rinitial_users\x18\x0f \x03(\v24.chronik.cluster.v1.AlterScramCredentials.CredentialR\finitialUsers\x12/\n" +
+	"\rinitial_users\x18\x0f \x03(\v24.chronik.cluster.v1.AlterScramCredentials.CredentialR\finitialUsers\x12\x1a\n" +
+	"\bcordoned\x18\x14 \x01(\bR\bcordoned\x12/\n" +
 	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"y\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
@@ -7979,7 +8089,7 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xfc\x10\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\x98\x12\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -7999,7 +8109,9 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vcreate_acls\x18\x14 \x01(\v2\x1e.chronik.cluster.v1.CreateAclsH\x00R\n" +
 	"createAcls\x12A\n" +
 	"\vdelete_acls\x18\x15 \x01(\v2\x1e.chronik.cluster.v1.DeleteAclsH\x00R\n" +
-	"deleteAcls\x12M\n" +
+	"deleteAcls\x12K\n" +
+	"\x0fset_node_states\x18\x16 \x01(\v2!.chronik.cluster.v1.SetNodeStatesH\x00R\rsetNodeStates\x12M\n" +
+	"\x0fset_rebalancing\x18\x17 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\x0esetRebalancing\x12M\n" +
 	"\x0fregister_broker\x18\x1e \x01(\v2\".chronik.cluster.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12D\n" +
 	"\ffence_broker\x18\x1f \x01(\v2\x1f.chronik.cluster.v1.FenceBrokerH\x00R\vfenceBroker\x12J\n" +
 	"\x0eunfence_broker\x18  \x01(\v2!.chronik.cluster.v1.UnfenceBrokerH\x00R\runfenceBroker\x12M\n" +
@@ -8234,10 +8346,11 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12P\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v20.chronik.cluster.v1.ElectLeadersAnswer.PartitionR\n" +
-	"partitions\"\xb6\x03\n" +
+	"partitions\"\xd0\x04\n" +
 	"\x1bAlterPartitionReassignments\x12M\n" +
 	"\x06topics\x18\x01 \x03(\v25.chronik.cluster.v1.AlterPartitionReassignments.TopicR\x06topics\x126\n" +
-	"\x17keep_replication_factor\x18\x02 \x01(\bR\x15keepReplicationFactor\x1a\x97\x01\n" +
+	"\x17keep_replication_factor\x18\x02 \x01(\bR\x15keepReplicationFactor\x12N\n" +
+	"\x06origin\x18\x03 \x01(\x0e26.chronik.cluster.v1.AlterPartitionReassignments.OriginR\x06origin\x1a\x97\x01\n" +
 	"\tPartition\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\x05R\breplicas\x12\x16\n" +
@@ -8248,7 +8361,11 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12Y\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v29.chronik.cluster.v1.AlterPartitionReassignments.PartitionR\n" +
-	"partitions\"\xc7\x02\n" +
+	"partitions\"H\n" +
+	"\x06Origin\x12\x13\n" +
+	"\x0fORIGIN_OPERATOR\x10\x00\x12\x14\n" +
+	"\x10ORIGIN_PLACEMENT\x10\x01\x12\x13\n" +
+	"\x0fORIGIN_BALANCER\x10\x02\"\xc7\x02\n" +
 	"!AlterPartitionReassignmentsAnswer\x12S\n" +
 	"\x06topics\x18\x01 \x03(\v2;.chronik.cluster.v1.AlterPartitionReassignmentsAnswer.TopicR\x06topics\x1aO\n" +
 	"\tPartition\x12\x14\n" +
@@ -8348,10 +8465,11 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x12ActivateController\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x05R\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"\x12\n" +
-	"\x10RepairPartitions\"T\n" +
+	"\x10RepairPartitions\"|\n" +
 	"\x10UnregisterBroker\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12#\n" +
-	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"\\\n" +
+	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12&\n" +
+	"\x0edecommissioned\x18\x03 \x01(\bR\x0edecommissioned\"\\\n" +
 	"\tAdmitNode\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.JoinRequestR\arequest\x12\x14\n" +
 	"\x05alive\x18\x02 \x01(\bR\x05alive*W\n" +
@@ -8421,7 +8539,7 @@ func file_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
 var file_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
@@ -8431,256 +8549,262 @@ var file_cluster_v1_cluster_proto_goTypes = []any{
 	(ConfigOp)(0),                                       // 4: chronik.cluster.v1.ConfigOp
 	(UpgradeType)(0),                                    // 5: chronik.cluster.v1.UpgradeType
 	(FenceCause)(0),                                     // 6: chronik.cluster.v1.FenceCause
-	(*IdentifyRequest)(nil),                             // 7: chronik.cluster.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),                            // 8: chronik.cluster.v1.IdentifyResponse
-	(*ProbeRequest)(nil),                                // 9: chronik.cluster.v1.ProbeRequest
-	(*ProbeResponse)(nil),                               // 10: chronik.cluster.v1.ProbeResponse
-	(*LogEndsRequest)(nil),                              // 11: chronik.cluster.v1.LogEndsRequest
-	(*LogEndsResponse)(nil),                             // 12: chronik.cluster.v1.LogEndsResponse
-	(*HighWatermarksRequest)(nil),                       // 13: chronik.cluster.v1.HighWatermarksRequest
-	(*HighWatermarksResponse)(nil),                      // 14: chronik.cluster.v1.HighWatermarksResponse
-	(*BacklogsRequest)(nil),                             // 15: chronik.cluster.v1.BacklogsRequest
-	(*BacklogsResponse)(nil),                            // 16: chronik.cluster.v1.BacklogsResponse
-	(*Founder)(nil),                                     // 17: chronik.cluster.v1.Founder
-	(*Hello)(nil),                                       // 18: chronik.cluster.v1.Hello
-	(*Ping)(nil),                                        // 19: chronik.cluster.v1.Ping
-	(*JoinRequest)(nil),                                 // 20: chronik.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),                                // 21: chronik.cluster.v1.JoinResponse
-	(*LeaveRequest)(nil),                                // 22: chronik.cluster.v1.LeaveRequest
-	(*CurrentIndexRequest)(nil),                         // 23: chronik.cluster.v1.CurrentIndexRequest
-	(*CurrentIndexResponse)(nil),                        // 24: chronik.cluster.v1.CurrentIndexResponse
-	(*Listener)(nil),                                    // 25: chronik.cluster.v1.Listener
-	(*FeatureRange)(nil),                                // 26: chronik.cluster.v1.FeatureRange
-	(*RegisterRequest)(nil),                             // 27: chronik.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),                            // 28: chronik.cluster.v1.RegisterResponse
-	(*Beat)(nil),                                        // 29: chronik.cluster.v1.Beat
-	(*BeatReply)(nil),                                   // 30: chronik.cluster.v1.BeatReply
-	(*PeerAddress)(nil),                                 // 31: chronik.cluster.v1.PeerAddress
-	(*RequestId)(nil),                                   // 32: chronik.cluster.v1.RequestId
-	(*Client)(nil),                                      // 33: chronik.cluster.v1.Client
-	(*Command)(nil),                                     // 34: chronik.cluster.v1.Command
-	(*Answer)(nil),                                      // 35: chronik.cluster.v1.Answer
-	(*ConfigEntry)(nil),                                 // 36: chronik.cluster.v1.ConfigEntry
-	(*ReplicaAssignment)(nil),                           // 37: chronik.cluster.v1.ReplicaAssignment
-	(*CreateTopics)(nil),                                // 38: chronik.cluster.v1.CreateTopics
-	(*CreateTopicsAnswer)(nil),                          // 39: chronik.cluster.v1.CreateTopicsAnswer
-	(*DeleteTopics)(nil),                                // 40: chronik.cluster.v1.DeleteTopics
-	(*DeleteTopicsAnswer)(nil),                          // 41: chronik.cluster.v1.DeleteTopicsAnswer
-	(*CreatePartitions)(nil),                            // 42: chronik.cluster.v1.CreatePartitions
-	(*CreatePartitionsAnswer)(nil),                      // 43: chronik.cluster.v1.CreatePartitionsAnswer
-	(*AllocateProducerIds)(nil),                         // 44: chronik.cluster.v1.AllocateProducerIds
-	(*AllocateProducerIdsAnswer)(nil),                   // 45: chronik.cluster.v1.AllocateProducerIdsAnswer
-	(*AlterConfigs)(nil),                                // 46: chronik.cluster.v1.AlterConfigs
-	(*AlterConfigsAnswer)(nil),                          // 47: chronik.cluster.v1.AlterConfigsAnswer
-	(*QuotaEntity)(nil),                                 // 48: chronik.cluster.v1.QuotaEntity
-	(*QuotaValue)(nil),                                  // 49: chronik.cluster.v1.QuotaValue
-	(*AlterClientQuotas)(nil),                           // 50: chronik.cluster.v1.AlterClientQuotas
-	(*AlterClientQuotasAnswer)(nil),                     // 51: chronik.cluster.v1.AlterClientQuotasAnswer
-	(*AlterScramCredentials)(nil),                       // 52: chronik.cluster.v1.AlterScramCredentials
-	(*AlterScramCredentialsAnswer)(nil),                 // 53: chronik.cluster.v1.AlterScramCredentialsAnswer
-	(*Acl)(nil),                                         // 54: chronik.cluster.v1.Acl
-	(*CreateAcls)(nil),                                  // 55: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 56: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 57: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 58: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 59: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 60: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 61: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 62: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 63: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 64: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 65: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 66: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 67: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 68: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 69: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 70: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 71: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 72: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 73: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 74: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 75: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 76: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 77: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 78: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 79: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 80: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 81: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 82: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 83: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 84: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 85: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*CreateTopics_Topic)(nil),                          // 86: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 87: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 88: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 89: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 90: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 91: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 92: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 93: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 94: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 95: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 96: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 97: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 98: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 99: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*CreateAclsAnswer_Result)(nil),                     // 100: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 101: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 102: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 103: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 104: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 105: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 106: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 107: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 108: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 110: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 111: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 112: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 113: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 114: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 115: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 116: chronik.cluster.v1.FailReplicas.Partition
+	(AlterPartitionReassignments_Origin)(0),             // 7: chronik.cluster.v1.AlterPartitionReassignments.Origin
+	(*IdentifyRequest)(nil),                             // 8: chronik.cluster.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),                            // 9: chronik.cluster.v1.IdentifyResponse
+	(*ProbeRequest)(nil),                                // 10: chronik.cluster.v1.ProbeRequest
+	(*ProbeResponse)(nil),                               // 11: chronik.cluster.v1.ProbeResponse
+	(*LogEndsRequest)(nil),                              // 12: chronik.cluster.v1.LogEndsRequest
+	(*LogEndsResponse)(nil),                             // 13: chronik.cluster.v1.LogEndsResponse
+	(*HighWatermarksRequest)(nil),                       // 14: chronik.cluster.v1.HighWatermarksRequest
+	(*HighWatermarksResponse)(nil),                      // 15: chronik.cluster.v1.HighWatermarksResponse
+	(*BacklogsRequest)(nil),                             // 16: chronik.cluster.v1.BacklogsRequest
+	(*BacklogsResponse)(nil),                            // 17: chronik.cluster.v1.BacklogsResponse
+	(*Founder)(nil),                                     // 18: chronik.cluster.v1.Founder
+	(*Hello)(nil),                                       // 19: chronik.cluster.v1.Hello
+	(*Ping)(nil),                                        // 20: chronik.cluster.v1.Ping
+	(*JoinRequest)(nil),                                 // 21: chronik.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),                                // 22: chronik.cluster.v1.JoinResponse
+	(*LeaveRequest)(nil),                                // 23: chronik.cluster.v1.LeaveRequest
+	(*CurrentIndexRequest)(nil),                         // 24: chronik.cluster.v1.CurrentIndexRequest
+	(*CurrentIndexResponse)(nil),                        // 25: chronik.cluster.v1.CurrentIndexResponse
+	(*Listener)(nil),                                    // 26: chronik.cluster.v1.Listener
+	(*FeatureRange)(nil),                                // 27: chronik.cluster.v1.FeatureRange
+	(*RegisterRequest)(nil),                             // 28: chronik.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),                            // 29: chronik.cluster.v1.RegisterResponse
+	(*Beat)(nil),                                        // 30: chronik.cluster.v1.Beat
+	(*BeatReply)(nil),                                   // 31: chronik.cluster.v1.BeatReply
+	(*PeerAddress)(nil),                                 // 32: chronik.cluster.v1.PeerAddress
+	(*RequestId)(nil),                                   // 33: chronik.cluster.v1.RequestId
+	(*Client)(nil),                                      // 34: chronik.cluster.v1.Client
+	(*Command)(nil),                                     // 35: chronik.cluster.v1.Command
+	(*Answer)(nil),                                      // 36: chronik.cluster.v1.Answer
+	(*ConfigEntry)(nil),                                 // 37: chronik.cluster.v1.ConfigEntry
+	(*ReplicaAssignment)(nil),                           // 38: chronik.cluster.v1.ReplicaAssignment
+	(*CreateTopics)(nil),                                // 39: chronik.cluster.v1.CreateTopics
+	(*CreateTopicsAnswer)(nil),                          // 40: chronik.cluster.v1.CreateTopicsAnswer
+	(*DeleteTopics)(nil),                                // 41: chronik.cluster.v1.DeleteTopics
+	(*DeleteTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.DeleteTopicsAnswer
+	(*CreatePartitions)(nil),                            // 43: chronik.cluster.v1.CreatePartitions
+	(*CreatePartitionsAnswer)(nil),                      // 44: chronik.cluster.v1.CreatePartitionsAnswer
+	(*AllocateProducerIds)(nil),                         // 45: chronik.cluster.v1.AllocateProducerIds
+	(*AllocateProducerIdsAnswer)(nil),                   // 46: chronik.cluster.v1.AllocateProducerIdsAnswer
+	(*AlterConfigs)(nil),                                // 47: chronik.cluster.v1.AlterConfigs
+	(*AlterConfigsAnswer)(nil),                          // 48: chronik.cluster.v1.AlterConfigsAnswer
+	(*QuotaEntity)(nil),                                 // 49: chronik.cluster.v1.QuotaEntity
+	(*QuotaValue)(nil),                                  // 50: chronik.cluster.v1.QuotaValue
+	(*AlterClientQuotas)(nil),                           // 51: chronik.cluster.v1.AlterClientQuotas
+	(*AlterClientQuotasAnswer)(nil),                     // 52: chronik.cluster.v1.AlterClientQuotasAnswer
+	(*AlterScramCredentials)(nil),                       // 53: chronik.cluster.v1.AlterScramCredentials
+	(*AlterScramCredentialsAnswer)(nil),                 // 54: chronik.cluster.v1.AlterScramCredentialsAnswer
+	(*Acl)(nil),                                         // 55: chronik.cluster.v1.Acl
+	(*CreateAcls)(nil),                                  // 56: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 57: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 58: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 59: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 60: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 61: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 62: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 63: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 64: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 65: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 66: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 67: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 68: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 69: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 70: chronik.cluster.v1.AssignDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 71: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 72: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 73: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 74: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 75: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 76: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 77: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 78: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 79: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 80: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 81: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 82: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 83: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 84: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 85: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 86: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*CreateTopics_Topic)(nil),                          // 87: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 88: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 89: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 90: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 91: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 92: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 93: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 94: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 95: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 96: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 97: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 98: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 99: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 100: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*CreateAclsAnswer_Result)(nil),                     // 101: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 102: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 103: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 104: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 105: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 106: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 107: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 108: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 109: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 110: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 111: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 112: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 113: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 114: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 115: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 116: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 117: chronik.cluster.v1.FailReplicas.Partition
+	(*SetNodeStates)(nil),                               // 118: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 119: chronik.cluster.v1.SetRebalancing
 }
 var file_cluster_v1_cluster_proto_depIdxs = []int32{
-	81,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	82,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	83,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	84,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
-	85,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	82,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	83,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	84,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	85,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	86,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
-	17,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
-	31,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
-	18,  // 8: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
-	26,  // 9: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
+	32,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
+	19,  // 8: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
+	27,  // 9: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
 	1,   // 10: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	17,  // 11: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	31,  // 12: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
-	25,  // 13: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
-	26,  // 14: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	98,  // 15: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	18,  // 11: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
+	32,  // 12: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	26,  // 13: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
+	27,  // 14: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	99,  // 15: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
 	1,   // 16: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
 	2,   // 17: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
 	3,   // 18: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	31,  // 19: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	32,  // 20: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	33,  // 21: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	38,  // 22: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	40,  // 23: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	42,  // 24: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	44,  // 25: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	46,  // 26: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	50,  // 27: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	59,  // 28: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	60,  // 29: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	62,  // 30: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	52,  // 31: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	55,  // 32: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	57,  // 33: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	64,  // 34: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	66,  // 35: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	67,  // 36: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	68,  // 37: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	69,  // 38: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	71,  // 39: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	73,  // 40: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	75,  // 41: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	76,  // 42: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	77,  // 43: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	78,  // 44: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	80,  // 45: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	79,  // 46: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	39,  // 47: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	41,  // 48: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	43,  // 49: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	45,  // 50: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	47,  // 51: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	51,  // 52: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	61,  // 53: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	63,  // 54: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	53,  // 55: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	56,  // 56: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	58,  // 57: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	65,  // 58: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	70,  // 59: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	72,  // 60: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	74,  // 61: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	86,  // 62: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	87,  // 63: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	88,  // 64: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	89,  // 65: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	90,  // 66: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	91,  // 67: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	93,  // 68: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	94,  // 69: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	95,  // 70: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	96,  // 71: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	97,  // 72: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	98,  // 73: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	99,  // 74: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	54,  // 75: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	100, // 76: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	101, // 77: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	102, // 78: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	103, // 79: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	104, // 80: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	106, // 81: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	108, // 82: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	110, // 83: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	27,  // 84: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 85: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	111, // 86: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	112, // 87: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	114, // 88: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	115, // 89: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	116, // 90: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 91: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	17,  // 92: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	20,  // 93: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	37,  // 94: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	36,  // 95: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	37,  // 96: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 97: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	92,  // 98: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	48,  // 99: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	49,  // 100: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	54,  // 101: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 102: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	105, // 103: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	107, // 104: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	109, // 105: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	113, // 106: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	18,  // 107: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	7,   // 108: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	19,  // 109: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	23,  // 110: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	27,  // 111: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	29,  // 112: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	34,  // 113: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	9,   // 114: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	11,  // 115: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	13,  // 116: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	15,  // 117: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	20,  // 118: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	22,  // 119: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	18,  // 120: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	8,   // 121: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	19,  // 122: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	24,  // 123: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	28,  // 124: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	30,  // 125: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	35,  // 126: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	10,  // 127: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	12,  // 128: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	14,  // 129: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	16,  // 130: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	21,  // 131: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	35,  // 132: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	120, // [120:133] is the sub-list for method output_type
-	107, // [107:120] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	32,  // 19: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	33,  // 20: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	34,  // 21: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	39,  // 22: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	41,  // 23: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	43,  // 24: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	45,  // 25: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	47,  // 26: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	51,  // 27: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	60,  // 28: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	61,  // 29: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	63,  // 30: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	53,  // 31: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	56,  // 32: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	58,  // 33: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	118, // 34: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	119, // 35: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	65,  // 36: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	67,  // 37: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	68,  // 38: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	69,  // 39: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	70,  // 40: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	72,  // 41: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	74,  // 42: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	76,  // 43: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	77,  // 44: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	78,  // 45: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	79,  // 46: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	81,  // 47: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	80,  // 48: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	40,  // 49: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	42,  // 50: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	44,  // 51: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	46,  // 52: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	48,  // 53: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	52,  // 54: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	62,  // 55: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	64,  // 56: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	54,  // 57: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	57,  // 58: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	59,  // 59: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	66,  // 60: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	71,  // 61: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	73,  // 62: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	75,  // 63: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	87,  // 64: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	88,  // 65: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	89,  // 66: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	90,  // 67: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	91,  // 68: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	92,  // 69: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	94,  // 70: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	95,  // 71: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	96,  // 72: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	97,  // 73: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	98,  // 74: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	99,  // 75: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	100, // 76: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	55,  // 77: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	101, // 78: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	102, // 79: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	103, // 80: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	104, // 81: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	105, // 82: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	107, // 83: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	109, // 84: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 85: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	111, // 86: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	28,  // 87: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 88: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	112, // 89: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	113, // 90: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	115, // 91: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	116, // 92: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	117, // 93: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 94: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 95: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	21,  // 96: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	38,  // 97: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	37,  // 98: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	38,  // 99: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 100: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	93,  // 101: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	49,  // 102: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	50,  // 103: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	55,  // 104: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 105: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	106, // 106: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	108, // 107: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	110, // 108: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	114, // 109: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 110: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 111: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	20,  // 112: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	24,  // 113: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	28,  // 114: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	30,  // 115: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	35,  // 116: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 117: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 118: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 119: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 120: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	21,  // 121: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	23,  // 122: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 123: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 124: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	20,  // 125: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	25,  // 126: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	29,  // 127: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	31,  // 128: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	36,  // 129: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 130: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 131: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 132: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 133: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	22,  // 134: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	36,  // 135: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	123, // [123:136] is the sub-list for method output_type
+	110, // [110:123] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_cluster_proto_init() }
@@ -8688,6 +8812,7 @@ func file_cluster_v1_cluster_proto_init() {
 	if File_cluster_v1_cluster_proto != nil {
 		return
 	}
+	file_cluster_v1_balance_proto_init()
 	file_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
@@ -8701,6 +8826,8 @@ func file_cluster_v1_cluster_proto_init() {
 		(*Command_AlterScramCredentials)(nil),
 		(*Command_CreateAcls)(nil),
 		(*Command_DeleteAcls)(nil),
+		(*Command_SetNodeStates)(nil),
+		(*Command_SetRebalancing)(nil),
 		(*Command_RegisterBroker)(nil),
 		(*Command_FenceBroker)(nil),
 		(*Command_UnfenceBroker)(nil),
@@ -8741,7 +8868,7 @@ func file_cluster_v1_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_cluster_proto_rawDesc), len(file_cluster_v1_cluster_proto_rawDesc)),
-			NumEnums:      7,
+			NumEnums:      8,
 			NumMessages:   110,
 			NumExtensions: 0,
 			NumServices:   1,
