@@ -146,7 +146,7 @@ func takesFromNodes(cmd *clusterv1.Command) bool {
 		*clusterv1.Command_AlterConfigs,
 		*clusterv1.Command_AlterClientQuotas, *clusterv1.Command_UpdateFeatures, *clusterv1.Command_ElectLeaders,
 		*clusterv1.Command_AlterPartitionReassignments, *clusterv1.Command_AlterScramCredentials,
-		*clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls:
+		*clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls, *clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:
 		return true
 	}
 	return false
