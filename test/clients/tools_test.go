@@ -23,7 +23,7 @@ import (
 // toolClasses are what the scripts of Kafka's bin/ start, by the names that users type without ".sh".
 var toolClasses = map[string]string{
 	"kafka-topics":              "org.apache.kafka.tools.TopicCommand",
-	"kafka-configs":             "kafka.admin.ConfigCommand",
+	"kafka-configs":             "org.apache.kafka.tools.ConfigCommand",
 	"kafka-console-producer":    "org.apache.kafka.tools.ConsoleProducer",
 	"kafka-console-consumer":    "org.apache.kafka.tools.consumer.ConsoleConsumer",
 	"kafka-consumer-groups":     "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
