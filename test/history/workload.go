@@ -48,6 +48,8 @@ type Workload struct {
 	Tails, Members int
 	// PollOffsets adds clients that commit and poll an offset, and checks that it never goes back.
 	PollOffsets bool
+	// Transactions adds workers that copy records and offsets in transactions. They need three nodes.
+	Transactions bool
 
 	serial atomic.Int64
 
@@ -66,6 +68,7 @@ type Workload struct {
 
 	observed *observed
 	offsets  *offsetHistory
+	txns     atomic.Pointer[txnWorkload]
 }
 
 // ack is a record that was acknowledged.
@@ -130,6 +133,10 @@ func (w *Workload) Load(ctx context.Context) {
 	wg.Go(func() { w.commit(ctx, adm) })
 	if w.PollOffsets {
 		wg.Go(func() { w.commitAndPoll(ctx) })
+	}
+	if w.Transactions {
+		w.txns.Store(newTxnWorkload(w))
+		wg.Go(func() { w.txns.Load().run(ctx) })
 	}
 	wg.Go(func() { w.create(ctx, k) })
 	if slices.ContainsFunc(w.Kinds, func(k Kind) bool { return k.Trims }) {
@@ -333,18 +340,23 @@ func (w *Workload) pause(ctx context.Context, d time.Duration) {
 
 // Summary is what a check found.
 type Summary struct {
-	Acked, Found, Lost int      // records acknowledged, read back, acknowledged and not read back
-	Excused            int      // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
-	Seen, Starts       int      // records that consumers saw while it ran; partitions that members of the group began to read
-	Late               int      // records that were appended during the check
-	Commits, Topics    int      // partitions with acknowledged commits; acknowledged topics
-	Polls              int      // responses to polls of a committed offset
-	Wrong              []string // what must not be, in words; the first ones of each kind
+	Acked, Found, Lost int       // records acknowledged, read back, acknowledged and not read back
+	Excused            int       // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
+	Seen, Starts       int       // records that consumers saw while it ran; partitions that members of the group began to read
+	Late               int       // records that were appended during the check
+	Commits, Topics    int       // partitions with acknowledged commits; acknowledged topics
+	Polls              int       // responses to polls of a committed offset
+	Transactions       TxnEvents // nil without Workload.Transactions
+	Wrong              []string  // what must not be, in words; the first ones of each kind
 }
 
 // String is one line.
 func (s *Summary) String() string {
-	return fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d late, %d starts of members; %d commits, %d polls and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Late, s.Starts, s.Commits, s.Polls, s.Topics)
+	line := fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d late, %d starts of members; %d commits, %d polls and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Late, s.Starts, s.Commits, s.Polls, s.Topics)
+	if s.Transactions != nil {
+		line += "; " + s.Transactions.String()
+	}
+	return line
 }
 
 const wrongLimit = 20
@@ -392,6 +404,11 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 	}
 	if err := w.checkPolls(ctx, s); err != nil {
 		return s, err
+	}
+	if x := w.txns.Load(); x != nil {
+		if err := x.check(ctx, s); err != nil {
+			return s, err
+		}
 	}
 	return s, w.checkTopics(ctx, s, addrs)
 }
