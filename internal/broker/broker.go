@@ -97,6 +97,9 @@ type Options struct {
 	Memory     *memory.Account // for requests and responses; the listener uses the same
 	Quotas     *quota.Quotas   // of clients; nil: there are none
 
+	// Transactions reaches the transaction coordinators. Nil: transactional batches and markers are rejected.
+	Transactions Transactions
+
 	// Logins returns how the client of a connection must log in; nil if it must not. Nil: no client must.
 	Logins func(*listener.Client) *Logins
 

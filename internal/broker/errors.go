@@ -56,10 +56,15 @@ const (
 	codePolicyViolation             int16 = 44
 	codeOutOfOrderSequence          int16 = 45
 	codeInvalidProducerEpoch        int16 = 47
+	codeInvalidTxnState             int16 = 48
+	codeInvalidProducerIDMapping    int16 = 49
 	codeInvalidTransactionTimeout   int16 = 50
+	codeConcurrentTransactions      int16 = 51
+	codeCoordinatorFenced           int16 = 52
 	codeTransactionalIDUnauthorized int16 = 53
 	codeSASLAuthenticationFailed    int16 = 58
 	codeSecurityDisabled            int16 = 54
+	codeOperationNotAttempted       int16 = 55
 	codeKafkaStorageError           int16 = 56
 	codeLogDirNotFound              int16 = 57
 	codeUnknownProducerID           int16 = 59
@@ -79,6 +84,7 @@ const (
 	codeGroupSubscribedToTopic      int16 = 86
 	codeInvalidRecord               int16 = 87
 	codeThrottlingQuotaExceeded     int16 = 89
+	codeProducerFenced              int16 = 90
 	codeResourceNotFound            int16 = 91
 	codeDuplicateResource           int16 = 92
 	codeUnknownTopicID              int16 = 100
@@ -86,6 +92,7 @@ const (
 	codeFetchSessionTopicIDError    int16 = 106
 	codeMismatchedEndpointType      int16 = 114
 	codeUnsupportedEndpointType     int16 = 115
+	codeTransactionAbortable        int16 = 120
 	codeRebootstrapRequired         int16 = 129
 )
 
@@ -150,6 +157,8 @@ var codes = []struct {
 	{errForbidden, codeTopicAuthorizationFailed},
 	{errTransactions, codeInvalidRequest},
 	{errNoTransactionalID, codeTransactionalIDUnauthorized},
+	{errSeveralProducers, codeInvalidProducerIDMapping},
+	{errUnverified, codeNotEnoughReplicas}, // all producers retry it, and without a metadata request
 	{errAcks, codeInvalidRequiredAcks},
 	{errInternal, codeInvalidTopic},
 	{errCompactOnly, codePolicyViolation},
@@ -158,6 +167,9 @@ var codes = []struct {
 	{storage.ErrFirstBatchMissing, codeNotLeaderOrFollower}, // the client repeats all from the first; some give up for good at the other code
 	{storage.ErrOutOfOrderSequence, codeOutOfOrderSequence},
 	{storage.ErrInvalidProducerEpoch, codeInvalidProducerEpoch},
+	{storage.ErrInvalidTxnState, codeInvalidTxnState},
+	{storage.ErrCoordinatorFenced, codeCoordinatorFenced},
+	{storage.ErrStaleGuard, codeNotLeaderOrFollower},
 	{storage.ErrFencedEpoch, codeNotLeaderOrFollower},
 	{storage.ErrRecordTooLarge, codeRecordListTooLarge},
 	{storage.ErrStorage, codeKafkaStorageError}, // also if the log is damaged

@@ -29,8 +29,8 @@ import (
 // a follower too. Other consumers read from the leader. All read below the high watermark. A request with a replica's id, from 0 up, is
 // refused with TOPIC_AUTHORIZATION_FAILED: brokers fetch from each other in another way (package replication).
 //
-// Left out: transactions. So the last stable offset is the high watermark, and the list of aborted transactions is null, or
-// empty for read_committed.
+// A read_committed consumer reads below the last stable offset, and gets the aborted transactions that overlap its
+// records. For read_uncommitted that list is null.
 //
 // Records are ranges of segment files that the listener sends; only small ranges are copied. A fetch that must wait is
 // completed by the goroutine that moves a high watermark (fetch_wait.go).
@@ -71,10 +71,10 @@ type fetchPart struct {
 	bytesSince int64 // appended since the last read; guarded by the set's mu
 
 	// These are for parts in a fetch session.
-	listed            bool  // in the set's toRead
-	forgotten         bool  // the client has removed it from the session
-	sent              bool  // the client has had a response about it,
-	sentHW, sentStart int64 // with these offsets
+	listed                        bool  // in the set's toRead
+	forgotten                     bool  // the client has removed it from the session
+	sent                          bool  // the client has had a response about it,
+	sentHW, sentStable, sentStart int64 // with these offsets
 }
 
 // fetchCall is the part of a request that its response needs.
@@ -193,10 +193,10 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 		var r replica.ReadResult
 		r, err = f.readRecords(b, fc, replica.ReadRequest{
 			Offset: f.want.Offset, LeaderEpoch: f.want.CurrentLeaderEpoch, LastFetchedEpoch: f.want.LastFetchedEpoch,
-			MaxBytes: min(max(int(f.want.MaxBytes), 0), max(maxBytes, 0)), MinOne: minOne,
+			MaxBytes: min(max(int(f.want.MaxBytes), 0), max(maxBytes, 0)), MinOne: minOne, Committed: fc.committed,
 		})
-		f.records, f.more = r.Records, r.More
-		f.result.HighWatermark, f.result.LastStable, f.result.LogStart = r.HighWatermark, r.HighWatermark, r.LogStart
+		f.records, f.more, f.result.Aborted = r.Records, r.More, r.Aborted
+		f.result.HighWatermark, f.result.LastStable, f.result.LogStart = r.HighWatermark, r.LastStable, r.LogStart
 		f.result.DivergingEpoch, f.result.DivergingEnd = r.DivergingEpoch, r.DivergingEnd
 	}
 	if err == nil && fc.version < minZstdFetch && f.partition.Config().CompressionType == "zstd" {
@@ -279,7 +279,7 @@ func (f *fetchPart) release() {
 	if f.records.Len > 0 {
 		f.records.Release()
 	}
-	f.records = storage.Slice{}
+	f.records, f.result.Aborted = storage.Slice{}, nil
 }
 
 // encodeFetch encodes the response for parts into the slot. Their records belong to the slot then.
@@ -359,7 +359,7 @@ func (f *fetchPart) encode(slot *listener.Slot, version int16) (beyond int) {
 		return 0
 	}
 	slot.AddFile(listener.FileRange{File: f.records.File, Off: f.records.Off, N: n, Release: f.records.Sent})
-	f.records = storage.Slice{}
+	f.records, f.result.Aborted = storage.Slice{}, nil
 	return n
 }
 

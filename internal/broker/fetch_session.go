@@ -326,7 +326,7 @@ func (set *fetchSet) settleSession() {
 		return
 	}
 	for _, f := range set.chosen {
-		f.sentHW, f.sentStart, f.sent = f.result.HighWatermark, f.result.LogStart, true
+		f.sentHW, f.sentStable, f.sentStart, f.sent = f.result.HighWatermark, f.result.LastStable, f.result.LogStart, true
 	}
 	kept := set.scratch[:0]
 	for _, gave := range []bool{false, true} {

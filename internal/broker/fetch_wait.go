@@ -109,6 +109,11 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 	}
 	w.need -= bytes
 	w.woken = w.need <= 0 || f.full(&w.fetchCall, f.bytesSince)
+	if w.committed && bytes < replica.Everything {
+		// The bytes become readable only when the last stable offset moves. So do those that it held back at the last read.
+		heldBack := f.result.LastStable < f.result.HighWatermark
+		w.woken = (w.woken || heldBack) && sub.Partition.LastStable() != f.result.LastStable
+	}
 	return w.woken
 }
 
@@ -280,7 +285,8 @@ func (set *fetchSet) allUnknown() bool {
 // changed reports whether the response of a session must have the part even without records.
 func (f *fetchPart) changed() bool {
 	r := &f.result
-	return !f.sent || r.Code != codeNone || r.DivergingEpoch >= 0 || r.Preferred >= 0 || r.HighWatermark != f.sentHW || r.LogStart != f.sentStart
+	return !f.sent || r.Code != codeNone || r.DivergingEpoch >= 0 || r.Preferred >= 0 ||
+		r.HighWatermark != f.sentHW || r.LastStable != f.sentStable || r.LogStart != f.sentStart
 }
 
 // empty reports whether the fetch has no partition, so that there is nothing to wait for.

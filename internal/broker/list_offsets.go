@@ -23,7 +23,8 @@ import (
 //	10  a timeout, for tiered storage
 //	11  -6: the earliest offset that waits for tiering: there is none
 //
-// Offsets are those that a consumer may read up to: -1 is the high watermark. After an election the answer may be
+// Offsets are those that a consumer may read up to: -1 is the high watermark, or the last stable offset for
+// read_committed. After an election the answer may be
 // OFFSET_NOT_AVAILABLE for a moment (KIP-207), and before version 5 LEADER_NOT_AVAILABLE. A
 // special timestamp in a version before its own is UNSUPPORTED_VERSION for its partition. A partition that is named several times in
 // a request is answered once, with INVALID_REQUEST, as by Kafka.
@@ -74,7 +75,7 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 				rt.Partitions = append(rt.Partitions, noOffset(p.Partition, code(refused)))
 				continue
 			}
-			rp := b.listOffset(opening, c, t.Topic, p)
+			rp := b.listOffset(opening, c, t.Topic, p, req.IsolationLevel == 1)
 			if asked {
 				b.tellUnreadable(t.Topic, &rp)
 			}
@@ -111,7 +112,7 @@ func noOffset(partition int32, code int16) kmsg.ListOffsetsResponseTopicPartitio
 	return r
 }
 
-func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
+func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *kmsg.ListOffsetsRequestTopicPartition, committed bool) kmsg.ListOffsetsResponseTopicPartition {
 	r := kmsg.NewListOffsetsResponseTopicPartition()
 	r.Partition = q.Partition
 	if since, special := sinceVersion[q.Timestamp]; q.Timestamp < 0 && (!special || c.version < since) {
@@ -128,7 +129,7 @@ func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *k
 		err = p.CheckLeader(q.CurrentLeaderEpoch)
 	}
 	if err == nil {
-		err = offsetFor(p, q.Timestamp, &r)
+		err = offsetFor(p, q.Timestamp, committed, &r)
 	}
 	if err != nil {
 		r = noOffset(q.Partition, code(err))
@@ -140,16 +141,20 @@ func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *k
 }
 
 // offsetFor finds the offset for a timestamp, special or not. Offset -1 says there is none.
-func offsetFor(p *replica.Partition, timestamp int64, r *kmsg.ListOffsetsResponseTopicPartition) error {
+func offsetFor(p *replica.Partition, timestamp int64, committed bool, r *kmsg.ListOffsetsResponseTopicPartition) error {
 	log, err := p.Log()
 	if err != nil {
 		return err
 	}
 	_, epoch := p.LeaderEpoch()
+	latest, readable := p.Latest, p.HighWatermark
+	if committed {
+		latest, readable = p.LatestStable, p.LastStable
+	}
 	switch timestamp {
 	case latestTimestamp:
 		r.LeaderEpoch = epoch
-		r.Offset, err = p.Latest()
+		r.Offset, err = latest()
 		return err
 	case earliestTimestamp, earliestLocalTimestamp:
 		r.Offset = log.Start()
@@ -171,7 +176,7 @@ func offsetFor(p *replica.Partition, timestamp int64, r *kmsg.ListOffsetsRespons
 	if err != nil {
 		return err
 	}
-	if found.Offset < 0 || found.Offset >= p.HighWatermark() {
+	if found.Offset < 0 || found.Offset >= readable() {
 		r.Offset, r.Timestamp, r.LeaderEpoch = -1, -1, -1
 		if found.Offset >= 0 {
 			_, err = p.Latest() // a consumer may have read the record before the election

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -25,9 +26,9 @@ import (
 //	8   error message
 //	9   flexible
 //	10  the leader's id, epoch and endpoint next to NOT_LEADER_OR_FOLLOWER (KIP-951)
+//	11  TRANSACTION_ABORTABLE
+//	12  transaction version 2: the first batch adds the partition to the transaction (produce_txn.go)
 //	13  topic ids
-//
-// Left out: transactions; a transactional batch is INVALID_REQUEST.
 //
 // Requests are checked as they come and appended when the connection's reader settles: all batches for one partition that
 // arrived together take one lock and one write. With write.caching the records are acknowledged then, and the reader writes
@@ -66,6 +67,8 @@ type pendingProduce struct {
 	start    time.Time     // when the requests were read
 	queue    time.Duration // from start until the first was served
 	local    time.Duration // from then until they were appended
+	remote   time.Duration // the wait for a transaction coordinator, which is not part of local
+	verify   bool          // the only pending request opens a transaction
 	answered int           // requests that were answered at once, to be counted together
 	out      int           // bytes of their responses
 }
@@ -134,6 +137,15 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	if repeats(&r.body) { // after withMemory, because it takes memory for each partition
 		dropRepeated(&r.body)
 	}
+	var refused error
+	if r.body.TransactionalID != nil {
+		var verify bool
+		if verify, refused = s.admitTransaction(r); verify && !s.hasWaited && s.memoryTaken == 0 {
+			r.body.Forget()
+			return s.afterOpening(nil, c, body, (*session).produce), nil // there it is alone, and may block
+		}
+		p.verify = verify
+	}
 	r.begin(c)
 	r.size = len(body)
 	if p.n > 0 && len(r.body.Partitions) > maxGroups-p.g {
@@ -148,7 +160,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	p.n++
 	p.bytes += len(body)
 	for i := range r.body.Topics {
-		s.check(r, &r.body.Topics[i])
+		s.check(r, &r.body.Topics[i], refused)
 	}
 	if p.n == maxPending || p.g >= maxGroups {
 		s.settleProduce()
@@ -201,10 +213,9 @@ func (s *session) partitionFor(byID bool, t *wire.ProduceTopic, index int32) (*r
 	return p, err
 }
 
-// check checks every batch for one topic and adds the valid ones to groups.
-func (s *session) check(r *produceRequest, t *wire.ProduceTopic) {
-	var refused error
-	if a := s.b.authorizer(); a != nil {
+// check checks every batch for one topic and adds the valid ones to groups. If refused is set, it rejects them all.
+func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) {
+	if a := s.b.authorizer(); a != nil && refused == nil {
 		refused = s.authorizeTopic(a, acl.Write, &s.writes, r.body.Version >= 13, t.Name, t.ID)
 	}
 	for j := t.From; j < t.To; j++ {
@@ -221,7 +232,7 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic) {
 			s.refuse(r, j, p, err)
 			continue
 		}
-		s.addToGroup(p, batch, origin{s.pending.n - 1, j})
+		s.addToGroup(p, storage.Append{Batch: batch, Rules: producers.Rules{Version2: r.body.Version >= minVersion2Produce}}, origin{s.pending.n - 1, j})
 		if s.pending.rebuilt > maxRebuilt {
 			s.appendGroups()
 		}
@@ -229,11 +240,8 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic) {
 }
 
 var (
-	errTransactions = errors.New("transactions are not supported by this version of the broker; " +
-		"use an idempotent producer without a transactional id")
-	errNoTransactionalID = errors.New("the request has a transactional batch but no transactional id")
-	errAcks              = errors.New("acks must be 0, 1 or -1 (all)")
-	errInternal          = errors.New("cannot produce to an internal topic; only its coordinators write to it")
+	errAcks     = errors.New("acks must be 0, 1 or -1 (all)")
+	errInternal = errors.New("cannot produce to an internal topic; only its coordinators write to it")
 )
 
 // checkBatch returns the batch to append to p: b itself, unless the topic has another compression. It returns an error if
@@ -262,11 +270,8 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 	if b.BaseOffset() != 0 {
 		return nil, fmt.Errorf("%w: the base offset is %d, but producers must send 0", record.ErrInvalidRecord, b.BaseOffset())
 	}
-	if b.IsTransactional() {
-		if r.body.TransactionalID == nil {
-			return nil, errNoTransactionalID
-		}
-		return nil, errTransactions
+	if b.IsTransactional() && r.body.TransactionalID == nil {
+		return nil, errNoTransactionalID
 	}
 	return s.checkRecords(t, l, b)
 }
@@ -296,7 +301,7 @@ func (s *session) wallMillis() int64 {
 }
 
 // addToGroup adds a batch to the group of its partition.
-func (s *session) addToGroup(part *replica.Partition, b record.Batch, at origin) {
+func (s *session) addToGroup(part *replica.Partition, a storage.Append, at origin) {
 	p := s.pending
 	var g *appendGroup
 	for i := p.g - 1; i >= 0 && i >= p.g-maxGroups; i-- {
@@ -313,7 +318,7 @@ func (s *session) addToGroup(part *replica.Partition, b record.Batch, at origin)
 		p.g++
 		g.partition, g.appends, g.of = part, g.appends[:0], g.of[:0]
 	}
-	g.appends = append(g.appends, storage.Append{Batch: b})
+	g.appends = append(g.appends, a)
 	g.of = append(g.of, at)
 }
 
@@ -354,11 +359,11 @@ func (s *session) settleProduce() {
 	}
 	s.appendGroups()
 	s.begun = time.Since(p.start) // all of them came with one read
-	p.local = s.begun - p.queue
+	p.local = s.begun - p.queue - p.remote
 	s.throttleProduce(p.requests[:p.n])
 	s.answerProduce(p.requests[:p.n])
 	s.b.m.arrived(produceKey, p.bytes)
-	p.bytes = 0
+	p.bytes, p.remote, p.verify = 0, 0, false
 	for i := range p.requests[:p.n] {
 		r := &p.requests[i]
 		r.body.Forget()
@@ -373,6 +378,9 @@ func (s *session) settleProduce() {
 // appendGroups appends the batches of all groups.
 func (s *session) appendGroups() {
 	p := s.pending
+	if p.verify {
+		s.verifyGroups()
+	}
 	for i := range p.groups[:p.g] {
 		s.appendGroup(&p.groups[i])
 	}
@@ -384,7 +392,10 @@ func (s *session) appendGroups() {
 
 // appendGroup appends a group and writes the results into the requests.
 func (s *session) appendGroup(g *appendGroup) {
-	err := g.partition.AppendLeader(g.appends, &s.pending.notify)
+	var err error
+	if len(g.appends) > 0 {
+		err = g.partition.AppendLeader(g.appends, &s.pending.notify)
+	}
 	for i := range g.appends {
 		a := &g.appends[i]
 		r := &s.pending.requests[g.of[i].request]

@@ -58,7 +58,7 @@ func (s *session) timeProduce() {
 	if p.answered == 0 {
 		return
 	}
-	s.client.Time(listener.Timing{Key: produceKey, Requests: p.answered, Bytes: p.out, Read: p.start, Queue: p.queue, Local: p.local})
+	s.client.Time(listener.Timing{Key: produceKey, Requests: p.answered, Bytes: p.out, Read: p.start, Queue: p.queue, Local: p.local, Remote: p.remote})
 	p.answered, p.out = 0, 0
 }
 

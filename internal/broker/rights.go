@@ -40,6 +40,8 @@ func (s *session) denied(a *acl.Authorizer, op acl.Operation, on acl.ResourceTyp
 		code = codeTopicAuthorizationFailed
 	case acl.Group:
 		code = codeGroupAuthorizationFailed
+	case acl.TransactionalID:
+		code = codeTransactionalIDUnauthorized
 	}
 	return metadata.Errorf(code, "%s needs %s permission on the %s", s.subject.Principal, op, strings.ToLower(on.String()))
 }

@@ -36,14 +36,15 @@ type session struct {
 
 	// These are of the request that is being served.
 	call        call  // not of one whose handler is blocking
-	hasWaited   bool  // it has waited for partitions to open
+	hasWaited   bool  // it is served by the function of afterOpening
 	memoryTaken int64 // bytes that were taken from the account for it
 	overdrawn   bool  // the account did not have them: others wait until the request is done
 
-	pending       *pendingProduce    // nil while there is nothing to append
-	lastPartition *replica.Partition // the last that was appended to: most requests of a connection go to the same few
-	writes, reads granted            // where the client may do so
-	producer      struct {           // whether it may have producer ids
+	pending          *pendingProduce    // nil while there is nothing to append
+	lastPartition    *replica.Partition // the last that was appended to: most requests of a connection go to the same few
+	writes, reads    granted            // where the client may do so
+	transactionalIDs granted            // with which it may write
+	producer         struct {           // whether it may have producer ids
 		by      *acl.Edition
 		allowed bool
 	}

@@ -174,7 +174,7 @@ func (m *Manager) followBounds(list []Fetched) {
 			if hw != before {
 				p.hw.Store(hw)
 				p.log.SetRetentionBound(hw)
-				n.moved(p.subs, everything)
+				n.moved(p.subs, Everything)
 			}
 			if start > p.log.DurableStart() {
 				m.followStart(p, leaderStart{p.want.leader, start})

@@ -114,7 +114,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	v.inSync, v.shared, v.moving = w.inSync(), len(part.Replicas) > 1, len(part.Adding)+len(part.Removing) > 0
 	wasInISR := v.inISR
 	if v.inISR = slices.Contains(part.ISR, p.m.o.NodeID); wasInISR && !v.inISR {
-		defer n.moved(p.subs, everything) // once the view is shown: waiting consumers must return to the leader
+		defer n.moved(p.subs, Everything) // once the view is shown: waiting consumers must return to the leader
 	}
 	if p.failed != nil {
 		p.m.enqueueFailed(p)

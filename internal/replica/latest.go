@@ -1,11 +1,29 @@
 package replica
 
+import "github.com/chronik-stream/chronik/internal/storage"
+
 // Latest returns the latest offset that consumers may know of: the high watermark. After an election that may be lower than the one which the leader
 // before has shown them. Until it has reached the start of the leader epoch, the error is ErrOffsetNotAvailable, so that the latest offset of a
 // partition never falls (KIP-207).
 func (p *Partition) Latest() (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.latestLocked()
+}
+
+// LatestStable is Latest for read_committed consumers: the last stable offset. It depends only on the records
+// below the high watermark, so it never falls either.
+func (p *Partition) LatestStable() (int64, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	hw, err := p.latestLocked()
+	if err != nil {
+		return -1, err
+	}
+	return p.log.LastStable(hw), nil
+}
+
+func (p *Partition) latestLocked() (int64, error) {
 	if p.lead == nil {
 		return -1, ErrNotLeader
 	}
@@ -14,4 +32,26 @@ func (p *Partition) Latest() (int64, error) {
 		return -1, ErrOffsetNotAvailable
 	}
 	return hw, nil
+}
+
+// LastStable returns the offset below which read_committed consumers may read, or -1 if the log is not open. It
+// does not acquire the partition's lock.
+func (p *Partition) LastStable() int64 {
+	log := p.view.Load().log
+	if log == nil {
+		return -1
+	}
+	_, stable := p.watermarks(log)
+	return stable
+}
+
+// watermarks returns the high watermark and the last stable offset of one moment.
+func (p *Partition) watermarks(log *storage.Log) (hw, stable int64) {
+	for {
+		hw = p.hw.Load()
+		// The log forgets a transaction only after hw has passed its marker.
+		if stable = log.LastStable(hw); p.hw.Load() == hw {
+			return hw, stable
+		}
+	}
 }

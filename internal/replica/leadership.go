@@ -66,6 +66,7 @@ type follower struct {
 type moment struct {
 	start, end, synced int64 // of the leader's log
 	caching            bool  // write.caching
+	markerEnd          int64 // with write.caching: the offset after the last transaction marker, read after end
 	now                time.Time
 	lag                time.Duration // replica.lag.time.max.ms
 	img                *metadata.Image
@@ -74,9 +75,10 @@ type moment struct {
 }
 
 // claim is the offset up to which a replica vouches for what it has: for what is on its disk, or with write.caching for what is in its log. The
-// controller has to know of the latter first.
+// controller has to know of the latter first. A replica that has not flushed the last transaction marker vouches only for
+// its disk, so that the high watermark never passes a marker that a power failure could take.
 func (l *leadership) claim(m *moment, end, synced int64) int64 {
-	if m.caching && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {
+	if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {
 		return end
 	}
 	return synced

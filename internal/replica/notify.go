@@ -17,7 +17,7 @@ type Waiter interface {
 // Reader waits until partitions have more to read. It subscribes to each of them once.
 type Reader interface {
 	// Moved is called, under the partition's lock, when there are more bytes to read. If the readable range has changed in
-	// another way, bytes is more than any reader waits for; see also WatermarkRose. Moved marks the subscription and reports whether the reader wants
+	// another way, bytes is Everything; see also WatermarkRose. Moved marks the subscription and reports whether the reader wants
 	// to be woken.
 	Moved(s *Subscription, bytes int64) (wake bool)
 	// Wake is called with no lock held after a Moved that asked for it, once for all partitions that moved together. It may
@@ -36,8 +36,8 @@ type Subscription struct {
 	broker int32 // that follows the partition; see Partition.Follow
 }
 
-// everything is more bytes than any reader waits for.
-const everything = int64(1) << 62
+// Everything is more bytes than any reader waits for.
+const Everything = int64(1) << 62
 
 // WatermarkRose stands for the bytes of Reader.Moved where only the high watermark has risen. Followers are told of it (Partition.Follow).
 const WatermarkRose = int64(-1)

@@ -258,13 +258,14 @@ func (p *Partition) certain(err error) error {
 	if errors.Is(err, storage.ErrCorrupt) && p.replaceable() {
 		return fmt.Errorf("%w: another replica is taking over: %s", storage.ErrStorage, err.Error()) // Java's consumers end at CORRUPT_MESSAGE
 	}
-	if !errors.Is(err, storage.ErrOutOfRange) && !errors.Is(err, storage.ErrOutOfOrderSequence) && !errors.Is(err, storage.ErrInvalidProducerEpoch) {
-		return err
-	}
-	if p.Superseded() {
+	if slices.ContainsFunc(finalErrors, func(final error) bool { return errors.Is(err, final) }) && p.Superseded() {
 		return ErrNotLeader
 	}
 	return err
+}
+
+var finalErrors = []error{
+	storage.ErrOutOfRange, storage.ErrOutOfOrderSequence, storage.ErrInvalidProducerEpoch, storage.ErrInvalidTxnState, storage.ErrCoordinatorFenced,
 }
 
 // replaceable reports whether another replica can take the place of this one, as far as is known.
@@ -424,6 +425,9 @@ func (p *Partition) advanceLocked(n *Notifications) {
 		for _, s := range p.tails {
 			s.Reader.Moved(s, WatermarkRose)
 		}
+		if old < p.lead.epochStart { // the records of earlier leaders are not among the unannounced appends
+			n.moved(p.subs, Everything)
+		}
 	}
 	if len(p.waiters) > 0 {
 		p.completeWaitersLocked(n, hw, flushed)
@@ -456,6 +460,11 @@ func (p *Partition) announceReadableLocked(n *Notifications) {
 // momentLocked is what the leadership is judged by.
 func (p *Partition) momentLocked(v *view) moment {
 	m := moment{start: v.log.Start(), synced: v.log.Flushed(), end: v.log.End(), caching: v.caching}
+	if v.caching {
+		if end := v.log.MarkerEnd(); end > v.log.PurgeOffset() { // a follower never sees a purged marker
+			m.markerEnd = end
+		}
+	}
 	if len(p.lead.followers) > 0 {
 		m.now, m.lag, m.img = time.Now(), p.m.o.MaxLag, p.m.img.Load()
 		if m.silent = load(&p.m.links.silent); len(m.silent) > 0 {
@@ -483,7 +492,7 @@ func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
 func (p *Partition) failWaitersLocked(n *Notifications, err error) {
 	p.endWaitsLocked(n, err)
 	p.unannounced = nil
-	n.moved(p.tails, everything)
+	n.moved(p.tails, Everything)
 }
 
 // endWaitsLocked ends all waits with err, and has consumers look at the partition again.
@@ -492,7 +501,7 @@ func (p *Partition) endWaitsLocked(n *Notifications, err error) {
 		n.completed = append(n.completed, completion{w.w, p, w.target, err})
 	}
 	p.waiters = nil
-	n.moved(p.subs, everything)
+	n.moved(p.subs, Everything)
 }
 
 // fail takes the partition offline here because its log cannot be used.

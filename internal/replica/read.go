@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -13,14 +14,18 @@ type ReadRequest struct {
 	LastFetchedEpoch int32 // the epoch of the last record that the reader has, -1 for none
 	MaxBytes         int
 	MinOne           bool // give one batch even if it is larger than MaxBytes
+	Committed        bool // read_committed: read below the last stable offset
 }
 
 // ReadResult answers a ReadRequest. Records must be released.
 type ReadResult struct {
 	Records       storage.Slice
 	HighWatermark int64
+	LastStable    int64
 	LogStart      int64
-	// More tells that more records follow below the high watermark: these were cut to MaxBytes, or end with their segment.
+	// Aborted has the aborted transactions that overlap Records, for a Committed read.
+	Aborted []record.AbortedTxn
+	// More tells that more readable records follow: these were cut to MaxBytes, or end with their segment.
 	More bool
 	// DivergingEpoch, if it is not -1, tells that the reader's log differs from this one. The reader truncates its log to
 	// DivergingEnd, or to the end of its own records of DivergingEpoch if that is lower. There are no records then.
@@ -32,7 +37,7 @@ type ReadResult struct {
 // none and no error. The result has the watermark even with an error, if the log is there.
 func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
-	res := ReadResult{HighWatermark: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
+	res := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
 	if err := v.check(q.LeaderEpoch); err != nil {
 		return res, err
 	}
@@ -40,7 +45,8 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 		return res, ErrNotLeader
 	}
 	// The watermark is read first. If it rises during the read, the records are still below it.
-	res.HighWatermark, res.LogStart = p.hw.Load(), v.log.Start()
+	res.LogStart = v.log.Start()
+	res.HighWatermark, res.LastStable = p.watermarks(v.log)
 	if q.LastFetchedEpoch > v.epoch {
 		if p.Superseded() {
 			return res, ErrUnknownLeaderEpoch
@@ -61,22 +67,29 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	return res, err
 }
 
-// read adds the records below the high watermark.
-func (r *ReadResult) read(log *storage.Log, q *ReadRequest) error {
+// read adds the records below the high watermark or the last stable offset.
+func (r *ReadResult) read(log *storage.Log, q *ReadRequest) (err error) {
+	below := r.HighWatermark
+	if q.Committed {
+		below = r.LastStable
+	}
 	if q.MaxBytes <= 0 && !q.MinOne && log.Start() <= q.Offset && q.Offset <= log.End() {
-		r.More = q.Offset < r.HighWatermark // the response is full: the files of thousands of partitions need not be opened for that
+		r.More = q.Offset < below // the response is full: the files of thousands of partitions need not be opened for that
 		return nil
 	}
-	s, err := log.ReadRecords(q.Offset, r.HighWatermark, q.MaxBytes, q.MinOne)
+	if q.Committed {
+		r.Records, r.Aborted, err = log.ReadCommitted(q.Offset, below, q.MaxBytes, q.MinOne)
+	} else {
+		r.Records, err = log.ReadRecords(q.Offset, below, q.MaxBytes, q.MinOne)
+	}
 	if errors.Is(err, storage.ErrClosed) {
 		err = ErrNotLeader // deleted or closed since the view was read: the client finds out when it asks again
 	}
-	r.Records = s
 	switch {
-	case s.Len > 0:
-		r.More = s.Next < r.HighWatermark
+	case r.Records.Len > 0:
+		r.More = r.Records.Next < below
 	case err == nil:
-		r.More = !q.MinOne && q.Offset < r.HighWatermark
+		r.More = !q.MinOne && q.Offset < below
 	}
 	return err
 }

@@ -48,7 +48,7 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 // reader's records differ from these, and with it clients go back to the leader. A replica that has stopped following returns ErrNotLeader.
 func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
-	res := ReadResult{HighWatermark: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
+	res := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
 	switch err := v.check(q.LeaderEpoch); {
 	case v.err != ErrNotLeader || v.log == nil || v.removed || v.leader == metadata.NoLeader:
 		return res, ErrNotLeader
@@ -57,7 +57,8 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	case !v.inISR || p.stalled.Load() || p.m.silent(v.leader):
 		return res, ErrNotLeader
 	}
-	res.HighWatermark, res.LogStart = p.hw.Load(), v.log.Start()
+	res.LogStart = v.log.Start()
+	res.HighWatermark, res.LastStable = p.watermarks(v.log)
 	if q.Offset < res.LogStart {
 		p.refreshLeader()
 	}
@@ -93,7 +94,7 @@ func (m *Manager) redirectReaders() {
 func (p *Partition) wakeReaders() {
 	n := new(Notifications)
 	p.mu.Lock()
-	n.moved(p.subs, everything)
+	n.moved(p.subs, Everything)
 	p.mu.Unlock()
 	n.Send()
 }

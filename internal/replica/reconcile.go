@@ -241,7 +241,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	}
 	p.showLocked(&v)
 	p.advanceLocked(n)
-	n.moved(p.subs, everything) // the watermark may have moved while no reader was notified
+	n.moved(p.subs, Everything) // the watermark may have moved while no reader was notified
 	p.mu.Unlock()
 	n.Send()
 }

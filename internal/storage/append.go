@@ -21,6 +21,8 @@ type Append struct {
 	// Batch has been checked (record.Batch.CheckProduced), and is the caller's again when Append returns. Base offset, leader
 	// epoch and, with LogAppendTime, the timestamp are written into it.
 	Batch record.Batch
+	// Rules apply to a transactional batch or a marker.
+	Rules producers.Rules
 
 	BaseOffset    int64 // of the batch in the log; of a duplicate, that of the earlier batch
 	LogStart      int64 // the log's start offset at the append
@@ -148,14 +150,14 @@ func (l *Log) abandonLocked() {
 
 // decideLocked reports whether a batch is to be appended, at offset next. If not, it has set the result of the batch.
 func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
-	if len(a.Batch) > int(o.SegmentBytes) && !o.Internal { // the broker's own batches have bounds of their own, and it cannot go on without them
+	if len(a.Batch) > int(o.SegmentBytes) && !o.Internal && !a.Batch.IsControl() { // the broker's own batches have bounds of their own, and it cannot go on without them
 		a.Err = fmt.Errorf("%w: %d bytes, segment.bytes=%d", ErrRecordTooLarge, len(a.Batch), o.SegmentBytes)
 		return false
 	}
 	if !a.Batch.HasProducerID() {
 		return true
 	}
-	earlier, duplicate, err := l.mu.producers.Check(a.Batch)
+	earlier, duplicate, err := l.mu.producers.Check(a.Batch, a.Rules)
 	if err != nil {
 		a.Err = err
 		return false
@@ -198,7 +200,7 @@ func (l *Log) stageLocked(b record.Batch, o *LogOptions, now int64) error {
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}
 	if b.HasProducerID() {
-		change, err := l.mu.producers.Apply(b, now)
+		change, err := l.mu.producers.Stage(b, now)
 		if err != nil {
 			return err
 		}
@@ -338,6 +340,7 @@ func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
 func (l *Log) acceptLocked(s *segment, o *LogOptions) {
 	w := &l.mu.write
 	l.needsSyncLocked(s)
+	l.confirmProducersLocked(s)
 	s.addBatches(w.metas, int64(o.IndexIntervalBytes))
 	for i := range w.metas {
 		if m := &w.metas[i]; m.epoch > l.LatestEpoch() {

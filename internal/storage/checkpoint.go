@@ -18,6 +18,7 @@ const checkpointName = "recovery-point"
 const (
 	checkpointTitle = "chronik recovery-point 1\n"
 	checkpointHead  = "# topic partition topic-id start recovery-point segment position index-entries time-entries producers max-timestamp max-timestamp-offset state\n"
+	abortEndField   = " aborted@%d"
 )
 
 // checkpoint is the content of the file. It holds for each log the point below which its data, indexes, epochs and producer
@@ -39,10 +40,12 @@ type checkpointEntry struct {
 	producers int64
 	snapshot  bool
 	// max is the greatest timestamp of the point's segment; valid after a clean stop only.
-	max     int64
-	maxAt   int64
-	failed  bool // the log was fenced by the disk
-	corrupt bool // or it is damaged and could not be recovered
+	max   int64
+	maxAt int64
+	// abortEnd: below the point, no abort marker lies at or above this offset. The field is left out while it is 0.
+	abortEnd int64
+	failed   bool // the log was fenced by the disk
+	corrupt  bool // or it is damaged and could not be recovered
 }
 
 func (e *checkpointEntry) state() string {
@@ -71,8 +74,12 @@ func (c *checkpoint) encode(order []string) []byte {
 		if e.snapshot {
 			producers = "snapshot"
 		}
-		fmt.Fprintf(&b, "%s %d %s %d %d %d %d %d %d %s@%d %d %d %s\n", e.id.Topic, e.id.Partition, hex.EncodeToString(e.id.TopicID[:]),
+		fmt.Fprintf(&b, "%s %d %s %d %d %d %d %d %d %s@%d %d %d %s", e.id.Topic, e.id.Partition, hex.EncodeToString(e.id.TopicID[:]),
 			e.start, e.point.offset, e.point.base, e.point.pos, e.nOffset, e.nTime, producers, e.producers, e.max, e.maxAt, e.state())
+		if e.abortEnd > 0 {
+			fmt.Fprintf(&b, abortEndField, e.abortEnd)
+		}
+		b.WriteByte('\n')
 	}
 	body := b.String()
 	return fmt.Appendf([]byte(body), "crc32c %08x\n", crc32.Checksum([]byte(body), castagnoli))
@@ -109,6 +116,11 @@ func decodeCheckpointEntry(line string) (e checkpointEntry, err error) {
 		&e.start, &e.point.offset, &e.point.base, &e.point.pos, &e.nOffset, &e.nTime, &producers, &e.producers, &e.max, &e.maxAt, &state)
 	if err != nil || n != 14 || min(int64(e.id.Partition), e.start, e.point.base, e.point.pos, int64(e.nOffset), int64(e.nTime), e.producers) < 0 || e.point.offset < e.point.base {
 		return e, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, checkpointName, line)
+	}
+	if fields := strings.Fields(line); len(fields) > 13 {
+		if _, err := fmt.Sscanf(" "+fields[13], abortEndField, &e.abortEnd); err != nil || e.abortEnd <= 0 {
+			return e, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, checkpointName, line)
+		}
 	}
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != len(e.id.TopicID) {

@@ -167,7 +167,7 @@ func (l *Log) checkpointEntry() checkpointEntry {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := checkpointEntry{id: l.id, start: l.offsets.start.Load(), point: l.mu.checkpoint.recovery, max: -1, maxAt: -1}
+	e := checkpointEntry{id: l.id, start: l.offsets.start.Load(), point: l.mu.checkpoint.recovery, max: -1, maxAt: -1, abortEnd: l.mu.checkpoint.abortEnd}
 	if f := l.health.failure.Load(); f != nil {
 		e.corrupt = errors.Is(f, ErrCorrupt)
 		e.failed = !e.corrupt
@@ -202,11 +202,14 @@ func (l *Log) checkpoint() error {
 	}
 	if l.checkpointing.brokenIndex.Swap(false) {
 		l.rebuildBroken()
+		l.rebuildAborted()
 	}
 	l.mu.Lock()
 	durable := l.mu.flush.durable // read first: a later flush may cover an epoch that saveEpochs has not written
+	abortEnd := l.offsets.abortEnd.Load()
 	l.mu.Unlock()
-	for _, write := range []func() error{l.saveSealed, l.saveIndex, l.saveEpochs, l.saveSnapshot} {
+	saveAborted := func() error { return l.saveAborted(durable.offset, false) }
+	for _, write := range []func() error{l.saveSealed, l.saveIndex, l.saveEpochs, l.saveSnapshot, saveAborted} {
 		if err := write(); err != nil {
 			return l.ignoreIfDeleted(err)
 		}
@@ -217,6 +220,7 @@ func (l *Log) checkpoint() error {
 		}
 	}
 	l.mu.Lock()
+	l.mu.checkpoint.abortEnd = abortEnd
 	l.moveRecoveryLocked(durable)
 	stale := l.staleSnapshotsLocked()
 	l.mu.Unlock()

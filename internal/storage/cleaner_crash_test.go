@@ -394,7 +394,7 @@ func (w *compacted) compareProducers(found []record.Batch, start int64) error {
 	folded := producers.New()
 	for _, b := range found {
 		if b.HasProducerID() {
-			if _, err := folded.Apply(b, 0); err != nil {
+			if _, _, err := folded.Apply(b, 0); err != nil {
 				return err
 			}
 		}

@@ -242,7 +242,7 @@ func TestAFullSegmentIsCleaned(t *testing.T) {
 		})
 		s := newSegment(l.Log, 0)
 		s.size = math.MaxInt32 - tt.room
-		if err := r.take(s, b, false); err != nil {
+		if err := r.take(s, s, b, false); err != nil {
 			t.Errorf("%s: %v", tt.name, err)
 		} else if left := record.Batch(r.out); left.Count() != 100 || left.HasDeleteHorizon() != tt.horizon {
 			t.Errorf("%s: %d records are left, with a horizon: %v", tt.name, left.Count(), left.HasDeleteHorizon())

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
 // errLogChanged: the log was truncated, or lost segments to retention, while it was being cleaned.
@@ -102,30 +103,31 @@ func (r *cleaning) producersAtEnd() (*producers.State, error) {
 
 // scanHeaders shows the pass the headers of the dirty part, and of what follows it until all its transactions have ended.
 func (r *cleaning) scanHeaders() error {
-	visit := func(b *batchAt, w *scanner) error {
-		if !b.header.IsControl() || !b.header.IsTransactional() {
-			r.pass.Scan(b.header)
-			return nil
-		}
-		whole, err := w.whole(b)
-		if err != nil {
-			return err
-		}
-		m, err := producers.ParseMarker(whole)
-		if err != nil {
-			return err
-		}
-		r.pass.EndTransaction(whole, m.Commit)
-		return nil
-	}
 	for _, s := range *r.log.segments.Load() {
 		if s.base >= r.plan.to && !r.pass.Open() {
 			break
 		}
-		if err := s.walk(r.plan.from, math.MaxInt64, visit); err != nil {
+		if err := s.walk(r.plan.from, math.MaxInt64, func(b *batchAt, w *scanner) error { return r.scanHeader(s, b, w) }); err != nil {
 			return r.failed(err)
 		}
 	}
+	return nil
+}
+
+func (r *cleaning) scanHeader(s *segment, b *batchAt, w *scanner) error {
+	if !b.header.IsControl() || !b.header.IsTransactional() {
+		r.pass.Scan(b.header)
+		return nil
+	}
+	whole, err := s.wholeMarker(b, w)
+	if err != nil {
+		return err
+	}
+	m, decided, err := whole.Marker()
+	if err != nil {
+		return err
+	}
+	r.pass.EndTransaction(whole, decided && !m.Commit)
 	return nil
 }
 
@@ -241,7 +243,7 @@ func (r *cleaning) writeGroup(i int) (s *segment, n int, err error) {
 		err = r.eachBatch(p.segments[i+n], func(b record.Batch, last bool) error {
 			r.read += int64(len(b))
 			more = last && r.fits(s, int64(len(b)), i, i+n+1)
-			if err := r.take(s, b, last && !more); err != nil {
+			if err := r.take(s, p.segments[i+n], b, last && !more); err != nil {
 				return err
 			}
 			if len(r.out) >= r.o.BufferBytes/2 {
@@ -286,9 +288,9 @@ func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 	return nil
 }
 
-// take adds what is left of a batch to the new segment. The last batch of a group stays even without records. It tells recovery
+// take adds what is left of a batch of the segment old to the new segment s. The last batch of a group stays even without records. It tells recovery
 // up to where the file reaches, and so which segments it replaces.
-func (r *cleaning) take(s *segment, b record.Batch, last bool) error {
+func (r *cleaning) take(s, old *segment, b record.Batch, last bool) error {
 	before := len(r.out)
 	var left record.Left
 	var err error
@@ -308,5 +310,28 @@ func (r *cleaning) take(s *segment, b record.Batch, last bool) error {
 		return fmt.Errorf("storage: compact %s: the segment at offset %d would exceed the largest position that its index can store", r.log.id, s.base)
 	}
 	s.addBatch(n, int64(len(n)), int64(r.plan.options.IndexIntervalBytes))
+	if n.IsControl() && n.Count() > 0 {
+		return keepAborted(s, old, n.BaseOffset())
+	}
+	return nil
+}
+
+// keepAborted copies the index entry of a marker that stays, if it has one. The entry of a purged marker must not
+// be copied: consumers would never see the end of the transaction, and drop the producer's later records.
+func keepAborted(s, old *segment, marker int64) error {
+	x := old.aborted.Load()
+	if x == nil {
+		return nil
+	}
+	e, ok, err := x.Find(marker)
+	switch {
+	case errors.Is(err, txnindex.ErrInvalid):
+		s.abortedIndex().Invalidate()
+		s.log.checkpointing.brokenIndex.Store(true)
+	case err != nil:
+		return err
+	case ok:
+		s.abortedIndex().Add(e)
+	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1
 func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
 
 // planCleaning returns what of the log may be cleaned, nil if nothing is dirty. It leaves out the active segment, what lies
-// above the recovery point, the high watermark or the beginning of an open transaction, and segments with a record younger than
+// above the recovery point or the last stable offset, and segments with a record younger than
 // min.compaction.lag.ms.
 func (l *Log) planCleaning(now int64) *cleaningPlan {
 	if l.Err() != nil || l.cleaning.failed.Load() {
@@ -44,7 +44,7 @@ func (l *Log) cleanable(now int64) *cleaningPlan {
 	l.mu.Lock()
 	p.truncations = l.tail.truncations.Load()
 	segments := *l.segments.Load()
-	recovery, bound := l.mu.checkpoint.recovery, min(l.offsets.watermark.Load(), l.mu.producers.FirstOpen())
+	recovery, bound := l.mu.checkpoint.recovery, l.LastStable(l.RetentionBound())
 	start := l.offsets.start.Load()
 	l.mu.Unlock()
 	p.from = max(l.cleaning.point.Load(), start)

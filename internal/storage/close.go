@@ -64,7 +64,7 @@ func (l *Log) closeClean() error {
 	if l.Err() != nil {
 		return nil
 	}
-	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 {
+	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 && !l.abortedUnsaved() {
 		return l.active().release() // nothing has happened since it was opened
 	}
 	if err := l.checkpoint(); err != nil {
@@ -92,6 +92,9 @@ func (l *Log) closeClean() error {
 		if err := l.writeSnapshot(end, state); err != nil {
 			return err
 		}
+	}
+	if err := l.saveAborted(end, true); err != nil {
+		return err
 	}
 	if err := l.syncNames(); err != nil {
 		return err

@@ -73,7 +73,7 @@ func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 		return flushNothing
 	}
 	o := l.options.Load()
-	if !o.WriteCaching || l.mu.flush.bytes >= maxBytes || l.mu.flush.records >= o.FlushMessages {
+	if l.awaitsFlush() || l.mu.flush.bytes >= maxBytes || l.mu.flush.records >= o.FlushMessages {
 		return flushNow
 	}
 	if l.mu.flush.timed || l.mu.flush.bytes == 0 {

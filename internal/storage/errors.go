@@ -28,6 +28,12 @@ var (
 	ErrFirstBatchMissing = producers.ErrFirstBatchMissing
 	// ErrInvalidProducerEpoch: the producer was fenced by a newer epoch of its id.
 	ErrInvalidProducerEpoch = producers.ErrInvalidProducerEpoch
+	// ErrInvalidTxnState: a transactional batch is outside a transaction, or a plain batch is inside one.
+	ErrInvalidTxnState = producers.ErrInvalidTxnState
+	// ErrCoordinatorFenced: a newer transaction coordinator has written a marker for the producer.
+	ErrCoordinatorFenced = producers.ErrCoordinatorFenced
+	// ErrStaleGuard: the log changed during the verification of a transaction, which must be repeated.
+	ErrStaleGuard = producers.ErrStaleGuard
 	// ErrFencedEpoch: the append carries an older leader epoch than the log has seen.
 	ErrFencedEpoch = errors.New("storage: fenced leader epoch")
 	// ErrRecordTooLarge: the batch does not fit into a segment.

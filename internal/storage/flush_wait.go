@@ -32,12 +32,12 @@ func (w *flushWait) over() bool {
 }
 
 // enqueueAppends puts the logs of many appends into the next round together. It reports whether done will be called when those
-// without write caching are flushed.
+// that await a flush have had it.
 func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting bool) {
 	w := &flushWait{logs: make([]awaited, 0, len(appends)), done: done}
 	for i := range appends {
 		l := appends[i].Log
-		if !l.options.Load().WriteCaching {
+		if l.awaitsFlush() {
 			w.logs = append(w.logs, awaited{log: l, truncations: l.tail.truncations.Load(), end: l.offsets.end.Load()})
 		}
 		if appends[i].flush > flushNow {

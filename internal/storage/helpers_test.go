@@ -95,7 +95,7 @@ func mustAppend(t testing.TB, l *Log, epoch int32, batches ...record.Batch) int6
 	t.Helper()
 	in := make([]Append, len(batches))
 	for i, b := range batches {
-		in[i].Batch = b
+		in[i] = verified(l, b)
 	}
 	if err := l.Append(epoch, in); err != nil {
 		t.Fatal(err)
@@ -106,6 +106,15 @@ func mustAppend(t testing.TB, l *Log, epoch int32, batches ...record.Batch) int6
 		}
 	}
 	return in[0].BaseOffset
+}
+
+// verified returns the append of a batch, with a guard if it opens a transaction.
+func verified(l *Log, b record.Batch) Append {
+	a := Append{Batch: b}
+	if b.IsTransactional() && !b.IsControl() {
+		a.Rules.Guard, _ = l.Guard(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()) // the append has the same error
+	}
+	return a
 }
 
 func mustFlush(t testing.TB, d *Directory) {

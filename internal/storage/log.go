@@ -31,6 +31,7 @@ type Log struct {
 	options    atomic.Pointer[LogOptions]
 	segments   atomic.Pointer[[]*segment] // never empty; ascending; the last is active
 	epochs     atomic.Pointer[[]Epoch]
+	txns       atomic.Pointer[producers.Transactions] // of mu.producers
 	size       atomic.Int64
 	replicated atomic.Bool // other brokers have replicas, so the high watermark is stored
 
@@ -40,6 +41,7 @@ type Log struct {
 		watermark    atomic.Int64 // the high watermark: retention and compaction keep records at or above it
 		flushed      atomic.Int64
 		end          atomic.Int64
+		abortEnd     atomic.Int64 // no abort marker lies at or above it; written under mu
 	}
 
 	cleaning struct {
@@ -73,6 +75,7 @@ type Log struct {
 	tail struct {
 		sync.RWMutex
 		truncations atomic.Uint64 // read without the lock: a reader that sees it change retries
+		reopening   atomic.Bool   // a truncation has removed committed markers, and txns does not show that yet
 	}
 
 	// flushedSlot is the log's slot in the directory's flushedOffsets, from 1. Their lock guards it.
@@ -87,6 +90,7 @@ type Log struct {
 		ioMutex
 		renamed   bool    // files beside the segments have new names that no sync has covered
 		snapshots []int64 // the producer snapshots among those files
+		aborted   abortedFiles
 	}
 
 	// mu guards the end of the log. It is held across the write of an append, which goes to the page cache,
@@ -132,6 +136,7 @@ type Log struct {
 			noProducers   int64    // an offset at which there was no producer state
 			grown         int64    // bytes appended by this process
 			snapshotMark  int64    // the value of grown at the last snapshot
+			abortEnd      int64    // offsets.abortEnd for the records below the recovery point
 		}
 	}
 }
@@ -168,7 +173,7 @@ func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
 	o = o.withDefaults()
 	l.options.Store(&o)
 	l.epochs.Store(&[]Epoch{})
-	l.mu.producers = producers.New()
+	l.setProducersLocked(producers.New())
 	l.mu.active.jitter = rand.Float64()
 	return l
 }

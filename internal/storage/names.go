@@ -14,18 +14,23 @@ const (
 	logSuffix       = ".log"
 	indexSuffix     = ".index"
 	timeIndexSuffix = ".timeindex"
+	txnIndexSuffix  = ".txnindex"
 	snapshotSuffix  = ".snapshot"
 	deletedSuffix   = ".deleted" // a file of a segment that was deleted, to be unlinked
 	cleanedSuffix   = ".cleaned" // a segment file that compaction is writing
 	swapSuffix      = ".swap"    // one that is written, and about to get its name
 	tmpSuffix       = ".tmp"     // a file that is not finished
 
-	epochsName    = "leader-epoch-checkpoint"
-	partitionName = "partition.metadata"
+	epochsName        = "leader-epoch-checkpoint"
+	partitionName     = "partition.metadata"
+	txnCheckpointName = "txnindex-checkpoint"
 
 	deleteDirSuffix = "-delete"
 	strayDirSuffix  = "-stray"
 )
+
+// segmentSuffixes are those of the files of a segment.
+var segmentSuffixes = []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix}
 
 // maxName is the longest name of a file that file systems take.
 const maxName = 255
@@ -83,12 +88,12 @@ func ownName(name string) bool {
 			break
 		}
 	}
-	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, snapshotSuffix} {
+	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix, snapshotSuffix} {
 		if _, ok := parseOffsetName(name, suffix); ok {
 			return true
 		}
 	}
-	return name == epochsName || name == partitionName
+	return name == epochsName || name == partitionName || name == txnCheckpointName
 }
 
 // file returns the path of one of the log's files.

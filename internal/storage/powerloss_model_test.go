@@ -120,7 +120,7 @@ func (m *mlog) equalProducers(state *producers.State) error {
 			return fmt.Errorf("producer %d: epoch %d and last sequence %d, a replay gives %d and %d", id, have.Epoch, have.LastSequence, want.epoch, last)
 		}
 		for i, b := range want.batches {
-			earlier, duplicate, _ := state.Check(b.bytes)
+			earlier, duplicate, _ := state.Check(b.bytes, producers.Rules{})
 			if remembered := i >= len(want.batches)-5; duplicate != remembered || duplicate && earlier.BaseOffset != b.base {
 				return fmt.Errorf("producer %d: batch %d of %d at offset %d: duplicate %t of the one at %d", id, i+1, len(want.batches), b.base, duplicate, earlier.BaseOffset)
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
@@ -69,6 +70,9 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 			continue
 		}
 		found, err := l.readSnapshot(at)
+		if err == nil && at < l.cleaning.point.Load() && found.HasOpen() {
+			continue // compaction may have purged the markers that end its transactions
+		}
 		if err == nil {
 			state, from = found, at
 			break
@@ -78,34 +82,52 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 		}
 		l.dir.logger.Warn("producer snapshot is unusable; scanning more of the log instead", "log", l.id.String(), "offset", at, "error", err)
 	}
-	now := l.dir.clock.NowMillis()
-	state.Touch(now)
+	state.Touch(l.dir.clock.NowMillis())
+	state.SetWatermark(min(offset, max(l.RetentionBound(), l.dir.watermarks.stored(l.id.String()))))
 	for _, s := range segments {
-		if err := s.walk(from, offset, func(b *batchAt, w *scanner) error { return replay(state, b, w, from, now) }); err != nil {
+		if err := s.walk(from, offset, func(b *batchAt, w *scanner) error { return s.replay(state, b, w, from, nil) }); err != nil {
 			return state, err
 		}
 	}
 	return state, nil
 }
 
-// replay accounts for a batch that was found in the log at or above the offset from.
-func replay(state *producers.State, b *batchAt, w *scanner, from, now int64) error {
-	h := b.header
+// replay accounts for a batch that was found in the segment at or above the offset from. It calls aborted, unless
+// that is nil, with the transaction that the batch aborts.
+func (s *segment) replay(state *producers.State, b *batchAt, w *scanner, from int64, aborted func(producers.Aborted)) error {
+	h, base := b.header, b.header.BaseOffset()
 	if !h.HasProducerID() || h.LastOffset() < from { // the first batch of a log may begin below its start
 		return nil
 	}
-	var err error
 	if h.IsControl() {
-		h, err = w.whole(b)
+		var err error
+		if h, err = s.wholeMarker(b, w); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		_, err = state.Apply(h, now)
-	}
+	a, aborts, err := state.Apply(h, s.log.dir.clock.NowMillis())
 	if err != nil {
-		return fmt.Errorf("control batch at offset %d: %w", b.header.BaseOffset(), err)
+		return fmt.Errorf("control batch at offset %d: %w", base, err)
+	}
+	if aborts && aborted != nil {
+		aborted(a)
 	}
 	state.Limit(maxProducers)
 	return nil
+}
+
+// wholeMarker reads the control batch that w has just returned. It verifies the checksum, because a single bit
+// distinguishes a commit from an abort.
+func (s *segment) wholeMarker(b *batchAt, w *scanner) (record.Batch, error) {
+	base := b.header.BaseOffset()
+	whole, err := w.whole(b)
+	if err == nil {
+		err = whole.Check()
+	}
+	if err != nil {
+		return nil, s.damaged(b.pos, base, err)
+	}
+	return whole, nil
 }
 
 // snapshotEvery is how many bytes are appended between two snapshots of the producer state inside a segment; recovery reads the

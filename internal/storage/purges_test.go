@@ -115,7 +115,7 @@ func TestAnEmptiedBatchOpensNoTransaction(t *testing.T) {
 	if err := l.AppendReplicated(batches); err != nil {
 		t.Fatal(err)
 	}
-	if open := l.mu.producers.FirstOpen(); open < l.End() {
+	if open := l.LastStable(l.End()); open < l.End() {
 		t.Errorf("the copy has an open transaction at offset %d", open)
 	}
 }

@@ -42,6 +42,7 @@ type recovery struct {
 	scanned   int64
 	state     *producers.State
 	epochs    []Epoch
+	aborts    recoveredAborts
 }
 
 // segmentFiles are the sizes of a segment's files.
@@ -60,6 +61,9 @@ func (r *recovery) run(clean bool) (bool, error) {
 			l.recovered.unopened = r.line(err)
 		}
 		return there, err
+	}
+	if err := r.openAborted(); err != nil {
+		return true, err
 	}
 	if r.how == recoveredScanned {
 		if err := l.checkpoint(); vfs.OutOfSpace(err) {
@@ -166,6 +170,10 @@ func (r *recovery) list() (there bool, err error) {
 		if at, ok := parseOffsetName(name, snapshotSuffix); ok {
 			r.snapshots = append(r.snapshots, at)
 		}
+		if base, ok := parseOffsetName(name, txnIndexSuffix); ok {
+			r.aborts.files = append(r.aborts.files, base)
+		}
+		r.aborts.described = r.aborts.described || name == txnCheckpointName
 		r.hasEpochs = r.hasEpochs || name == epochsName
 	}
 	slices.SortFunc(r.files, func(a, b segmentFiles) int { return cmp.Compare(a.base, b.base) })
@@ -299,10 +307,9 @@ func (r *recovery) openClean() error {
 	}
 	r.opened(e.point)
 	if e.snapshot || e.producers < e.point.offset {
-		var err error
-		if l.mu.producers, err = l.producersAt(e.point.offset); err != nil {
-			return err
-		}
+		state, err := l.producersAt(e.point.offset)
+		l.setProducersLocked(state)
+		return err
 	}
 	return nil
 }
@@ -332,6 +339,8 @@ func (r *recovery) opened(to point) {
 	l.offsets.watermark.Store(l.offsets.start.Load())
 	l.mu.flush.durable = to
 	l.mu.checkpoint.recovery = to
+	l.mu.checkpoint.abortEnd = max(r.entry.abortEnd, r.aborts.end)
+	l.offsets.abortEnd.Store(l.mu.checkpoint.abortEnd)
 	l.offsets.durableStart.Store(l.offsets.start.Load())
 	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1 // the names may not be synced: the first flush does it
 	epochs := trimEpochs(r.epochs, l.offsets.start.Load())

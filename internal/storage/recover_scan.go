@@ -197,6 +197,7 @@ func (r *recovery) prepare(first int, from point) error {
 		return err
 	}
 	r.state, err = l.producersAt(from.offset)
+	r.state.SetWatermark(l.dir.watermarks.stored(l.id.String()))
 	return err
 }
 
@@ -296,7 +297,7 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 		s.addBatch(b.header, b.size, interval)
 		r.noteEpoch(b.header)
 		next := b.next()
-		if err := replay(r.state, &b, w, end, r.log.dir.clock.NowMillis()); err != nil {
+		if err := s.replay(r.state, &b, w, end, r.aborts.found); err != nil {
 			return end, nil, err
 		}
 		end = next
@@ -419,7 +420,7 @@ func (r *recovery) cut(i int, before segmentFiles, bad error) error {
 
 // drop removes a segment's files.
 func (r *recovery) drop(f segmentFiles) {
-	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix} {
+	for _, suffix := range segmentSuffixes {
 		r.remove(offsetName(f.base, suffix))
 	}
 }
@@ -455,7 +456,7 @@ func (r *recovery) finish(end int64) error {
 		from = point{offset: r.files[0].base, base: r.files[0].base}
 	}
 	if len(r.files) > 0 {
-		l.mu.producers = r.state
+		l.setProducersLocked(r.state)
 	}
 	r.opened(point{offset: end, base: active.base, pos: size})
 	if len(l.mu.checkpoint.sealed) > 0 || l.maint.renamed || l.mu.checkpoint.epochsCut || len(r.epochs) > 0 && r.epochs[len(r.epochs)-1].Epoch > l.mu.checkpoint.savedEpoch {

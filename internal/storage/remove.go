@@ -262,7 +262,7 @@ func (l *Log) dropSegments(segments []*segment, reason string) error {
 		s.retire()
 	}
 	for _, s := range segments {
-		for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix} {
+		for _, suffix := range segmentSuffixes {
 			name := s.path(suffix)
 			err := l.dir.fs.Rename(name, name+deletedSuffix)
 			if errors.Is(err, fs.ErrNotExist) {

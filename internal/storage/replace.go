@@ -42,6 +42,9 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 	s.pinned.Store(true) // its file cannot be opened by its name yet
 	l.dir.files.opened(s)
 	l.publish(group, s)
+	if slices.ContainsFunc(group, func(old *segment) bool { return old.aborted.Load() != nil }) {
+		l.maint.aborted.outdated = true // the next checkpoint writes the new index
+	}
 	err := l.dropSegments(group, deletedByCompaction)
 	if err == nil {
 		s.writeCleanedIndex()
@@ -104,7 +107,7 @@ func (r *recovery) finishReplacements(infos []vfs.FileInfo) (finished bool, err 
 		if base, ok := parseOffsetName(info.Name, logSuffix+swapSuffix); ok {
 			swaps = append(swaps, base)
 		}
-		for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix} {
+		for _, suffix := range segmentSuffixes {
 			if base, ok := parseOffsetName(info.Name, suffix); ok {
 				bases[base] = true
 			}

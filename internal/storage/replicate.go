@@ -38,7 +38,7 @@ type Replicated struct {
 // occurs the append waits for the disk. It also waits when the log inherits a purge offset, and otherwise never.
 //
 // It asks for one round of flushes for all logs, and reports whether that is to be waited for. Then flushed is called once, when all is durable that
-// logs without write caching have taken. Logs that have failed, were truncated or closed are not waited for: Log.Flushed tells what is durable.
+// logs without write caching, or with a marker, have taken. Logs that have failed, were truncated or closed are not waited for: Log.Flushed tells what is durable.
 //
 // The committer calls flushed after OnFlush, and the same holds for both: they must not wait for the disk.
 func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (waiting bool) {
@@ -65,9 +65,9 @@ func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (wait
 }
 
 // WhenFlushed has flushed called, like that of AppendReplicated, once what the log has is durable. It does not if that is so already, or the log has
-// write caching.
+// write caching and no unflushed marker.
 func (d *Directory) WhenFlushed(l *Log, flushed func()) {
-	if l.Flushed() < l.End() && !l.options.Load().WriteCaching {
+	if l.Flushed() < l.End() && l.awaitsFlush() {
 		d.committer.enqueueAppends([]Replicated{{Log: l, flush: flushNow}}, flushed)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
 // segment is one file of a log with its indexes. The last one of a log is active: appends go there, under the log's lock. The
@@ -26,6 +27,8 @@ type segment struct {
 	pinned      atomic.Bool
 	headerTimes atomic.Int32  // flags, header_times.go
 	elem        *list.Element // its place in the file cache, guarded by that
+
+	aborted atomic.Pointer[txnindex.Index] // nil if the segment has never had an abort marker
 
 	// Guarded by the log's lock:
 	synced     int64 // the length that is durable
@@ -112,6 +115,9 @@ func (s *segment) closeFile() {
 	s.open = nil
 	s.index.block = nil
 	s.mu.Unlock()
+	if x := s.aborted.Load(); x != nil {
+		x.DropCache()
+	}
 	if h != nil {
 		h.release()
 	}

@@ -323,6 +323,7 @@ func (cut *truncation) begin() error {
 	defer l.tail.Unlock()
 	// Counted last: a reader compares the count before and after it has looked at the segments.
 	defer l.tail.truncations.Add(1)
+	l.tail.reopening.Store(cut.offset < min(cut.bound, l.MarkerEnd()))
 	if cut.fresh {
 		cut.keep = newSegment(l, cut.base)
 		cut.keep.end, cut.keep.noFile = cut.offset, true
@@ -390,6 +391,9 @@ func (cut *truncation) cutFile() error {
 	l.mu.Lock()
 	cut.filesMade = l.mu.flush.filesMade
 	l.mu.Unlock()
+	if err := l.cutAborted(cut.offset); err != nil {
+		return err
+	}
 	return l.restoreProducers(cut)
 }
 
@@ -432,6 +436,7 @@ func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
 // finish sets the state of a log whose changes are durable.
 func (cut *truncation) finish(ctx context.Context) error {
 	l, s := cut.log, cut.keep
+	l.tail.reopening.Store(false)
 	l.namesSynced()
 	if cut.fresh && l.dropSnapshots(func(int64) bool { return true }) {
 		if err := retryTooManyFiles(ctx, l.syncNames); err != nil {
@@ -528,6 +533,6 @@ func (l *Log) restoreProducers(cut *truncation) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.producers = state
+	l.setProducersLocked(state)
 	return nil
 }

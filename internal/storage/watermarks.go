@@ -101,6 +101,7 @@ func (l *Log) SetRetentionBound(offset int64) {
 	if l.offsets.watermark.Swap(offset) != offset && l.replicated.Load() {
 		l.dir.watermarks.changed()
 	}
+	l.txns.Load().Release(offset)
 }
 
 // RetentionBound returns the high watermark that was set last. After a start it is the one that was stored, or where there is none the start of the log.

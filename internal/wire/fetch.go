@@ -1,6 +1,10 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/record"
+)
 
 // Fetch is key 1. What the versions from 4 on added:
 //
@@ -216,6 +220,7 @@ type FetchResult struct {
 	LogStart      int64 // -1 with an error
 	// NullAborted: the list of aborted transactions is null, not empty: for read_uncommitted.
 	NullAborted bool
+	Aborted     []record.AbortedTxn
 	// Preferred is the replica that a consumer is to read from instead, -1 for none (KIP-392).
 	Preferred int32
 	Leader    LeaderHint
@@ -254,11 +259,17 @@ func AppendFetchPartition(dst []byte, version int16, r *FetchResult, n int) []by
 	if version >= 5 {
 		dst = appendInt64(dst, r.LogStart)
 	}
-	aborted := 0
+	aborted := len(r.Aborted)
 	if r.NullAborted {
 		aborted = -1
 	}
 	dst = appendLen(dst, aborted, version >= 12)
+	for _, a := range r.Aborted {
+		dst = appendInt64(appendInt64(dst, a.ProducerID), a.First)
+		if version >= 12 {
+			dst = append(dst, 0)
+		}
+	}
 	if version >= 11 {
 		dst = appendInt32(dst, r.Preferred)
 	}

@@ -109,8 +109,8 @@ var replicaMutants = []mutant{
 		Tests: tests{"internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/replica/leadership.go",
-			Old:  `if m.caching && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {`,
-			New:  `if m.caching && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable) || MUTATED) {`,
+			Old:  `if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {`,
+			New:  `if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable) || MUTATED) {`,
 		}},
 	},
 	{

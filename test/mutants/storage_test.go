@@ -102,11 +102,11 @@ var storageMutants = []mutant{
 		}, {
 			File: "internal/storage/recover_scan.go",
 			Old: `
-				if err := replay(r.state, &b, w, end, r.log.dir.clock.NowMillis()); err != nil {
+				if err := s.replay(r.state, &b, w, end, r.aborts.found); err != nil {
 					return end, nil, err`,
 			New: `
 				if !MUTATED {
-					if err := replay(r.state, &b, w, end, r.log.dir.clock.NowMillis()); err != nil {
+					if err := s.replay(r.state, &b, w, end, r.aborts.found); err != nil {
 						return end, nil, err
 					}`,
 		}},

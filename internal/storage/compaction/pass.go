@@ -5,6 +5,7 @@ package compaction
 import (
 	"errors"
 	"math"
+	"sort"
 
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -76,17 +77,17 @@ func (p *Pass) Scan(h record.Batch) {
 		return
 	}
 	p.records += int64(h.Count())
-	if _, open := p.open[h.ProducerID()]; h.IsTransactional() && !h.IsControl() && !open {
+	if _, open := p.open[h.ProducerID()]; h.IsTransactional() && !h.IsControl() && h.Count() > 0 && !open {
 		p.open[h.ProducerID()] = h.BaseOffset()
 	}
 }
 
-// EndTransaction takes note of the marker of a transaction that was committed or aborted.
-func (p *Pass) EndTransaction(marker record.Batch, commit bool) {
+// EndTransaction takes note of a marker. One that compaction has emptied aborts nothing.
+func (p *Pass) EndTransaction(marker record.Batch, aborted bool) {
 	id := marker.ProducerID()
 	first, open := p.open[id]
 	delete(p.open, id)
-	if open && !commit {
+	if open && aborted {
 		p.aborted[id] = append(p.aborted[id], offsetRange{first: first, last: marker.BaseOffset()})
 	}
 }
@@ -134,12 +135,9 @@ func (p *Pass) isAborted(b record.Batch) bool {
 	if !b.IsTransactional() || b.IsControl() {
 		return false
 	}
-	for _, t := range p.aborted[b.ProducerID()] {
-		if t.first <= b.BaseOffset() && b.BaseOffset() <= t.last {
-			return true
-		}
-	}
-	return false
+	ranges := p.aborted[b.ProducerID()]
+	i := sort.Search(len(ranges), func(i int) bool { return ranges[i].last >= b.BaseOffset() })
+	return i < len(ranges) && ranges[i].first <= b.BaseOffset()
 }
 
 // PostponeHorizons says whether the next batches wait for a later pass to get their delete horizons. A horizon makes a batch longer.

@@ -70,7 +70,7 @@ func (l *log) compact(from int64, o Options) (*Pass, string) {
 		switch {
 		case b.LastOffset() < from:
 		case b.IsControl():
-			p.EndTransaction(b, l.commits[b.BaseOffset()])
+			p.EndTransaction(b, !l.commits[b.BaseOffset()])
 		default:
 			p.Scan(b)
 		}

@@ -1,15 +1,17 @@
 package producers
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // Layout of a producer snapshot; docs/reference/formats/producer-snapshot.md has the diagram. It is Kafka's version 1, which keeps the last
 // batch of a producer, followed by an appendix of ours with all five: without them a retry after a restart could be refused, or
-// taken for new. Kafka's readers do not look behind the entries.
+// taken for new. A log with markers has a second appendix. Kafka's readers do not look behind the entries.
 const (
 	snapshotVersion   = 1
 	snapshotHeader    = 6 // version int16, crc uint32
@@ -17,6 +19,8 @@ const (
 	appendixMagic     = 0x43485231 // "CHR1"
 	appendixHeader    = 12         // magic, last offset int64
 	appendixBatchSize = 24
+	markersMagic      = 0x43485232 // "CHR2"
+	holdSize          = 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -56,7 +60,28 @@ func (s *State) Encode() []byte {
 			p = be.AppendUint64(p, uint64(b.timestamp))
 		}
 	}
+	if s.txns.MarkerEnd() > 0 {
+		p = s.appendMarkers(p, ids)
+	}
 	be.PutUint32(p[2:], crc32.Checksum(p[snapshotHeader:], castagnoli))
+	return p
+}
+
+// appendMarkers appends the second appendix. Without its holds, a restart would expose transactions whose markers
+// are not committed.
+func (s *State) appendMarkers(p []byte, ids []int64) []byte {
+	be := binary.BigEndian
+	p = be.AppendUint32(p, markersMagic)
+	p = be.AppendUint64(p, uint64(s.txns.MarkerEnd()))
+	for _, id := range ids {
+		p = be.AppendUint64(p, uint64(s.byID[id].marker))
+	}
+	holds := s.txns.copyHolds()
+	p = be.AppendUint32(p, uint32(len(holds)))
+	for _, h := range holds {
+		p = be.AppendUint64(p, uint64(h.first))
+		p = be.AppendUint64(p, uint64(h.marker))
+	}
 	return p
 }
 
@@ -86,6 +111,7 @@ func Decode(p []byte) (*State, error) {
 			lastTimestamp:    int64(be.Uint64(e[26:])),
 			coordinatorEpoch: int32(be.Uint32(e[34:])),
 			txnStart:         int64(be.Uint64(e[38:])),
+			marker:           -1,
 		}
 		if offset := int64(be.Uint64(e[14:])); offset >= 0 {
 			pr.batches[0] = batch{lastSeq: int32(be.Uint32(e[10:])), lastOffset: offset, delta: int32(be.Uint32(e[22:])), timestamp: pr.lastTimestamp}
@@ -97,6 +123,14 @@ func Decode(p []byte) (*State, error) {
 	if err := s.decodeAppendix(p[n*snapshotEntrySize:], order); err != nil {
 		return nil, err
 	}
+	t := s.txns // not shared yet
+	for _, pr := range s.byID {
+		if pr.txnStart >= 0 {
+			t.open = append(t.open, openTxn{first: pr.txnStart})
+		}
+	}
+	slices.SortFunc(t.open, func(a, b openTxn) int { return cmp.Compare(a.first, b.first) })
+	t.publishLocked()
 	return s, nil
 }
 
@@ -118,6 +152,27 @@ func (s *State) decodeAppendix(p []byte, order []*producer) error {
 			pr.batches[i] = batch{lastSeq: int32(be.Uint32(b)), lastOffset: int64(be.Uint64(b[4:])), delta: int32(be.Uint32(b[12:])), timestamp: int64(be.Uint64(b[16:]))}
 		}
 		p = p[1+int(pr.n)*appendixBatchSize:]
+	}
+	return s.decodeMarkers(p, order)
+}
+
+// decodeMarkers reads the second appendix, if there is one.
+func (s *State) decodeMarkers(p []byte, order []*producer) error {
+	be := binary.BigEndian
+	if len(p) < 4 || be.Uint32(p) != markersMagic {
+		return nil
+	}
+	countAt := appendixHeader + 8*len(order)
+	if len(p) < countAt+4 || int64(len(p)-countAt-4) < int64(be.Uint32(p[countAt:]))*holdSize {
+		return errors.New("producer snapshot: the marker appendix is truncated")
+	}
+	s.txns.markerEnd.Store(int64(be.Uint64(p[4:])))
+	for i, pr := range order {
+		pr.marker = int64(be.Uint64(p[appendixHeader+8*i:]))
+	}
+	for i := range int(be.Uint32(p[countAt:])) {
+		h := p[countAt+4+i*holdSize:]
+		s.txns.holds = append(s.txns.holds, hold{first: int64(be.Uint64(h)), marker: int64(be.Uint64(h[8:]))})
 	}
 	return nil
 }

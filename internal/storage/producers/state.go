@@ -5,23 +5,11 @@ package producers
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/record"
-)
-
-// Why Check refuses a batch.
-var (
-	// ErrOutOfOrderSequence: a producer's batch does not follow its last one.
-	ErrOutOfOrderSequence = errors.New("storage: out of order sequence number")
-	// ErrFirstBatchMissing is an ErrOutOfOrderSequence of the first batch that a log gets from a producer which may have written to an earlier one.
-	ErrFirstBatchMissing = fmt.Errorf("%w: the producer's first batch is missing", ErrOutOfOrderSequence)
-	// ErrInvalidProducerEpoch: the producer was fenced by a newer epoch of its id.
-	ErrInvalidProducerEpoch = errors.New("storage: invalid producer epoch")
 )
 
 // window is how many batches of a producer are remembered: as many as it may have in flight.
@@ -43,7 +31,8 @@ type producer struct {
 	epoch            int16
 	n                int8 // batches known, of this epoch
 	coordinatorEpoch int32
-	txnStart         int64
+	txnStart         int64 // first offset of the open transaction; -1 if none is open
+	marker           int64 // offset of the last marker; -1 if none is known
 	lastTimestamp    int64
 	seen             int64         // wall clock, for Expire; it is not written to snapshots
 	batches          [window]batch // oldest first
@@ -51,8 +40,8 @@ type producer struct {
 
 func (p *producer) last() *batch { return &p.batches[p.n-1] }
 
-// lastOffset returns the last offset of the last batch that is known, -1 if none is.
-func (p *producer) lastOffset() int64 {
+// lastDataOffset returns the last offset of the last data batch in this epoch, -1 if none is known.
+func (p *producer) lastDataOffset() int64 {
 	if p.n == 0 {
 		return -1
 	}
@@ -64,19 +53,34 @@ func (p *producer) lastOffset() int64 {
 type State struct {
 	byID       map[int64]*producer
 	lastOffset int64
-	early      map[int64]early // by producer ids; not a part of the fold
-	limited    bool            // Limit has forgotten producers, which may go on at any time
-	newFrom    int64           // see NewFrom
+	txns       *Transactions
+
+	// These are not part of the fold.
+	early           map[int64]early
+	awaited         map[int64]awaited
+	limited         bool  // Limit has forgotten producers, which may go on at any time
+	newFrom         int64 // see NewFrom
+	watermark       int64 // see SetWatermark
+	forgottenMarker int64 // the highest marker offset of the forgotten producers, for guards
 }
 
-// early has the least and the last sequence of a producer that were refused because its first batch is missing.
-type early struct{ least, last int32 }
-
-// maxEarly bounds the producers whose first batches are missed.
-const maxEarly = 1000
-
 // New returns the state of a log without batches.
-func New() *State { return &State{byID: map[int64]*producer{}, lastOffset: -1, newFrom: math.MaxInt64} }
+func New() *State {
+	return &State{byID: map[int64]*producer{}, lastOffset: -1, txns: newTransactions(), newFrom: math.MaxInt64, forgottenMarker: -1}
+}
+
+// Transactions returns the part of the state that readers may use without the owner's lock.
+func (s *State) Transactions() *Transactions { return s.txns }
+
+// SetWatermark gives a state that is being rebuilt a lower bound of the high watermark, so that Apply need not
+// remember the transactions that ended below it.
+func (s *State) SetWatermark(offset int64) {
+	s.watermark = offset
+	s.txns.Release(offset)
+}
+
+// HasOpen reports whether any transaction is open.
+func (s *State) HasOpen() bool { return s.txns.count() > 0 }
 
 // NewFrom tells the state of a new log that ids from this one on were given out after its topic was created: such a producer has not written to
 // an earlier topic of this name.
@@ -88,114 +92,69 @@ func (s *State) Len() int { return len(s.byID) }
 // LastOffset returns the last offset of the newest batch that changed the state, -1 if none is known.
 func (s *State) LastOffset() int64 { return s.lastOffset }
 
-// Duplicate is a batch that is in the log already.
-type Duplicate struct {
-	BaseOffset int64
-	Timestamp  int64 // its greatest
-}
-
-// Check decides whether a leader may append a batch. It returns true, and the earlier batch, if the batch is in the
-// log already.
-//
-// The rules are Kafka's, but for the first batch of a producer. An id that is not known may begin with any sequence, because the log may have forgotten it: the producer
-// was silent for long, its records were deleted, or the topic was. It does so at the second try only: the batch before may have been refused a moment ago,
-// because the leader was not ready, and comes again before this one. A new epoch begins with 0. Otherwise batches follow one another modulo 2^31, and
-// each of the last five is taken for a retry.
-func (s *State) Check(b record.Batch) (Duplicate, bool, error) {
-	id, epoch := b.ProducerID(), b.ProducerEpoch()
-	p := s.byID[id]
-	if p == nil {
-		if first := b.BaseSequence(); first > 0 && !b.IsControl() && s.tooEarly(id, first) {
-			reason := ErrFirstBatchMissing
-			if s.lastOffset < 0 && id >= s.newFrom {
-				reason = ErrOutOfOrderSequence
-			}
-			return Duplicate{}, false, fmt.Errorf("%w: producer %d starts with sequence %d, expected 0", reason, id, first)
-		}
-		return Duplicate{}, false, nil
-	}
-	if epoch < p.epoch {
-		return Duplicate{}, false, fmt.Errorf("%w: producer %d has epoch %d, but the batch has epoch %d", ErrInvalidProducerEpoch, id, p.epoch, epoch)
-	}
-	if b.IsControl() {
-		return Duplicate{}, false, nil
-	}
-	first, last := b.BaseSequence(), b.LastSequence()
-	if epoch > p.epoch {
-		if first != 0 {
-			return Duplicate{}, false, fmt.Errorf("%w: producer %d starts epoch %d with sequence %d, expected 0", ErrOutOfOrderSequence, id, epoch, first)
-		}
-		return Duplicate{}, false, nil
-	}
-	for i := range p.batches[:p.n] {
-		if known := &p.batches[i]; known.lastSeq == last && known.firstSeq() == first {
-			return Duplicate{BaseOffset: known.baseOffset(), Timestamp: known.timestamp}, true, nil
-		}
-	}
-	expected := int32(0)
-	if p.n > 0 {
-		expected = record.AddSequence(p.last().lastSeq, 1)
-	}
-	if first == expected {
-		return Duplicate{}, false, nil
-	}
-	return Duplicate{}, false, fmt.Errorf("%w: producer %d, epoch %d: sequence %d, expected %d", ErrOutOfOrderSequence, id, epoch, first, expected)
-}
-
-// tooEarly reports whether a producer may have a batch before the one with this sequence, and notes that it is refused.
-func (s *State) tooEarly(id int64, first int32) bool {
-	e, known := s.early[id]
-	if s.limited || known && (first == e.least || first == e.last) || !known && len(s.early) >= maxEarly {
-		return false
-	}
-	if s.early == nil {
-		s.early = map[int64]early{}
-	}
-	if !known || first < e.least {
-		e.least = first
-	}
-	e.last = first // the others may be given up meanwhile
-	s.early[id] = e
-	return true
-}
-
-// Change is the effect of an Apply, for Undo.
+// Change is the effect of Stage. It is passed to either Confirm or Undo.
 type Change struct {
 	id         int64
 	existed    bool
 	before     producer
 	lastOffset int64
+
+	offset               int64 // of the batch
+	opens, marks, aborts bool
 }
 
-// Apply accounts for a batch of the log, which has its offsets. The header is enough, but for a control batch, which is read.
-// now is the time of the wall clock in ms.
-func (s *State) Apply(b record.Batch, now int64) (Change, error) {
-	marker, err := ParseMarker(b)
+// Aborted is an aborted transaction.
+type Aborted struct {
+	ProducerID  int64
+	First, Last int64 // the offsets of its first record and of its marker
+	Stable      int64 // all transactions that start below this offset had ended at the marker
+}
+
+// Apply accounts for a batch that was read from the log. It returns the transaction that the batch aborts, if any.
+func (s *State) Apply(b record.Batch, now int64) (a Aborted, aborts bool, err error) {
+	c, err := s.Stage(b, now)
+	if err != nil {
+		return a, false, err
+	}
+	a, aborts = s.Confirm(&c)
+	if c.marks {
+		s.txns.Release(s.watermark)
+		s.txns.limitHolds()
+	}
+	return a, aborts, nil
+}
+
+// Stage accounts for a batch that has its offsets and is about to be written, so that Check sees it. The header
+// is enough, except for a control batch. now is the wall clock in milliseconds.
+func (s *State) Stage(b record.Batch, now int64) (Change, error) {
+	marker, decided, err := b.Marker()
 	if err != nil {
 		return Change{}, err
 	}
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	p := s.byID[id]
-	change := Change{id: id, existed: p != nil, lastOffset: s.lastOffset}
+	change := Change{id: id, existed: p != nil, lastOffset: s.lastOffset, offset: b.BaseOffset()}
 	if p == nil {
-		p = &producer{epoch: epoch, coordinatorEpoch: -1, txnStart: -1}
+		p = &producer{epoch: epoch, coordinatorEpoch: -1, txnStart: -1, marker: -1}
 		s.byID[id] = p
-	} else {
-		change.before = *p
+		delete(s.early, id)
+		delete(s.awaited, id)
 	}
+	change.before = *p
 	if epoch != p.epoch {
 		p.epoch, p.n = epoch, 0
 	}
-	delete(s.early, id)
 	p.lastTimestamp, p.seen = b.MaxTimestamp(), now
 	s.lastOffset = b.LastOffset()
 	switch {
 	case b.IsControl():
-		p.coordinatorEpoch = marker.CoordinatorEpoch
-		p.txnStart = -1
+		if decided { // compaction empties a marker only after all data of its transaction
+			p.coordinatorEpoch, change.aborts = marker.CoordinatorEpoch, !marker.Commit
+		}
+		p.txnStart, p.marker, change.marks = -1, b.BaseOffset(), true
 		return change, nil
 	case b.IsTransactional() && p.txnStart < 0 && b.Count() > 0: // the marker of an emptied batch may have been purged
-		p.txnStart = b.BaseOffset()
+		p.txnStart, change.opens = b.BaseOffset(), true
 	}
 	if p.n == window {
 		copy(p.batches[:], p.batches[1:])
@@ -206,7 +165,22 @@ func (s *State) Apply(b record.Batch, now int64) (Change, error) {
 	return change, nil
 }
 
-// Undo takes back the newest change.
+// Confirm publishes the oldest staged change to Transactions, after its batch was written. It returns the
+// transaction that the batch aborts, if any.
+func (s *State) Confirm(c *Change) (a Aborted, aborts bool) {
+	switch {
+	case c.opens:
+		s.txns.begin(c.offset)
+	case c.marks:
+		s.txns.markerEnd.Store(c.offset + 1)
+		if first := c.before.txnStart; first >= 0 {
+			return Aborted{ProducerID: c.id, First: first, Last: c.offset, Stable: s.txns.end(first, c.offset)}, c.aborts
+		}
+	}
+	return a, false
+}
+
+// Undo reverts the newest staged change.
 func (s *State) Undo(c Change) {
 	s.lastOffset = c.lastOffset
 	if !c.existed {
@@ -228,25 +202,34 @@ func (s *State) Touch(now int64) {
 // append, not the batch's timestamp: the producer chooses that, and if its id were forgotten while it lives, a retry would be
 // appended twice.
 func (s *State) Expire(before int64) {
-	maps.DeleteFunc(s.byID, func(_ int64, p *producer) bool { return p.seen < before && p.txnStart < 0 })
+	for id, p := range s.byID {
+		if p.seen < before && p.txnStart < 0 {
+			s.forget(id)
+		}
+	}
+}
+
+func (s *State) forget(id int64) {
+	s.forgottenMarker = max(s.forgottenMarker, s.byID[id].marker)
+	delete(s.byID, id)
 }
 
 // Limit forgets producers if there are more than most: an eighth of most and the excess, those first that have been silent longest.
 // The order is that of offsets, not of a clock, so that recovery forgets nearly the same ones. Ids with an open transaction stay.
 func (s *State) Limit(most int) {
-	if len(s.byID) <= most {
+	if len(s.byID) <= most || len(s.byID)-s.txns.count() <= most/8 { // the scan must free enough to pay off
 		return
 	}
 	type lastBatch struct{ offset, id int64 }
 	order := make([]lastBatch, 0, len(s.byID))
 	for id, p := range s.byID {
 		if p.txnStart < 0 {
-			order = append(order, lastBatch{p.lastOffset(), id})
+			order = append(order, lastBatch{max(p.lastDataOffset(), p.marker), id})
 		}
 	}
 	slices.SortFunc(order, func(a, b lastBatch) int { return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.id, b.id)) })
 	for _, b := range order[:min(len(order), len(s.byID)-most+most/8)] {
-		delete(s.byID, b.id)
+		s.forget(b.id)
 	}
 	s.limited = true
 }
@@ -256,25 +239,17 @@ func (s *State) Intersect(other *State) {
 	maps.DeleteFunc(s.byID, func(id int64, _ *producer) bool { return other.byID[id] == nil })
 }
 
-// FirstOpen returns the first offset of the earliest open transaction, the greatest offset if none is open.
-func (s *State) FirstOpen() int64 {
-	first := int64(math.MaxInt64)
-	for _, p := range s.byID {
-		if p.txnStart >= 0 {
-			first = min(first, p.txnStart)
-		}
-	}
-	return first
-}
-
 // Needs reports whether the state depends on the header of a batch of the log: it is one of those that retries are told from,
-// or the marker that carries the producer's epoch.
+// or the producer's last marker, which carries its epoch.
 func (s *State) Needs(b record.Batch) bool {
 	p := s.byID[b.ProducerID()]
 	if p == nil || p.epoch != b.ProducerEpoch() {
 		return false
 	}
-	return b.IsControl() || slices.ContainsFunc(p.batches[:p.n], func(known batch) bool { return known.lastOffset == b.LastOffset() })
+	if b.IsControl() {
+		return b.BaseOffset() >= p.marker
+	}
+	return slices.ContainsFunc(p.batches[:p.n], func(known batch) bool { return known.lastOffset == b.LastOffset() })
 }
 
 // Producer is the state of a producer id as DescribeProducers shows it.

@@ -33,7 +33,7 @@ type log struct {
 // append returns "" for a batch that was appended, "dup" and its offset for one that was there, or the kind of error.
 func (l *log) append(t testing.TB, b record.Batch) string {
 	t.Helper()
-	earlier, duplicate, err := l.Check(b)
+	earlier, duplicate, err := l.Check(b, Rules{})
 	switch {
 	case errors.Is(err, ErrOutOfOrderSequence):
 		return "sequence"
@@ -45,7 +45,7 @@ func (l *log) append(t testing.TB, b record.Batch) string {
 		return fmt.Sprint("dup ", earlier.BaseOffset)
 	}
 	b.SetBaseOffset(l.end)
-	if _, err := l.Apply(b, 0); err != nil {
+	if _, _, err := l.Apply(b, 0); err != nil {
 		t.Fatal(err)
 	}
 	l.end = b.LastOffset() + 1
@@ -114,7 +114,7 @@ func TestUndo(t *testing.T) {
 	var changes []Change
 	for _, b := range []record.Batch{produced(t, 9, 0, 7, 2), produced(t, 9, 1, 0, 1), produced(t, 10, 0, 0, 1)} {
 		b.SetBaseOffset(l.end)
-		c, err := l.Apply(b, 5)
+		c, err := l.Stage(b, 5)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +141,10 @@ func TestLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.append(t, open)
+	if _, _, err := l.Apply(open, 0); err != nil {
+		t.Fatal(err)
+	}
+	l.end++
 	for id := int64(2); id <= 17; id++ {
 		l.append(t, produced(t, id, 0, 0, 1))
 	}
@@ -158,8 +161,8 @@ func TestLimit(t *testing.T) {
 	if want := "1 2 6 7 8 9 10 11 12 13 14 15 16 17 "; ids != want {
 		t.Errorf("left are %s, want %s", ids, want)
 	}
-	if l.FirstOpen() != 0 {
-		t.Errorf("the open transaction begins at %d", l.FirstOpen())
+	if first := l.Transactions().LastStable(l.end); first != 0 {
+		t.Errorf("the open transaction begins at %d", first)
 	}
 }
 
@@ -188,7 +191,7 @@ func TestTheFirstBatchOfAnEmptyLog(t *testing.T) {
 	for id, missing := range map[int64]bool{6: true, 7: false, 8: false} {
 		l := &log{State: New()}
 		l.NewFrom(7)
-		_, _, err := l.Check(produced(t, id, 0, 5, 2))
+		_, _, err := l.Check(produced(t, id, 0, 5, 2), Rules{})
 		if !errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrFirstBatchMissing) != missing {
 			t.Errorf("producer %d, where those from 7 on are newer than the log: %v", id, err)
 		}

@@ -1,0 +1,58 @@
+package storage
+
+import (
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+)
+
+// LastStable returns the last stable offset at a high watermark: the first offset of the earliest transaction
+// that is open or whose marker is not below the watermark. The result lies between the log start and the watermark.
+// It is exact unless SetRetentionBound was called with a higher watermark.
+func (l *Log) LastStable(watermark int64) int64 {
+	if l.tail.reopening.Load() {
+		return min(watermark, l.Start())
+	}
+	stable := l.txns.Load().LastStable(watermark)
+	if stable < watermark {
+		stable = min(watermark, max(stable, l.Start()))
+	}
+	return stable
+}
+
+// MarkerEnd returns the offset after the last transaction marker, or 0 if the log knows none. It rises before End.
+func (l *Log) MarkerEnd() int64 { return l.txns.Load().MarkerEnd() }
+
+// awaitsFlush reports whether an acknowledgment must wait for a flush. A marker always does: if a power failure
+// took an acknowledged marker, its transaction would stay open forever.
+func (l *Log) awaitsFlush() bool {
+	return !l.options.Load().WriteCaching || l.MarkerEnd() > l.Flushed()
+}
+
+// Guard is producers.State.Guard under the log's lock.
+func (l *Log) Guard(producerID int64, epoch int16, sequence int32) (*producers.Guard, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.producers.Guard(producerID, epoch, sequence)
+}
+
+// InTransaction reports whether a producer has an open transaction in this epoch.
+func (l *Log) InTransaction(producerID int64, epoch int16) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.producers.InTransaction(producerID, epoch)
+}
+
+// setProducersLocked replaces the producer state.
+func (l *Log) setProducersLocked(state *producers.State) {
+	l.mu.producers = state
+	l.txns.Store(state.Transactions())
+}
+
+// confirmProducersLocked publishes the transactions that the batches just written to s have started and ended.
+func (l *Log) confirmProducersLocked(s *segment) {
+	for i := range l.mu.write.changes {
+		if a, aborts := l.mu.producers.Confirm(&l.mu.write.changes[i]); aborts {
+			s.addAborted(a)
+			l.offsets.abortEnd.Store(max(l.offsets.abortEnd.Load(), a.Last+1))
+		}
+	}
+}
