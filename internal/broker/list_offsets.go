@@ -24,9 +24,8 @@ import (
 //	11  -6: the earliest offset that waits for tiering: there is none
 //
 // Offsets are those that a consumer may read up to: -1 is the high watermark, or the last stable offset for
-// read_committed. After an election the answer may be
-// OFFSET_NOT_AVAILABLE for a moment (KIP-207), and before version 5 LEADER_NOT_AVAILABLE. A
-// special timestamp in a version before its own is UNSUPPORTED_VERSION for its partition. A partition that is named several times in
+// read_committed. After an election the answer may be OFFSET_NOT_AVAILABLE for a moment (KIP-207), and before version 5
+// LEADER_NOT_AVAILABLE. A special timestamp in a version before its own is UNSUPPORTED_VERSION for its partition. A partition that is named several times in
 // a request is answered once, with INVALID_REQUEST, as by Kafka.
 
 const (
@@ -54,8 +53,10 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 			times[topicPartition{t.Topic, t.Partitions[i].Partition}]++
 		}
 	}
-	asked := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == wire.TagUnreadable })
+	var unreadable, overdue bool // what the request asks for
+	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+		unreadable, overdue = unreadable || tag == wire.TagUnreadable, overdue || tag == wire.TagOverdueTransaction
+	})
 	for _, t := range req.Topics {
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
@@ -76,8 +77,11 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 				continue
 			}
 			rp := b.listOffset(opening, c, t.Topic, p, req.IsolationLevel == 1)
-			if asked {
+			if unreadable {
 				b.tellUnreadable(t.Topic, &rp)
+			}
+			if overdue {
+				b.addOverdueTransaction(t.Topic, &rp)
 			}
 			if committed, ok := wire.BacklogAgeTag(&p.UnknownTags); ok {
 				b.addBacklogAge(t.Topic, committed, &rp)
@@ -94,6 +98,15 @@ func (b *Broker) tellUnreadable(topic string, r *kmsg.ListOffsetsResponseTopicPa
 	if p, err := b.o.Replicas.ByName([]byte(topic), r.Partition); err == nil && r.ErrorCode == codeNone {
 		if why := p.Unreadable(); why != nil {
 			r.UnknownTags.Set(wire.TagUnreadable, []byte(*message(why)))
+		}
+	}
+}
+
+// addOverdueTransaction adds the partition's overdue transaction, if it has one, for "cluster status".
+func (b *Broker) addOverdueTransaction(topic string, r *kmsg.ListOffsetsResponseTopicPartition) {
+	if p, err := b.o.Replicas.ByName([]byte(topic), r.Partition); err == nil && r.ErrorCode == codeNone {
+		if t, ok := p.OverdueTransaction(); ok {
+			r.UnknownTags.Set(wire.TagOverdueTransaction, wire.AppendOverdueTransaction(nil, t.First, t.Age))
 		}
 	}
 }

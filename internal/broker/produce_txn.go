@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -93,6 +94,9 @@ func (s *session) admitTransaction(r *produceRequest) (verify bool, err error) {
 func (s *session) authorizeTransaction(id []byte) error {
 	if s.b.o.Transactions == nil {
 		return errTransactions
+	}
+	if err := s.b.ctl.Image().RequireFeature("transactions", metadata.TransactionVersion, 1); err != nil {
+		return err
 	}
 	a := s.b.authorizer()
 	if a == nil || s.transactionalIDs.has(a.Edition(), false, id) {

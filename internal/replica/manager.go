@@ -42,7 +42,10 @@ type Options struct {
 	// Deposed reports whether it is evident that other brokers lead in place of this one; see deposed.go.
 	Deposed func() bool
 	// MaxLag is how long a replica may lack records of its leader and stay in the in-sync set.
-	MaxLag     time.Duration
+	MaxLag time.Duration
+	// MaxTransactionTimeout is transaction.max.timeout.ms. See Partition.OverdueTransaction.
+	MaxTransactionTimeout time.Duration
+
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

@@ -47,6 +47,7 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 	}, func() float64 { return float64(len(m.BrokenLinks())) }))
 	r.MustRegister(&lags{m, prometheus.NewDesc("chronik_replica_follower_lag",
 		"Maximum lag of the follower, in records, across the partitions that this broker leads.", []string{"follower"}, nil)})
+	r.MustRegister(transactionMetrics{m})
 	v := &metrics{
 		created:    counter("chronik_replica_logs_created_total", "Logs created for new partitions."),
 		deleted:    counter("chronik_replica_logs_deleted_total", "Logs deleted with their partitions."),

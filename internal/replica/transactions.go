@@ -13,7 +13,7 @@ type Guard = producers.Guard
 
 // Guard starts the verification of a transactional batch. The caller then asks the transaction coordinator
 // whether the partition belongs to the transaction, and appends with the guard in storage.Append.Rules. If a
-// marker arrives in between, the append fails with storage.ErrInvalidTxnState.
+// marker that can end this transaction arrives in between, the append fails with storage.ErrInvalidTxnState.
 //
 // The guard is nil if the producer's transaction is already open here, so that there is nothing to verify.
 // sequence is the batch's first, or record.NoSequence for a batch that a coordinator writes.

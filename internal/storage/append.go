@@ -111,7 +111,7 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 			a.Batch.SetLogAppendTime(now)
 			a.LogAppendTime = now
 		}
-		if err := l.stageLocked(a.Batch, o, now); err != nil {
+		if err := l.stageLocked(a.Batch, a.Rules, o, now); err != nil {
 			return l.failLocked(batches[:i+1], batches[i+1:], begin, err)
 		}
 		next = a.Batch.LastOffset() + 1
@@ -177,7 +177,7 @@ func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 // stageLocked adds a batch, which has its offsets, to those to be written. If the segment has no room for it, the ones before
 // are written and a new segment begins. The producer state changes at once, so that the next batch of the same call is checked
 // against it; a write that fails undoes that.
-func (l *Log) stageLocked(b record.Batch, o *LogOptions, now int64) error {
+func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, now int64) error {
 	w := &l.mu.write
 	if l.mustRollLocked(b, o, now) {
 		if err := l.writeLocked(o); err != nil {
@@ -200,7 +200,7 @@ func (l *Log) stageLocked(b record.Batch, o *LogOptions, now int64) error {
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}
 	if b.HasProducerID() {
-		change, err := l.mu.producers.Stage(b, now)
+		change, err := l.mu.producers.Stage(b, rules, now)
 		if err != nil {
 			return err
 		}

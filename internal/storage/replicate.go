@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 // Why an append has to wait for a change that is durable first. It is tried again after that.
@@ -121,7 +122,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 		l.setCutEpochsLocked(l.offsets.end.Load()) // this replica led in that epoch and wrote nothing, so the present leader does not know it
 	}
 	for _, b := range batches {
-		if err := l.stageLocked(b, o, now); err != nil {
+		if err := l.stageLocked(b, producers.Rules{}, o, now); err != nil {
 			l.abandonLocked()
 			return err
 		}

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"time"
+
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
@@ -20,6 +22,21 @@ func (l *Log) LastStable(watermark int64) int64 {
 
 // MarkerEnd returns the offset after the last transaction marker, or 0 if the log knows none. It rises before End.
 func (l *Log) MarkerEnd() int64 { return l.txns.Load().MarkerEnd() }
+
+// OpenTransaction is a transaction that has records in a log, but no marker.
+type OpenTransaction struct {
+	First int64         // the offset of its first record
+	Age   time.Duration // since that record was appended, or since the log was opened or truncated
+}
+
+// OldestTransaction returns the earliest open transaction, if there is one.
+func (l *Log) OldestTransaction() (OpenTransaction, bool) {
+	first, since, ok := l.txns.Load().Oldest()
+	if !ok {
+		return OpenTransaction{}, false
+	}
+	return OpenTransaction{First: first, Age: time.Duration(max(0, l.dir.clock.NowMillis()-since)) * time.Millisecond}, true
+}
 
 // awaitsFlush reports whether an acknowledgment must wait for a flush. A marker always does: if a power failure
 // took an acknowledged marker, its transaction would stay open forever.

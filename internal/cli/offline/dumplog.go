@@ -53,9 +53,10 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dump-log PATH...",
 		Short: "Print and verify the contents of log files",
-		Long: "Prints and checks the batches in segment files (*.log) or in a partition directory. --offsets decodes the\n" +
-			"records of __consumer_offsets. --raft reads the metadata log and its snapshots; stop the node first. --verify\n" +
-			"prints one line per segment instead of the batches, and also checks offsets and indexes.\n\n" +
+		Long: "Prints and checks the batches in segment files (*.log) or in a partition directory, or the aborted\n" +
+			"transactions in a *.txnindex file. --offsets decodes the records of __consumer_offsets. --raft reads the\n" +
+			"metadata log and its snapshots; stop the node first. --verify prints one line per segment instead of the\n" +
+			"batches, and also checks offsets and indexes.\n\n" +
 			"The exit code is 1 if any data is unreadable or corrupt.",
 		Example: "  chronik-server dump-log chronik-data/node-1/orders-0 --records\n" +
 			"  chronik-server dump-log chronik-data/node-1/__consumer_offsets-7 --offsets\n" +
@@ -208,11 +209,14 @@ func (d *dump) problem(where string, err error) error {
 	return d.show(item{kind: "problem", fields: []field{{"at", where}, {"error", err.Error()}}})
 }
 
-// path dumps a segment file or every segment of a directory.
+// path dumps a segment file, a transaction index, or every segment of a directory.
 func (d *dump) path(path string, from int64) error {
 	info, err := d.fs.Stat(path)
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", path, err)
+	}
+	if !info.IsDir && strings.HasSuffix(path, txnIndexSuffix) {
+		return d.txnIndex(path, from)
 	}
 	if !info.IsDir {
 		return d.one(path, from)
@@ -403,6 +407,9 @@ func (d *dump) batch(path string, at int64, b record.Batch) error {
 	}
 	if b.IsControl() {
 		fields = append(fields, field{"control", true})
+		if err == nil {
+			fields, err = appendMarker(fields, b)
+		}
 	}
 	if e := d.show(item{kind: "batch", name: strconv.FormatInt(b.BaseOffset(), 10), indent: "  ", fields: fields}); e != nil {
 		return e

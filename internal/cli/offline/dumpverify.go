@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
 // verification is the state of dump-log --verify while it reads segments.
@@ -25,6 +26,7 @@ type batchPlace struct {
 	at           int64
 	base, last   int64
 	maxTimestamp int64
+	aborts       int64 // the producer whose transaction it aborts; -1 if it is no abort marker
 }
 
 // Sizes of an index's entries; docs/reference/formats/indexes.md has the diagrams.
@@ -50,6 +52,10 @@ func (d *dump) verify(path string) error {
 	if err != nil {
 		return err
 	}
+	aborted, err := d.readIndex(strings.TrimSuffix(path, ".log")+txnIndexSuffix, txnindex.EntrySize)
+	if err != nil {
+		return err
+	}
 	f, err := d.fs.Open(path)
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", path, err)
@@ -66,6 +72,9 @@ func (d *dump) verify(path string) error {
 		return err
 	}
 	if err := d.verifyIndex(times, v.timeEntry(baseOffset(path))); err != nil {
+		return err
+	}
+	if err := d.verifyIndex(aborted, v.abortedEntry()); err != nil {
 		return err
 	}
 	state := "ok"
@@ -118,7 +127,7 @@ func (d *dump) verifyBatches(path string, r segmentReader) error {
 		}
 		v.next = max(v.next, b.LastOffset()+1)
 		v.records += int64(b.Count())
-		v.batches = append(v.batches, batchPlace{at, b.BaseOffset(), b.LastOffset(), b.MaxTimestamp()})
+		v.batches = append(v.batches, batchPlace{at, b.BaseOffset(), b.LastOffset(), b.MaxTimestamp(), abortedProducer(b)})
 	}
 }
 

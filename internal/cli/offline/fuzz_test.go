@@ -31,8 +31,8 @@ func FuzzDump(f *testing.F) {
 		if err := fsys.MkdirAll("d"); err != nil {
 			t.Fatal(err)
 		}
-		const path = "d/00000000000000000000.log"
-		for _, name := range []string{path, "d/00000000000000000000.index", "d/00000000000000000000.timeindex"} {
+		const path, aborted = "d/00000000000000000000.log", "d/00000000000000000000.txnindex"
+		for _, name := range []string{path, "d/00000000000000000000.index", "d/00000000000000000000.timeindex", aborted} {
 			file, err := fsys.Create(name)
 			if err == nil {
 				_, err = file.WriteAt(p, 0)
@@ -47,6 +47,9 @@ func FuzzDump(f *testing.F) {
 			var out bytes.Buffer
 			d := &dump{fs: fsys, out: &out, format: format, records: !offsets, offsets: offsets}
 			if err := d.segment(path, 0); err != nil {
+				t.Fatal(err)
+			}
+			if err := d.txnIndex(aborted, 0); err != nil {
 				t.Fatal(err)
 			}
 			bad = append(bad, d.bad)

@@ -37,6 +37,8 @@ type Rules struct {
 // Guard closes the race between the verification of a transaction and its first append. The leader takes a
 // guard, asks the coordinator, and appends with the guard. A marker that arrives in between voids the guard,
 // because the batch would open a transaction that no coordinator will ever end. A guard needs no release.
+//
+// The marker of an earlier epoch's transaction voids nothing. In version 2 the verification normally waits for it.
 type Guard struct {
 	state *State
 	id    int64
@@ -122,7 +124,6 @@ func (p *producer) checkMarker(b record.Batch, rules Rules) (Duplicate, bool, er
 	case m.CoordinatorEpoch < p.coordinatorEpoch:
 		err = fmt.Errorf("%w: producer %d has coordinator epoch %d, but the marker has %d", ErrCoordinatorFenced, id, p.coordinatorEpoch, m.CoordinatorEpoch)
 	case unbumped && m.CoordinatorEpoch == p.coordinatorEpoch && p.marker > p.lastDataOffset():
-		// A second copy would void the guard of the next transaction.
 		return Duplicate{BaseOffset: p.marker, Timestamp: p.lastTimestamp}, true, nil
 	}
 	return Duplicate{}, false, err
@@ -141,7 +142,7 @@ func (s *State) checkTransaction(p *producer, b record.Batch, g *Guard) error {
 		return fmt.Errorf("%w: producer %d has no open transaction in epoch %d", ErrInvalidTxnState, id, epoch)
 	case g.state != s:
 		return ErrStaleGuard
-	case s.forgottenMarker > g.after || p != nil && p.marker > g.after:
+	case s.forgottenMarker > g.after || p != nil && p.epoch == epoch && p.epochMarker > g.after:
 		return fmt.Errorf("%w: the transaction of producer %d ended while it was being verified", ErrInvalidTxnState, id)
 	}
 	return nil

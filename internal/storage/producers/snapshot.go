@@ -112,6 +112,7 @@ func Decode(p []byte) (*State, error) {
 			coordinatorEpoch: int32(be.Uint32(e[34:])),
 			txnStart:         int64(be.Uint64(e[38:])),
 			marker:           -1,
+			epochMarker:      -1,
 		}
 		if offset := int64(be.Uint64(e[14:])); offset >= 0 {
 			pr.batches[0] = batch{lastSeq: int32(be.Uint32(e[10:])), lastOffset: offset, delta: int32(be.Uint32(e[22:])), timestamp: pr.lastTimestamp}

@@ -33,6 +33,10 @@ func FuzzSnapshot(f *testing.F) {
 	l := &log{State: New()}
 	l.append(f, produced(f, 5, 0, 0, 1))
 	f.Add(l.Encode()[snapshotHeader:])
+	l.open(f, 6, 0, 0)
+	l.open(f, 7, 0, 0)
+	l.expect(f, nil, abort(6, 0, 0), Rules{})
+	f.Add(l.Encode()[snapshotHeader:])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		p := append(make([]byte, snapshotHeader), body...)
 		p[1] = snapshotVersion

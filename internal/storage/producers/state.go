@@ -33,6 +33,7 @@ type producer struct {
 	coordinatorEpoch int32
 	txnStart         int64 // first offset of the open transaction; -1 if none is open
 	marker           int64 // offset of the last marker; -1 if none is known
+	epochMarker      int64 // offset of the last marker that could end a transaction of this epoch, for guards; or -1
 	lastTimestamp    int64
 	seen             int64         // wall clock, for Expire; it is not written to snapshots
 	batches          [window]batch // oldest first
@@ -99,7 +100,7 @@ type Change struct {
 	before     producer
 	lastOffset int64
 
-	offset               int64 // of the batch
+	offset, now          int64 // of the batch
 	opens, marks, aborts bool
 }
 
@@ -112,7 +113,7 @@ type Aborted struct {
 
 // Apply accounts for a batch that was read from the log. It returns the transaction that the batch aborts, if any.
 func (s *State) Apply(b record.Batch, now int64) (a Aborted, aborts bool, err error) {
-	c, err := s.Stage(b, now)
+	c, err := s.Stage(b, Rules{}, now)
 	if err != nil {
 		return a, false, err
 	}
@@ -126,23 +127,23 @@ func (s *State) Apply(b record.Batch, now int64) (a Aborted, aborts bool, err er
 
 // Stage accounts for a batch that has its offsets and is about to be written, so that Check sees it. The header
 // is enough, except for a control batch. now is the wall clock in milliseconds.
-func (s *State) Stage(b record.Batch, now int64) (Change, error) {
+func (s *State) Stage(b record.Batch, rules Rules, now int64) (Change, error) {
 	marker, decided, err := b.Marker()
 	if err != nil {
 		return Change{}, err
 	}
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	p := s.byID[id]
-	change := Change{id: id, existed: p != nil, lastOffset: s.lastOffset, offset: b.BaseOffset()}
+	change := Change{id: id, existed: p != nil, lastOffset: s.lastOffset, offset: b.BaseOffset(), now: now}
 	if p == nil {
-		p = &producer{epoch: epoch, coordinatorEpoch: -1, txnStart: -1, marker: -1}
+		p = &producer{epoch: epoch, coordinatorEpoch: -1, txnStart: -1, marker: -1, epochMarker: -1}
 		s.byID[id] = p
 		delete(s.early, id)
 		delete(s.awaited, id)
 	}
 	change.before = *p
 	if epoch != p.epoch {
-		p.epoch, p.n = epoch, 0
+		p.epoch, p.n, p.epochMarker = epoch, 0, -1
 	}
 	p.lastTimestamp, p.seen = b.MaxTimestamp(), now
 	s.lastOffset = b.LastOffset()
@@ -150,6 +151,9 @@ func (s *State) Stage(b record.Batch, now int64) (Change, error) {
 	case b.IsControl():
 		if decided { // compaction empties a marker only after all data of its transaction
 			p.coordinatorEpoch, change.aborts = marker.CoordinatorEpoch, !marker.Commit
+		}
+		if !rules.Version2 || epoch == math.MaxInt16 { // a bumped marker ends a transaction of an earlier epoch
+			p.epochMarker = b.BaseOffset()
 		}
 		p.txnStart, p.marker, change.marks = -1, b.BaseOffset(), true
 		return change, nil
@@ -170,7 +174,7 @@ func (s *State) Stage(b record.Batch, now int64) (Change, error) {
 func (s *State) Confirm(c *Change) (a Aborted, aborts bool) {
 	switch {
 	case c.opens:
-		s.txns.begin(c.offset)
+		s.txns.begin(c.offset, c.now)
 	case c.marks:
 		s.txns.markerEnd.Store(c.offset + 1)
 		if first := c.before.txnStart; first >= 0 {
@@ -196,6 +200,7 @@ func (s *State) Touch(now int64) {
 	for _, p := range s.byID {
 		p.seen = now
 	}
+	s.txns.touch(now)
 }
 
 // Expire forgets the ids that were last seen before a time of the wall clock and have no open transaction. That is the time of the

@@ -114,7 +114,7 @@ func TestUndo(t *testing.T) {
 	var changes []Change
 	for _, b := range []record.Batch{produced(t, 9, 0, 7, 2), produced(t, 9, 1, 0, 1), produced(t, 10, 0, 0, 1)} {
 		b.SetBaseOffset(l.end)
-		c, err := l.Stage(b, 5)
+		c, err := l.Stage(b, Rules{}, 5)
 		if err != nil {
 			t.Fatal(err)
 		}

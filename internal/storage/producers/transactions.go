@@ -26,6 +26,7 @@ type Transactions struct {
 
 type openTxn struct {
 	first int64
+	since int64 // wall clock in milliseconds
 	ended bool
 }
 
@@ -71,6 +72,17 @@ func (t *Transactions) Release(watermark int64) {
 // MarkerEnd returns the offset after the last marker, or 0 if no marker is known.
 func (t *Transactions) MarkerEnd() int64 { return t.markerEnd.Load() }
 
+// Oldest returns the first offset of the earliest open transaction, and the wall clock at which this state learned of it.
+// Record timestamps would not do, because producers choose them.
+func (t *Transactions) Oldest() (first, since int64, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.open) == 0 {
+		return 0, 0, false
+	}
+	return t.open[0].first, t.open[0].since, true
+}
+
 // passedLocked returns the number of holds whose markers are below a high watermark.
 func (t *Transactions) passedLocked(watermark int64) int {
 	return sort.Search(len(t.holds), func(i int) bool { return t.holds[i].marker >= watermark })
@@ -99,11 +111,20 @@ func (t *Transactions) count() int {
 }
 
 // begin adds a transaction that starts after all others.
-func (t *Transactions) begin(first int64) {
+func (t *Transactions) begin(first, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.open = append(t.open, openTxn{first: first})
+	t.open = append(t.open, openTxn{first: first, since: now})
 	t.publishLocked()
+}
+
+// touch restarts the age of all open transactions.
+func (t *Transactions) touch(now int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := range t.open {
+		t.open[i].since = now
+	}
 }
 
 // end removes a transaction, and returns the last stable offset that applies once its marker is committed.
