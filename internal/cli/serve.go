@@ -47,9 +47,10 @@ func (g *globals) raftCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "raft-cluster",
 		Short: "Run a node of a cluster",
-		Long: "Runs a node of a cluster that replicates its metadata with Raft. Start each initial voter with its own ID and\n" +
-			"the other voters in --peers, in any order. The first start needs all initial voters; later starts need a\n" +
-			"majority. To add a node, start it with --join and the Raft address of any member.",
+		Long: "Runs a node of a cluster that replicates its metadata with Raft. Give every node its own ID and the same\n" +
+			"--peers. The listed nodes bootstrap the cluster, in any order, and nodes that are not listed join it. The first\n" +
+			"start needs all listed nodes; later starts need a majority of the voters. A new node can also use --join with\n" +
+			"the Raft address of any member.",
 		Example: "  chronik-server --node-id 1 --kafka-port 9092 --advertised-addr localhost \\\n" +
 			"    raft-cluster --raft-addr 0.0.0.0:5001 --peers \"2@localhost:5002,3@localhost:5003\"\n" +
 			"  chronik-server --node-id 4 --kafka-port 9095 --advertised-addr localhost \\\n" +
@@ -77,7 +78,7 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	if err != nil {
 		return err
 	}
-	if mode == config.RaftCluster && len(cfg.Peers) == 0 && cfg.Join == "" && newNode(cfg.DataDir) {
+	if mode == config.RaftCluster && len(cfg.Peers)+len(cfg.Join) == 0 && !cfg.Listed() && newNode(cfg.DataDir) {
 		return command.Usagef("%v", config.MissingPeers())
 	}
 	// The program that reads the log may end first, as tee does at Ctrl-C. The node must not die of its next line, but stop in order.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
@@ -23,7 +24,8 @@ import (
 // Without the second condition, two processes started with one node id would make two
 // clusters, each with a majority.
 //
-// The cluster's id and the first entry of the log follow from F alone. The entry is the
+// The first entry of the log follows from F alone, and so does the cluster's id unless it is preset.
+// The entry is the
 // Raft configuration at (index 1, term 0), and every founder writes the same bytes by
 // itself. There is no vote about F and no coordinator, so a founder may stop between any
 // two steps and continue after a restart.
@@ -88,31 +90,76 @@ func sortFounders(f []metadata.Founder) {
 	slices.SortFunc(f, func(a, b metadata.Founder) int { return int(a.Node) - int(b.Node) })
 }
 
+// networkID is the id by which nodes recognize the members of their cluster. Operators copy a preset cluster id from
+// one deployment to the next, so the id that the founders yield is added to any other.
+func networkID(id string, founders []metadata.Founder) string {
+	if derived := clusterID(founders); id != derived {
+		return id + "#" + derived
+	}
+	return id
+}
+
+// checkPreset returns an error if a member belongs to another cluster than the one that cluster.id names.
+func checkPreset(preset string, member *clusterv1.Hello) error {
+	if id, _, _ := strings.Cut(member.GetClusterId(), "#"); preset != "" && id != preset {
+		return fatalf(ReasonUnwanted, "cluster.id is %s, but node %d belongs to cluster %s; correct cluster.id, --peers or --join", preset, member.GetNodeId(), id)
+	}
+	return nil
+}
+
 // bootstrap is what a pristine node knows of the other founders. Only the goroutine of
-// meetFounders uses it.
+// discover uses it.
 type bootstrap struct {
-	node      int32
-	directory [16]byte
-	founders  []int32                    // ids, sorted, this node's too
-	heard     map[int32]*clusterv1.Hello // the last Hello of each founder that answers
-	silent    map[int32]error            // why the other founders have not answered
-	met       []metadata.Founder         // all founders, as they were when the last one had answered; nil before
+	o        *Options
+	founders []int32                    // ids, sorted, this node's too
+	heard    map[int32]*clusterv1.Hello // the last Hello of each founder that answers
+	silent   map[int32]error            // why the other founders have not answered
+	met      []metadata.Founder         // all founders, as they were when the last one had answered; nil before
+}
+
+func newBootstrap(o *Options) *bootstrap {
+	return &bootstrap{o: o, founders: o.founders(), heard: map[int32]*clusterv1.Hello{}, silent: map[int32]error{}}
+}
+
+// record keeps the outcome of a handshake with a peer that is not a member.
+func (b *bootstrap) record(s sighting) {
+	if s.err != nil {
+		b.silent[s.peer] = s.err
+		delete(b.heard, s.peer)
+	} else {
+		b.heard[s.peer] = s.hello
+	}
+}
+
+// unlisted reports whether the peers bootstrap without this node. A node that --peers omits cannot know that by
+// itself, because an initial voter may omit itself too.
+func (b *bootstrap) unlisted() bool {
+	for _, h := range b.heard {
+		if slices.Contains(h.GetFounders(), b.o.NodeID) {
+			return false
+		}
+	}
+	return !b.o.Listed && len(b.heard) > 0
 }
 
 // decision returns the founding set once all founders agree on it, or an error that
 // ends the process. While founders are missing, it returns neither.
 func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
-	all := []metadata.Founder{{Node: b.node, Directory: b.directory}}
+	if b.unlisted() {
+		return nil, nil
+	}
+	all := []metadata.Founder{{Node: b.o.NodeID, Directory: b.o.DirectoryID}}
 	for _, id := range b.founders {
 		h := b.heard[id]
-		if id == b.node || h == nil {
+		if id == b.o.NodeID || h == nil {
 			continue
-		}
-		if h.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER {
-			return b.join(h)
 		}
 		if !slices.Equal(h.GetFounders(), b.founders) {
 			return nil, b.disagree(h)
+		}
+		if h.GetPresetClusterId() != b.o.ClusterID {
+			return nil, fatalf(ReasonFounders, "node %d has cluster.id=%q, but node %d has %q; give all initial voters the same cluster.id",
+				b.o.NodeID, b.o.ClusterID, id, h.GetPresetClusterId())
 		}
 		f := metadata.Founder{Node: id}
 		copy(f.Directory[:], h.GetDirectoryId())
@@ -138,10 +185,10 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 // them has met the same founders.
 func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 	if at := differ(b.met, all); at >= 0 {
-		return nil, errDuplicateNodeID(b.node, b.met[at], b.node, all[at])
+		return nil, errDuplicateNodeID(b.o.NodeID, b.met[at], b.o.NodeID, all[at])
 	}
 	for _, id := range b.founders {
-		if id == b.node {
+		if id == b.o.NodeID {
 			continue
 		}
 		theirs := foundingSet(b.heard[id].GetFoundingSet())
@@ -149,7 +196,7 @@ func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 			return nil, nil // that founder has not met all others yet
 		}
 		if at := differ(b.met, theirs); at >= 0 {
-			return nil, errDuplicateNodeID(b.node, b.met[at], id, theirs[at])
+			return nil, errDuplicateNodeID(b.o.NodeID, b.met[at], id, theirs[at])
 		}
 	}
 	return b.met, nil
@@ -184,25 +231,27 @@ func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
 	return founders
 }
 
-// join returns the decision when a peer is already a member of a cluster. If this
-// directory is one of that cluster's founders, the other founders have finished before
-// this node, which founds the same cluster. That is safe: a pristine node has never voted.
-func (b *bootstrap) join(h *clusterv1.Hello) ([]metadata.Founder, error) {
+// meetMember returns the decision when another node is already a member of a cluster. If this directory is one of
+// that cluster's founders, the others have finished first, and this node founds the same cluster. That is safe: a
+// pristine node has never voted. Otherwise it returns no founders, and this node joins.
+func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	founders := foundingSet(h.GetFoundingSet())
-	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.node })
-	switch {
-	case at < 0:
-		return nil, fatalf(ReasonUnwanted, "node %d is not an initial voter of cluster %s, to which its peer, node %d, belongs "+
-			"(initial voters: %s); to add it to that cluster, replace --peers with --join and the address of a member; "+
-			"otherwise correct --node-id or --peers",
-			b.node, h.GetClusterId(), h.GetNodeId(), idList(founderIDs(founders)))
-	case founders[at].Directory != b.directory:
+	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.o.NodeID })
+	registered := slices.ContainsFunc(h.GetMembers(), func(m *clusterv1.PeerAddress) bool { return m.GetNodeId() == b.o.NodeID })
+	switch err := checkPreset(b.o.ClusterID, h); {
+	case err != nil, at < 0:
+		return nil, err
+	case founders[at].Directory != b.o.DirectoryID && registered && !b.o.mayReplaceDisk():
+		// The controller would say the same, but there may be none while volumes are missing.
 		return nil, fatalf(ReasonNotMember, "node %d bootstrapped cluster %s with data directory %s, but this is the empty directory %s; "+
 			"mount the volume or, if the disk is permanently lost, start the node with --replace-disk",
-			b.node, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.directory))
+			b.o.NodeID, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.o.DirectoryID))
+	case founders[at].Directory != b.o.DirectoryID:
+		return nil, nil
 	}
-	if id := clusterID(founders); id != h.GetClusterId() {
-		return nil, fatalf(ReasonFounders, "node %d reports cluster id %s, but its initial voters yield cluster id %s", h.GetNodeId(), h.GetClusterId(), id)
+	if id := networkID(cmp.Or(b.o.ClusterID, clusterID(founders)), founders); id != h.GetClusterId() {
+		return nil, fatalf(ReasonFounders, "node %d reports cluster id %s, but its initial voters yield cluster id %s; "+
+			"give all initial voters the same cluster.id", h.GetNodeId(), h.GetClusterId(), id)
 	}
 	return founders, nil
 }
@@ -215,11 +264,11 @@ func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 			parts = append(parts, fmt.Sprintf("only %s lists %s", who, idList(extra)))
 		}
 	}
-	only(b.founders, h.GetFounders(), fmt.Sprintf("node %d", b.node))
+	only(b.founders, h.GetFounders(), fmt.Sprintf("node %d", b.o.NodeID))
 	only(h.GetFounders(), b.founders, fmt.Sprintf("node %d", h.GetNodeId()))
 	return fatalf(ReasonFounders, "nodes %d and %d disagree about the initial voters: node %d has %s, node %d has %s (%s); "+
-		"give every node the same set: its own --node-id plus all others in --peers",
-		b.node, h.GetNodeId(), b.node, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
+		"give every node the same --peers",
+		b.o.NodeID, h.GetNodeId(), b.o.NodeID, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
 }
 
 // missing lists the founders that are still missing, each with the reason.
@@ -228,7 +277,7 @@ func (b *bootstrap) missing() string {
 	for _, id := range b.founders {
 		why := "not contacted yet"
 		switch h, err := b.heard[id], b.silent[id]; {
-		case id == b.node, len(h.GetFoundingSet()) > 0, h != nil && b.met == nil:
+		case id == b.o.NodeID, len(h.GetFoundingSet()) > 0, h != nil && b.met == nil:
 			continue
 		case h != nil:
 			why = "it has not reached all initial voters yet"

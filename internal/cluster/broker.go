@@ -122,7 +122,7 @@ func (c *Cluster) Drain(ctx context.Context) error {
 	for {
 		leader, _, leaderCtx := c.leader.get()
 		var leaderless <-chan time.Time
-		if leader == 0 {
+		if leader == NoNode {
 			leaderless = time.After(drainLeaderWait)
 		}
 		select {

@@ -24,6 +24,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
+// NoNode stands where a node is not known. 0 is an id like any other.
+const NoNode = rpc.NoNode
+
 // Cluster is this node as a member of its cluster: its copy of the metadata log,
 // the controller when this node leads, and this node's registration and session
 // as a broker.
@@ -82,6 +85,9 @@ func New(o Options) (*Cluster, error) {
 	o.setDefaults()
 	if err := o.check(); err != nil {
 		return nil, err
+	}
+	if id := o.Identity.ClusterID; id != "" && o.ClusterID != "" && id != o.ClusterID {
+		return nil, fatalf(ReasonUnwanted, "cluster.id is %s, but the data directory belongs to cluster %s; correct cluster.id or --data-dir", o.ClusterID, id)
 	}
 	c := &Cluster{
 		o: o, log: o.Logger, m: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
@@ -163,7 +169,7 @@ func (c *Cluster) Subscribe(s metadata.Subscriber) {
 // It is never nil, and its index never falls.
 func (c *Cluster) Image() *metadata.Image { return c.images.current.Load() }
 
-// Leader is the Raft leader as this node knows it, and the term; 0 if none is known.
+// Leader is the Raft leader as this node knows it, and the term; NoNode if none is known.
 func (c *Cluster) Leader() (node int32, term uint64) {
 	node, term, _ = c.leader.get()
 	return node, term
@@ -171,6 +177,8 @@ func (c *Cluster) Leader() (node int32, term uint64) {
 
 // ClusterID is empty until the cluster is formed.
 func (c *Cluster) ClusterID() string { return c.identity().ClusterID }
+
+func (c *Cluster) networkID() string { return c.identity().networkID }
 
 // Run forms or rejoins the cluster and takes part in it until ctx ends. It
 // returns when everything it started has ended: nil after ctx, else the error
@@ -323,6 +331,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 		}
 	})
 	parts.Go(func() { c.introduce(ctx) })
+	parts.Go(func() { c.claimPeers(ctx) })
 	parts.Go(func() { c.keepNotes(ctx) })
 	parts.Go(func() { c.watchOwnDivergence(ctx) })
 	parts.Go(func() { c.watchPeers(ctx) })
@@ -386,7 +395,7 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 			"use another --data-dir to bootstrap a cluster with them, or start this node without --peers and add them with --join", c.ClusterID())
 	}
 	c.findAddresses(members)
-	if len(c.o.Peers) > 0 && !slices.Equal(ids, c.o.founders()) {
+	if slices.ContainsFunc(c.o.Peers, func(p Peer) bool { return !slices.Contains(ids, p.ID) }) {
 		c.log.Warn("cluster members differ from --peers; using --peers only for addresses", "node", c.o.NodeID,
 			"members", idList(ids), "node_and_peers", idList(c.o.founders()))
 	}

@@ -103,7 +103,7 @@ func TestLeaderWithTheSlowestDiskStepsDown(t *testing.T) {
 		go func() { _, _ = leader.create("yields") }()
 		w.within(900*time.Millisecond, "another leader", func() bool {
 			l, now := followers[0].c.Leader()
-			return now > began && l != 0 && l != leader.id
+			return now > began && l != NoNode && l != leader.id
 		})
 	})
 }

@@ -39,10 +39,10 @@ func (c *Cluster) checkStrangers(ctx context.Context) error {
 	}
 	for _, p := range c.o.Peers {
 		if h, err := c.handshake(ctx, p.ID); err == nil {
-			c.foreign.record(p.ID, h.GetClusterId(), c.ClusterID())
+			c.foreign.record(p.ID, h.GetClusterId(), c.networkID())
 		}
 	}
-	return c.foreign.checkMajority(c.ClusterID(), c.o.Peers)
+	return c.foreign.checkMajority(c.networkID(), c.o.Peers)
 }
 
 // checkMajority returns an error that ends the process if so many peers belong to another

@@ -53,7 +53,7 @@ func TestAForkRunsBesideItsOriginal(t *testing.T) {
 		}
 		copies.nodes[3].start()
 		joiner := copies.newcomer(4, 1, 1)
-		joiner.name, joiner.adjust = copyHost(4), func(o *Options) { o.Join = copyHost(1) + ":5001" }
+		joiner.name, joiner.adjust = copyHost(4), func(o *Options) { o.Join = []string{copyHost(1) + ":5001"} }
 		joiner.start()
 		copies.awaitReady(5 * time.Second)
 		if _, err := joiner.create("drill"); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/raftstore"
@@ -99,7 +100,7 @@ func TestWaitingFounderSaysForWhomAndWhy(t *testing.T) {
 		w.nodes[1].startRaft()
 		w.nodes[3].startRaft()
 		time.Sleep(11 * time.Second)
-		if got := w.log.count("waiting for the other initial voters"); got != 4 {
+		if got := w.log.count("waiting for all initial voters"); got != 4 {
 			t.Errorf("%d lines in 11 s on two nodes, want 4", got)
 		}
 		log := w.log.String()
@@ -267,7 +268,7 @@ func TestTwoProcessesWithOneNodeID(t *testing.T) {
 			clusters := map[string]int32{}
 			for _, id := range w.ids() {
 				n := w.nodes[id]
-				if leader, _ := n.c.Leader(); leader != 0 {
+				if leader, _ := n.c.Leader(); leader != NoNode {
 					clusters[n.c.ClusterID()] = leader
 				}
 				if n.ended() {
@@ -325,16 +326,6 @@ func TestNodesAndDirectoriesThatAreNoMembers(t *testing.T) {
 	bubble(t, []int32{1, 2, 3}, func(t *testing.T, w *world) {
 		w.startAll()
 		w.awaitReady(3 * time.Second)
-
-		stranger := w.newNode(4, []int32{1, 2, 3, 4})
-		w.nodes[4] = stranger
-		stranger.startRaft()
-		w.within(time.Second, "the stranger ends", stranger.ended)
-		if f := stranger.fatal(); f.Reason != ReasonUnwanted || !strings.Contains(f.Error(), "node 4 is not an initial voter") {
-			t.Errorf("the stranger ended with %v (%v)", f, f.Reason)
-		}
-		stranger.c = nil
-		delete(w.nodes, 4)
 
 		n := w.nodes[2]
 		n.stop()
@@ -424,6 +415,9 @@ func TestBootstrapDecision(t *testing.T) {
 	}
 	self := metadata.Founder{Node: 2, Directory: [16]byte{15: 2}}
 	one, three := metadata.Founder{Node: 1, Directory: [16]byte{15: 1}}, metadata.Founder{Node: 3, Directory: [16]byte{15: 3}}
+	wiped := member(1, one, metadata.Founder{Node: 2, Directory: [16]byte{15: 9}}, three)
+	removed := proto.CloneOf(wiped)
+	wiped.Members = []*clusterv1.PeerAddress{{NodeId: 2}}
 	lying := member(1, one, self, three)
 	lying.ClusterId = "another"
 	for _, tc := range []struct {
@@ -442,16 +436,22 @@ func TestBootstrapDecision(t *testing.T) {
 		{name: "copied directory", heard: []*clusterv1.Hello{hello(1, 2, 1, 2, 3)}, reason: ReasonFounders, text: "same directory id"},
 		{name: "two peers with a copy", heard: []*clusterv1.Hello{hello(1, 1, 1, 2, 3), hello(3, 1, 1, 2, 3)}, reason: ReasonFounders, text: "nodes 1 and 3"},
 		{name: "one was quicker", heard: []*clusterv1.Hello{member(1, one, self, three)}, found: 3},
-		{name: "members without us", heard: []*clusterv1.Hello{member(1, one, three)}, reason: ReasonUnwanted, text: "not an initial voter"},
-		{name: "members with another directory", heard: []*clusterv1.Hello{member(1, one, metadata.Founder{Node: 2, Directory: [16]byte{15: 9}}, three)}, reason: ReasonNotMember, text: "mount"},
+		{name: "members without us", heard: []*clusterv1.Hello{member(1, one, three)}},
+		{name: "members with another directory", heard: []*clusterv1.Hello{wiped}, reason: ReasonNotMember, text: "mount"},
+		{name: "members that have removed us", heard: []*clusterv1.Hello{removed}},
+		{name: "peers that bootstrap without us", heard: []*clusterv1.Hello{hello(1, 1, 1, 3), hello(3, 3, 1, 3)}},
 		{name: "an id that does not follow", heard: []*clusterv1.Hello{lying}, reason: ReasonFounders, text: "its initial voters yield"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			b := &bootstrap{node: 2, directory: self.Directory, founders: []int32{1, 2, 3}, heard: map[int32]*clusterv1.Hello{}}
+			b := newBootstrap(&Options{NodeID: 2, DirectoryID: self.Directory, Peers: []Peer{{ID: 1}, {ID: 3}}})
+			decide := b.decision
 			for _, h := range tc.heard {
 				b.heard[h.NodeId] = h
+				if h.State == clusterv1.NodeState_NODE_STATE_MEMBER {
+					decide = func() ([]metadata.Founder, error) { return b.meetMember(h) }
+				}
 			}
-			founders, err := b.decision()
+			founders, err := decide()
 			var f *FatalError
 			switch {
 			case tc.reason == 0 && err != nil:

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -26,81 +27,6 @@ const (
 	lateVoterWait = 100 * time.Millisecond
 )
 
-// pollResult is the outcome of one poll of a founder; id is 0 when the poller has ended.
-type pollResult struct {
-	id    int32
-	hello *clusterv1.Hello
-	err   error
-}
-
-// meetFounders waits for the other founders and returns the founding set.
-func (c *Cluster) meetFounders(ctx context.Context) ([]metadata.Founder, error) {
-	b := &bootstrap{
-		node: c.o.NodeID, directory: c.o.DirectoryID, founders: c.o.founders(),
-		heard: make(map[int32]*clusterv1.Hello), silent: make(map[int32]error),
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	results := make(chan pollResult)
-	polls := 0
-	for _, p := range c.o.Peers {
-		polls++
-		go func() { // ends when this function returns
-			c.poll(ctx, p.ID, results)
-			results <- pollResult{}
-		}()
-	}
-	defer func() {
-		cancel()
-		for polls > 0 {
-			if r := <-results; r.id == 0 {
-				polls--
-			}
-		}
-	}()
-	start := time.Now()
-	progress := time.NewTicker(logEvery)
-	defer progress.Stop()
-	for {
-		founders, err := b.decision()
-		if err != nil || founders != nil {
-			return founders, err
-		}
-		if met := b.met; met != nil {
-			c.metFounders.Store(&met)
-		}
-		select {
-		case r := <-results:
-			switch {
-			case r.id == 0:
-				polls--
-			case r.err != nil:
-				b.silent[r.id] = r.err
-				delete(b.heard, r.id)
-			default:
-				b.heard[r.id] = r.hello
-			}
-		case <-progress.C:
-			c.log.Info("waiting for the other initial voters; the first start requires all of them", "node", c.o.NodeID,
-				"waiting_for", b.missing(), "waited", time.Since(start).Round(time.Second))
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-}
-
-// poll repeats the handshake with one founder until ctx ends, for its Hello may change
-// until all founders have met.
-func (c *Cluster) poll(ctx context.Context, id int32, results chan<- pollResult) {
-	for ctx.Err() == nil {
-		h, err := c.handshake(ctx, id)
-		if ctx.Err() != nil {
-			return
-		}
-		results <- pollResult{id, h, err}
-		_ = clock.Sleep(ctx, pollEvery)
-	}
-}
-
 // found makes this node a member of the cluster of founders. It writes the founding
 // entry first and the identity second.
 func (c *Cluster) found(founders []metadata.Founder) error {
@@ -113,7 +39,7 @@ func (c *Cluster) found(founders []metadata.Founder) error {
 
 // saveIdentity stores the id and the founders of this node's cluster in its data directory.
 func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
-	id := Identity{ClusterID: clusterID(founders), Founders: founders, Generation: 1}
+	id := Identity{ClusterID: cmp.Or(c.o.ClusterID, clusterID(founders)), Founders: founders, Generation: 1}
 	if err := c.o.SaveIdentity(id); err != nil {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
@@ -175,7 +101,7 @@ func (c *Cluster) campaignAtOnce(inst *instance) {
 // majorityFounded waits until all voters have founded the cluster, or until a majority
 // has and lateVoterWait is over. It returns false if a term has begun meanwhile.
 func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool {
-	id := c.ClusterID()
+	id := c.networkID()
 	var enough time.Time // since when a majority has founded
 	for inst.ctx.Err() == nil && inst.raft.CurrentTerm() == 0 {
 		voters, ready := 0, 0
@@ -220,10 +146,14 @@ func (c *Cluster) form(ctx context.Context) error {
 	if err != nil {
 		return fatalf(ReasonStorage, "read the metadata log: %w", err)
 	}
+	snapshots, err := stores.Snapshots.List()
+	if err != nil {
+		return fatalf(ReasonStorage, "read the metadata log: %w", err)
+	}
 	switch known := c.ClusterID() != ""; {
 	case has && known:
 		return nil
-	case !known && last == 0 && c.o.joins(): // it may have a term, from an earlier try
+	case !known && last == 0 && (c.o.joins() || has && len(snapshots) == 0 && c.o.RaftListen != ""): // an interrupted join leaves a term
 		return c.join(ctx)
 	case has:
 		return c.resumeFounding()
@@ -231,9 +161,12 @@ func (c *Cluster) form(ctx context.Context) error {
 		return fatalf(ReasonStorage, "the data directory belongs to cluster %s, but its metadata log (%s) is missing; "+
 			"mount the volume or, if the log is lost, move the data directory away and start the node with --replace-disk", c.ClusterID(), c.o.Path)
 	}
-	founders, err := c.meetFounders(ctx)
-	if err != nil {
+	founders, member, err := c.discover(ctx)
+	switch {
+	case err != nil:
 		return err
+	case founders == nil:
+		return c.join(ctx, member)
 	}
 	return c.found(founders)
 }
@@ -241,8 +174,9 @@ func (c *Cluster) form(ctx context.Context) error {
 // setIdentity makes id this node's cluster.
 func (c *Cluster) setIdentity(id Identity) {
 	id.Generation = max(id.Generation, 1)
+	id.networkID = networkID(id.ClusterID, id.Founders)
 	c.id.Store(&id)
-	c.book.SetCluster(id.ClusterID, id.Generation)
+	c.book.SetCluster(id.networkID, id.Generation)
 	close(c.formed)
 }
 

@@ -17,7 +17,7 @@ func generationOf(millis int64, node int32) uint64 {
 // checkGeneration ends this node if the sender of a Hello belongs to a later generation of the same cluster.
 func (c *Cluster) checkGeneration(h *clusterv1.Hello) {
 	id := c.identity()
-	if id.ClusterID == "" || h.GetClusterId() != id.ClusterID || h.GetGeneration() <= id.Generation {
+	if id.ClusterID == "" || h.GetClusterId() != id.networkID || h.GetGeneration() <= id.Generation {
 		return
 	}
 	c.fail(fatalf(ReasonUnwanted, "cluster %s was recovered without this node: node %d is at generation %d, but this data directory is at "+

@@ -38,7 +38,7 @@ func (c *Cluster) checkLeader() error {
 	if inst == nil {
 		return errNoRaft
 	}
-	if leader, term, _ := c.leader.get(); leader == 0 {
+	if leader, term, _ := c.leader.get(); leader == NoNode {
 		return fmt.Errorf("the metadata log has no known leader (term %d); a majority of the voters must be running and reachable", term)
 	}
 	return nil

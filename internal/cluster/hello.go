@@ -18,9 +18,10 @@ func (c *Cluster) hello() *clusterv1.Hello {
 		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:],
 		Incarnation: c.o.Incarnation[:], Founders: c.o.founders(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
 		RaftAddress: c.o.RaftAddr, Version: c.o.Version, Starting: c.member.current.Load() == nil, Authorizer: c.o.Authorizer,
+		PresetClusterId: c.o.ClusterID,
 	}
 	if id := c.id.Load(); id != nil {
-		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.ClusterID, id.Generation
+		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
 		h.FoundingSet = founderMessages(id.Founders)
 	} else if met := c.metFounders.Load(); met != nil {
 		h.FoundingSet = founderMessages(*met)
@@ -48,7 +49,7 @@ func (c *Cluster) handshake(ctx context.Context, id int32) (*clusterv1.Hello, er
 func (c *Cluster) noteHello(h *clusterv1.Hello) {
 	c.checkGeneration(h)
 	c.learnAddress(h)
-	if own := c.ClusterID(); own == "" || h.GetClusterId() != own || len(h.GetMembers()) == 0 {
+	if own := c.networkID(); own == "" || h.GetClusterId() != own || len(h.GetMembers()) == 0 {
 		return
 	}
 	told := make(map[int32]string)
@@ -67,7 +68,7 @@ func (c *Cluster) noteHello(h *clusterv1.Hello) {
 func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	e := rpc.Entry{Address: h.GetRaftAddress()}
 	copy(e.Directory[:], h.GetDirectoryId())
-	own := c.ClusterID()
+	own := c.networkID()
 	want, known := c.book.Directory(h.GetNodeId())
 	switch {
 	case h.GetNodeId() == c.o.NodeID:
@@ -99,7 +100,7 @@ func (c *Cluster) unheardOf() bool {
 // while it was down.
 func (c *Cluster) astray() bool {
 	leader, _ := c.Leader()
-	return leader == 0 && c.o.Join != ""
+	return leader == NoNode && len(c.o.Join) > 0
 }
 
 // outside reports whether a node is neither a member of the cluster nor a broker. The leader never is: this node may not have the entry yet that made it one.
@@ -115,33 +116,36 @@ func (c *Cluster) introduce(ctx context.Context) {
 	met, removed := make(map[int32]bool), 0
 	for ctx.Err() == nil {
 		leader, _ := c.Leader()
-		if leader != 0 {
+		if leader != NoNode {
 			removed = 0
 		}
 		for _, id := range c.book.Known() {
-			if leader != 0 && c.outside(id, leader) {
+			if leader != NoNode && c.outside(id, leader) {
 				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkStrangers may wait for the answer
 					c.peers.Disconnect(id)
 				}
 				delete(met, id) // it may join again
 				continue
 			}
-			if met[id] && leader != 0 {
+			if met[id] && leader != NoNode {
 				continue
 			}
 			h, err := c.handshake(ctx, id)
 			if err != nil {
 				continue
 			}
-			met[id] = !c.foreign.record(id, h.GetClusterId(), c.ClusterID()) && !c.unheardOf()
-			if h.GetRemoved() && leader == 0 {
+			met[id] = !c.foreign.record(id, h.GetClusterId(), c.networkID()) && !c.unheardOf()
+			if h.GetRemoved() && leader == NoNode {
 				if removed++; removed == removedTwice {
 					c.fail(c.errRemoved(h.GetRaftAddress(), h.GetReplacedBy()))
 				}
 			}
 		}
-		if c.astray() {
-			if h, err := c.meet(ctx, c.o.Join); err == nil {
+		for _, address := range c.o.Join {
+			if !c.astray() {
+				break
+			}
+			if h, err := c.meet(ctx, address); err == nil {
 				c.noteHello(h)
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -33,23 +32,17 @@ const (
 	longestJoinRetry = time.Second
 )
 
-// meeting is what came of a try to find a member at an address.
-type meeting struct {
-	address string
-	hello   *clusterv1.Hello
-	err     error
-}
-
 // join makes this node a member of the cluster that one of the addresses leads to. It tries all of them at the same time: any of them may hang.
-func (c *Cluster) join(ctx context.Context) error {
+func (c *Cluster) join(ctx context.Context, found ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
-	met := make(chan meeting)
+	met := make(chan sighting)
 	var seekers sync.WaitGroup
 	defer seekers.Wait()
 	defer cancel()
-	for _, address := range c.joinAddresses() {
+	for _, address := range c.joinAddresses(found) {
 		seekers.Go(func() { c.seek(ctx, address, met) })
 	}
+	seekers.Go(func() { c.seekClaimant(ctx, met) })
 	began, progress := time.Now(), time.NewTicker(logEvery)
 	defer progress.Stop()
 	var takenSince time.Time
@@ -74,32 +67,19 @@ func (c *Cluster) join(ctx context.Context) error {
 	}
 }
 
-// seek meets the node at an address again and again, until ctx ends.
-func (c *Cluster) seek(ctx context.Context, address string, met chan<- meeting) {
-	for began := time.Now(); ctx.Err() == nil; {
-		h, err := c.meet(ctx, address)
-		select {
-		case met <- meeting{address, h, err}:
-		case <-ctx.Done():
-		}
-		_ = clock.Sleep(ctx, clock.Backoff(time.Since(began), joinRetry, longestJoinRetry))
-	}
-}
-
-// joinAddresses are where members may be. A node whose disk is lost may be started with --peers, as it was before.
-func (c *Cluster) joinAddresses() (all []string) {
-	if c.o.Join != "" {
-		all = append(all, c.o.Join)
-	}
+// joinAddresses are where members may be, beside those that were found.
+func (c *Cluster) joinAddresses(found []string) []string {
+	all := slices.Concat(found, c.o.Join)
 	for _, p := range c.o.Peers {
 		all = append(all, p.Address)
 	}
-	return all
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // askToJoin asks the node that was met once. An error that is not fatal may go away. takenSince is since when another process is said to have this node's id: a
 // controller that is new, perhaps after a long time without one, says so of each process that has ended meanwhile, until it has missed it.
-func (c *Cluster) askToJoin(ctx context.Context, m meeting, takenSince *time.Time) (*clusterv1.JoinResponse, error) {
+func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Time) (*clusterv1.JoinResponse, error) {
 	h := m.hello
 	if m.err != nil {
 		return nil, m.err
@@ -107,12 +87,15 @@ func (c *Cluster) askToJoin(ctx context.Context, m meeting, takenSince *time.Tim
 	if h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER {
 		return nil, errors.New("the node at " + m.address + " does not belong to a cluster yet")
 	}
+	if err := checkPreset(c.o.ClusterID, h); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	c.learnAddress(h)
 	c.book.AddPeer(h.GetNodeId(), m.address)
 	r, err := clusterv1.NewClusterClient(c.peers.Conn(h.GetNodeId(), [16]byte{})).Join(ctx, &clusterv1.JoinRequest{
-		NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:], RaftAddress: c.o.RaftAddr, Features: metadata.AnnouncedFeatures(), ReplaceDisk: c.o.ReplaceDisk,
+		NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:], RaftAddress: c.o.RaftAddr, Features: metadata.AnnouncedFeatures(), ReplaceDisk: c.o.mayReplaceDisk(),
 	})
 	if err != nil {
 		return nil, err
@@ -138,13 +121,21 @@ func (c *Cluster) askToJoin(ctx context.Context, m meeting, takenSince *time.Tim
 func (c *Cluster) meet(ctx context.Context, address string) (*clusterv1.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	h, err := c.peers.Meet(ctx, address, c.hello())
+	h, err := c.peers.Survey(ctx, address, c.hello())
+	if errors.Is(err, rpc.ErrNodeZero) {
+		return nil, errNodeZero(address)
+	}
 	var refused *rpc.RefusedError
 	if errors.As(err, &refused) && refused.Reason == raftv1.Refusal_REASON_OWN_NODE_ID {
 		return nil, fatalf(ReasonDuplicate, "node id %d is already used by the node at %s, the --join address; "+
 			"give this node another --node-id, or use the address of another member", c.o.NodeID, address)
 	}
 	return h, err
+}
+
+func errNodeZero(address string) error {
+	return fatalf(ReasonUnwanted, "the node at %s runs a release that does not support node id 0; "+
+		"upgrade all nodes and run 'chronik-server cluster upgrade', or give this node another --node-id", address)
 }
 
 // becomeMember stores that this node belongs to a cluster.

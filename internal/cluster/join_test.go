@@ -28,7 +28,7 @@ import (
 func (w *world) newcomer(id, at int32, disk byte) *node {
 	n := w.newNode(id, nil)
 	n.directory[12], n.starts = disk, 10*int(disk)
-	n.adjust = func(o *Options) { o.Join = hostName(at) + ":5001" }
+	n.adjust = func(o *Options) { o.Join = []string{hostName(at) + ":5001"} }
 	w.nodes[id] = n
 	return n
 }
@@ -45,7 +45,7 @@ func (w *world) replace(id int32) *node {
 // voters returns the nodes that vote, as the leader knows them; none without a leader.
 func (w *world) voters() (ids []int32) {
 	if l := w.leader(); l != nil {
-		ids = otherVoters(l.c.configuration(), 0)
+		ids = otherVoters(l.c.configuration(), NoNode)
 	}
 	return ids
 }
@@ -54,7 +54,7 @@ func (w *world) awaitVoters(d time.Duration, ids ...int32) {
 	w.t.Helper()
 	w.within(d, fmt.Sprintf("every node knows that the nodes %v vote", ids), func() bool {
 		for _, n := range w.nodes {
-			if !slices.Equal(otherVoters(n.c.configuration(), 0), ids) {
+			if !slices.Equal(otherVoters(n.c.configuration(), NoNode), ids) {
 				return false
 			}
 		}
@@ -387,7 +387,7 @@ func TestAllNodesMove(t *testing.T) {
 					o.Peers[i].Address = hostName(o.Peers[i].ID) + ":6001"
 				}
 				if n.id == 4 {
-					o.Join = hostName(1) + ":6001"
+					o.Join = []string{hostName(1) + ":6001"}
 				}
 			}
 		}
@@ -607,7 +607,7 @@ func TestWhoMayNotJoin(t *testing.T) {
 		}
 		at := func(address string, replace bool) func(*Options) {
 			return func(o *Options) {
-				o.Join, o.ReplaceDisk, o.Timing.Registration = address, replace, 2*time.Second
+				o.Join, o.ReplaceDisk, o.Timing.Registration = []string{address}, replace, 2*time.Second
 				o.Network = w.net.Host("elsewhere")
 				o.RaftAddr = "elsewhere:5001"
 			}

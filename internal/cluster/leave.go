@@ -43,7 +43,7 @@ func (c *Cluster) Unregister(ctx context.Context, node int32) (answer *clusterv1
 func (c *Cluster) unregisterOnce(ctx context.Context, node int32) (*clusterv1.Answer, error) {
 	leader, _, leaderCtx := c.leader.get()
 	switch leader {
-	case 0:
+	case NoNode:
 		return nil, errNoLeader
 	case c.o.NodeID:
 		return c.expel(ctx, node)
@@ -135,7 +135,7 @@ func refusal(format string, args ...any) *clusterv1.Answer {
 // a node that can be stopped as it is.
 func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32) (*clusterv1.Answer, error) {
 	conf := c.configuration()
-	voters := otherVoters(conf, 0)
+	voters := otherVoters(conf, NoNode)
 	if !slices.Contains(voters, node) {
 		return nil, nil
 	}
@@ -208,7 +208,7 @@ func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
 // removed reports whether the sender of a Hello is no member of this cluster any more, or only with another data directory, which it returns. Nobody but the
 // Raft leader knows the newest members.
 func (c *Cluster) removed(h *clusterv1.Hello) (removed bool, replacedBy []byte) {
-	if c.ctl.Image() == nil || h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER || h.GetClusterId() != c.ClusterID() {
+	if c.ctl.Image() == nil || h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER || h.GetClusterId() != c.networkID() {
 		return false, nil
 	}
 	s := serverOf(c.configuration(), h.GetNodeId())

@@ -71,7 +71,7 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 		r, err := l.registerOnce(ctx, req)
 		retryAfter := registerRetry
 		if err != nil {
-			if err := l.c.foreign.checkMajority(req.GetClusterId(), l.c.o.Peers); err != nil {
+			if err := l.c.foreign.checkMajority(l.c.networkID(), l.c.o.Peers); err != nil {
 				return nil, err
 			}
 			retryAfter = leaderRetry // no controller has answered
@@ -112,7 +112,7 @@ func (l *lifecycle) registerOnce(ctx context.Context, req *clusterv1.RegisterReq
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	leader, _, leaderCtx := l.c.leader.get()
-	if leader == 0 {
+	if leader == NoNode {
 		return nil, errors.New("the metadata log has no known leader; a majority of the voters must be running")
 	}
 	if err := l.c.checkStrangers(ctx); err != nil {
@@ -151,7 +151,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 	}
 	for retries := l.c.leaderRetries(); ctx.Err() == nil; {
 		leader, _, leaderCtx := l.c.leader.get()
-		if leader == 0 {
+		if leader == NoNode {
 			select {
 			case <-leaderCtx.Done():
 			case <-ctx.Done():
@@ -286,7 +286,7 @@ func (l *lifecycle) errRemoved() error {
 // goodbye sends the last heartbeat, which says that none follows, if ctx leaves time for it.
 func (l *lifecycle) goodbye(ctx context.Context) {
 	leader, _, _ := l.c.leader.get()
-	if leader == 0 || l.epoch.Load() == 0 {
+	if leader == NoNode || l.epoch.Load() == 0 {
 		return
 	}
 	b := &clusterv1.Beat{

@@ -77,7 +77,7 @@ func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) 
 	if c.peers.DuplicateAt(ctx, former) {
 		return nil, c.markDuplicate(former)
 	}
-	if len(c.o.Peers) == 0 && c.o.Join == "" || slices.ContainsFunc(stored, c.o.names) {
+	if len(c.o.Peers)+len(c.o.Join) == 0 || slices.ContainsFunc(stored, c.o.names) {
 		return nil, ctx.Err()
 	}
 	c.log.Warn("node address changed and --peers and --join list no known address; ignoring stored addresses",
@@ -88,7 +88,7 @@ func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) 
 
 // names reports whether --peers or --join name an address of a node.
 func (o *Options) names(e rpc.Endpoint) bool {
-	return e.Address == o.Join || slices.Contains(o.Peers, Peer{e.Node, e.Address})
+	return slices.Contains(o.Join, e.Address) || slices.Contains(o.Peers, Peer{e.Node, e.Address})
 }
 
 // storedAddresses returns the newest cluster id in a metadata log, and all Raft addresses that nodes have

@@ -252,7 +252,7 @@ func (m *member) stop(inst *instance) {
 	}
 	close(inst.stopped)
 	inst.work.Wait()
-	m.leader.set(0, inst.raft.CurrentTerm())
+	m.leader.set(NoNode, inst.raft.CurrentTerm())
 }
 
 // handOver transfers the leadership while this node goes on running. If nobody takes it, this node keeps it.
@@ -294,7 +294,7 @@ func (m *member) watch(inst *instance) {
 		_, id := inst.raft.LeaderWithID()
 		node, _ := raftrpc.ParseServerID(id)
 		m.leader.set(node, inst.raft.CurrentTerm())
-		if node != 0 {
+		if node != NoNode {
 			inst.candidacies.Store(0)
 		}
 		m.onContact(inst)
@@ -389,7 +389,7 @@ func (m *member) setTrailing(inst *instance, entries uint64) {
 }
 
 func onlyVoter(c raft.Configuration, node int32) bool {
-	voters := otherVoters(c, 0)
+	voters := otherVoters(c, NoNode)
 	return len(voters) == 1 && voters[0] == node
 }
 
@@ -399,7 +399,7 @@ type leaderView struct {
 	mu   sync.Mutex
 	node int32
 	term uint64
-	// lastNode was the leader in lastTerm. It stays when node is 0.
+	// lastNode was the leader in lastTerm. It stays when node is NoNode.
 	lastNode int32
 	lastTerm uint64
 	// ctx ends when node changes, so that calls to that node end too.
@@ -408,7 +408,7 @@ type leaderView struct {
 }
 
 func newLeaderView() *leaderView {
-	l := &leaderView{}
+	l := &leaderView{node: NoNode, lastNode: NoNode}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -417,7 +417,7 @@ func (l *leaderView) set(node int32, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.term = term
-	if node != 0 {
+	if node != NoNode {
 		l.lastNode, l.lastTerm = node, term
 	}
 	if l.node == node {
@@ -428,7 +428,7 @@ func (l *leaderView) set(node int32, term uint64) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 }
 
-// get returns the leader, 0 if none is known, the term, and a context that ends when the
+// get returns the leader, NoNode if none is known, the term, and a context that ends when the
 // leader changes.
 func (l *leaderView) get() (node int32, term uint64, leaderCtx context.Context) {
 	l.mu.Lock()

@@ -100,7 +100,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 	case leader == s.c.o.NodeID:
 		r, err := s.c.admit(ctx, req)
 		return r, unavailable(err)
-	case leader == 0, req.GetForwarded():
+	case leader == NoNode, req.GetForwarded():
 		return joinRefusal(metadata.CodeNotController, "node %d has no known leader for the metadata log", s.c.o.NodeID), nil
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)

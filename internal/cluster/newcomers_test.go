@@ -33,7 +33,7 @@ func TestANodeWithSlowNamesJoins(t *testing.T) {
 		w.nodes[3].crash()
 		n := w.replace(3)
 		n.adjust = func(o *Options) {
-			o.ReplaceDisk, o.Join = true, "gone:5001"
+			o.ReplaceDisk, o.Join = true, []string{"gone:5001"}
 			o.Network = slowNames{o.Network, map[string]time.Duration{"gone": time.Hour, "n1": 5 * time.Second, "n2": 5 * time.Second}}
 		}
 		n.start()

@@ -41,6 +41,8 @@ type Identity struct {
 	Joined bool
 	// ForkedFrom are the ids that the cluster had before it was forked. Early entries of the metadata log carry them.
 	ForkedFrom []string
+
+	networkID string // see networkID; set by setIdentity
 }
 
 // Health is the state that the broker's heartbeats report. A heartbeat that is sent
@@ -58,7 +60,7 @@ type Health struct {
 
 // Options is what a Cluster is made from. Fields without a default must be set.
 type Options struct {
-	// NodeID is --node-id, 1 or more.
+	// NodeID is --node-id, 0 or more.
 	NodeID int32
 	// DirectoryID is drawn once per data directory. A wiped disk gets another one, and
 	// has no vote.
@@ -73,12 +75,18 @@ type Options struct {
 	// NoteEpoch makes the broker epoch of a registration durable in the data directories before it returns. Default: it is not noted.
 	NoteEpoch func(epoch int64) error
 
-	// Peers are the other founders, from --peers. With none the node is a cluster of its own.
-	Peers []Peer
-	// Join is where a member of a cluster is reached (host:port) that this node is to join if it belongs to none yet.
-	Join string
-	// ReplaceDisk: this node was a member before, and its disk is lost. Without Join, it asks Peers.
+	// Peers are the other nodes in --peers, and Listed is set if it has this node too. With neither Peers nor Join the
+	// node is a cluster of its own.
+	Peers  []Peer
+	Listed bool
+	// Join are addresses (host:port) of members of the cluster that this node joins if it belongs to none yet.
+	Join []string
+	// ClusterID, if set, is the id of the cluster that this node bootstraps or joins.
+	ClusterID string
+	// ReplaceDisk: this node was a member before, and its disk is lost. It never bootstraps.
 	ReplaceDisk bool
+	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.
+	ReplaceDiskAuto bool
 	// RaftAddr is where other nodes reach this node's Raft port (host:port); empty when it has none.
 	RaftAddr string
 	// RaftListen is where the Raft port is bound (host:port). Empty binds none:
@@ -282,15 +290,15 @@ func setDefault[T comparable](field *T, value T) {
 
 func (o *Options) check() error {
 	switch {
-	case o.NodeID < 1:
-		return fmt.Errorf("cluster: node id %d is invalid; it must be at least 1", o.NodeID)
+	case o.NodeID < 0:
+		return fmt.Errorf("cluster: node id %d is invalid; it must be at least 0", o.NodeID)
 	case o.DirectoryID == [16]byte{}, o.Incarnation == [16]byte{}:
 		return fmt.Errorf("cluster: the directory id and the incarnation id must be set")
 	case o.FS == nil, o.Path == "":
 		return fmt.Errorf("cluster: a file system and a path for the metadata log must be set")
 	case o.SaveIdentity == nil:
 		return fmt.Errorf("cluster: SaveIdentity must be set")
-	case (len(o.Peers) > 0 || o.joins()) && (o.RaftListen == "" || o.RaftAddr == ""):
+	case len(o.Peers)+len(o.Join) > 0 && (o.RaftListen == "" || o.RaftAddr == ""):
 		return fmt.Errorf("cluster: a node with peers requires a Raft port (--raft-addr)")
 	case o.Timing.Lease > o.Timing.Heartbeat:
 		return fmt.Errorf("cluster: the leader's lease (%s) must not be longer than the heartbeat timeout (%s)", o.Timing.Lease, o.Timing.Heartbeat)
@@ -301,16 +309,24 @@ func (o *Options) check() error {
 	}
 	seen := map[int32]bool{o.NodeID: true}
 	for _, p := range o.Peers {
-		if p.ID < 1 || seen[p.ID] {
-			return fmt.Errorf("cluster: peer %d@%s: every node needs a unique id of at least 1", p.ID, p.Address)
+		if p.ID < 0 || seen[p.ID] {
+			return fmt.Errorf("cluster: peer %d@%s: every node needs a unique id of at least 0", p.ID, p.Address)
 		}
 		seen[p.ID] = true
 	}
 	return nil
 }
 
-// joins reports whether this node joins a cluster that is formed, if it belongs to none yet.
-func (o *Options) joins() bool { return o.Join != "" || o.ReplaceDisk && len(o.Peers) > 0 }
+// joins reports whether this node can only join a cluster, and never bootstraps one.
+func (o *Options) joins() bool {
+	if len(o.Peers) > 0 || o.Listed {
+		return o.ReplaceDisk
+	}
+	return len(o.Join) > 0
+}
+
+// mayReplaceDisk reports whether this node may take the place of a member whose disk is lost.
+func (o *Options) mayReplaceDisk() bool { return o.ReplaceDisk || o.ReplaceDiskAuto }
 
 // founders are the ids of this node and its peers, sorted.
 func (o *Options) founders() []int32 {

@@ -186,7 +186,7 @@ func TestOptions(t *testing.T) {
 		change func(*Options)
 		text   string
 	}{
-		{func(o *Options) { o.NodeID = 0 }, "node id 0"},
+		{func(o *Options) { o.NodeID = -1 }, "node id -1"},
 		{func(o *Options) { o.DirectoryID = [16]byte{} }, "directory id"},
 		{func(*Options) {}, "file system"},
 	} {

@@ -61,7 +61,7 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumInfo, error) {
 func (c *Cluster) quorumOnce(ctx context.Context) (QuorumInfo, error) {
 	leader, _, leaderCtx := c.leader.get()
 	switch leader {
-	case 0:
+	case NoNode:
 		return QuorumInfo{}, errNoLeader
 	case c.o.NodeID:
 		return c.quorumLocally(ctx)

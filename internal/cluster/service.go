@@ -49,7 +49,7 @@ func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRe
 		return nil, unavailable(errNoRaft)
 	}
 	leader, term, _ := s.c.leader.get()
-	r := &clusterv1.CurrentIndexResponse{Term: term, CommitIndex: inst.raft.CommitIndex(), Leader: leader}
+	r := &clusterv1.CurrentIndexResponse{Term: term, CommitIndex: inst.raft.CommitIndex(), Leader: max(leader, 0), LeaderKnown: leader != NoNode}
 	if req.GetShown() == 0 {
 		r.LastChange = s.c.member.lastChange(inst)
 	}
@@ -115,7 +115,7 @@ func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 // Submit is answered by the controller. It refuses the commands that only the controller
 // itself may issue. The node that sends a command vouches for the user in it, and speaks for no other node.
 func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
-	if caller, ok := rpc.CallerFrom(ctx); ok && !slices.Contains([]int32{0, caller.NodeID}, sender(cmd)) {
+	if caller, ok := rpc.CallerFrom(ctx); ok && !slices.Contains([]int32{NoNode, caller.NodeID}, sender(cmd)) {
 		return nil, status.Errorf(codes.PermissionDenied, "node %d sent a command on behalf of node %d", caller.NodeID, sender(cmd))
 	}
 	if !takesFromNodes(cmd) {
@@ -125,7 +125,7 @@ func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1
 	return a, unavailable(err)
 }
 
-// sender returns the node that a command says it comes from, 0 if it does not say it.
+// sender returns the node that a command says it comes from, NoNode if it does not say it.
 func sender(cmd *clusterv1.Command) int32 {
 	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_AssignDirectories:
@@ -135,7 +135,10 @@ func sender(cmd *clusterv1.Command) int32 {
 	case *clusterv1.Command_FailReplicas:
 		return k.FailReplicas.GetBrokerId()
 	}
-	return cmd.GetRequestId().GetNode()
+	if id := cmd.GetRequestId(); id != nil {
+		return id.GetNode()
+	}
+	return NoNode
 }
 
 // takesFromNodes reports whether the controller takes a command from other nodes. Registrations and what follows from heartbeats have calls of their own.

@@ -77,7 +77,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	leader, _, leaderCtx := c.leader.get()
 	switch leader {
-	case 0:
+	case NoNode:
 		return nil, errNoLeader
 	case c.o.NodeID:
 		return c.ctl.Decide(ctx, cmd)

@@ -12,7 +12,7 @@ import (
 // follows reports whether n knows another leader than old.
 func (n *node) follows(old *node) bool {
 	l, _ := n.c.Leader()
-	return l != 0 && l != old.id
+	return l != NoNode && l != old.id
 }
 
 // When the leader's process ends, another node leads and has fenced it before any timeout of Raft or of a session could have passed.
@@ -197,7 +197,7 @@ func TestCutOff(t *testing.T) {
 		}
 		leader.host.Down()
 		check(4*time.Second, others...)
-		if l, _ := others[0].c.Leader(); l != 0 && l != leader.id {
+		if l, _ := others[0].c.Leader(); l != NoNode && l != leader.id {
 			t.Errorf("node %d was elected: the test shows nothing", l)
 		}
 	})

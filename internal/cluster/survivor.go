@@ -150,7 +150,7 @@ func (s *Survivor) takeMembers(members raft.Configuration) error {
 	}
 	s.self = members.Servers[i]
 	s.self.Suffrage = raft.Voter
-	s.Voters = otherVoters(members, 0)
+	s.Voters = otherVoters(members, NoNode)
 	for _, m := range members.Servers {
 		if node, err := raftrpc.ParseServerID(m.ID); err == nil && node != s.Node {
 			s.Others = append(s.Others, node)

@@ -60,11 +60,11 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 		return false
 	case leads && c.touchAsLeader():
 		return true
-	case !leads && leader != 0 && answered != nil && now.Sub(answered.sent) < 2*c.o.Timing.Beat && c.touchByBeat(answered):
+	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.o.Timing.Beat && c.touchByBeat(answered):
 		return true
 	}
 	asked, needed := []int32{leader}, 1 // it may not be the controller yet, or this broker sends no heartbeats
-	if leads || leader == 0 {
+	if leads || leader == NoNode {
 		asked, needed = majorityWith(inst, c.o.NodeID)
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
@@ -119,7 +119,7 @@ func majorityWith(inst *instance, node int32) (others []int32, needed int) {
 // hasImage reports whether this node's image is at least as new as that of an index.
 func (c *Cluster) hasImage(index uint64) bool { return c.images.current.Load().Index() >= index }
 
-// agree asks nodes for the Raft leader, and reports whether as many as are needed name this one, 0 for none, and know of no change that this node's image
+// agree asks nodes for the Raft leader, and reports whether as many as are needed name this one, NoNode for none, and know of no change that this node's image
 // lacks. It waits for no more answers than that takes: one of the nodes may be away.
 func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed int) bool {
 	ctx, cancel := context.WithTimeout(ctx, max(c.o.Timing.Beat, c.o.Timing.Heartbeat/2)) // the second grows with the round trip
@@ -130,10 +130,10 @@ func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed
 	for _, id := range nodes {
 		asked.Go(func() {
 			r, err := clusterv1.NewClusterClient(c.conn(id)).CurrentIndex(ctx, &clusterv1.CurrentIndexRequest{})
-			if leader == 0 && r.GetLeader() != 0 && !c.hasImage(r.GetLastChange()) {
+			if leader == NoNode && leaderOf(r) != NoNode && !c.hasImage(r.GetLastChange()) {
 				c.bypassed.Store(int64(time.Since(c.began)))
 			}
-			answers <- err == nil && r.GetLeader() == leader && c.hasImage(r.GetLastChange())
+			answers <- err == nil && leaderOf(r) == leader && c.hasImage(r.GetLastChange())
 		})
 	}
 	for left := len(nodes); 0 < needed && needed <= left; left-- {
@@ -142,6 +142,14 @@ func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed
 		}
 	}
 	return needed == 0
+}
+
+// leaderOf returns the Raft leader that a response names, or NoNode.
+func leaderOf(r *clusterv1.CurrentIndexResponse) int32 {
+	if r.GetLeader() == 0 && !r.GetLeaderKnown() {
+		return NoNode
+	}
+	return r.GetLeader()
 }
 
 // otherVoters returns the voters of a configuration without one node, sorted.

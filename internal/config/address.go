@@ -3,9 +3,11 @@ package config
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,8 +42,8 @@ func parsePeer(item string) (Peer, error) {
 		return Peer{}, fmt.Errorf("invalid peer %q; use id@host:port, as in 2@localhost:5002", item)
 	}
 	n, err := strconv.ParseInt(id, 10, 32)
-	if err != nil || n < 1 {
-		return Peer{}, fmt.Errorf("invalid peer %q: %q is not a node id (1 to 2147483647)", item, id)
+	if err != nil || n < 0 {
+		return Peer{}, fmt.Errorf("invalid peer %q: %q is not a node id (0 to 2147483647)", item, id)
 	}
 	host, port, err := splitAddr(addr)
 	if err != nil {
@@ -71,6 +73,16 @@ func checkJoin(addr string) error {
 		return fmt.Errorf("%q: the port must be between 1 and 65535", addr)
 	case isWildcard(host):
 		return fmt.Errorf("%q: cannot connect to %s; use the node's host name or IP address", addr, hostText(host))
+	}
+	return nil
+}
+
+// clusterIDForm has the characters of both base64 alphabets. Kafka accepts any text, and such ids are in wide use.
+var clusterIDForm = regexp.MustCompile(`^[A-Za-z0-9._+/=-]{1,128}$`)
+
+func checkClusterID(id string) error {
+	if !clusterIDForm.MatchString(id) {
+		return errors.New("must be 1 to 128 letters, digits or characters of ._+/=-")
 	}
 	return nil
 }

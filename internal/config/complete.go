@@ -133,9 +133,7 @@ func (c *Config) checkMode() *Error {
 	switch {
 	case c.mode == RaftCluster && !c.Given("node.id"):
 		return &Error{Name: "node.id", Why: "raft-cluster requires a unique id for each node", Hint: "set --node-id, as in --node-id 1"}
-	case c.Join != "" && len(c.Peers) > 0:
-		return &Error{Name: "join", Why: "a node either bootstraps a cluster with its peers or joins an existing one", Hint: "remove peers or join"}
-	case c.mode == Standalone && c.Join != "":
+	case c.mode == Standalone && len(c.Join) > 0:
 		return &Error{Name: "join", Why: "a standalone node cannot join a cluster", Hint: "start it with raft-cluster"}
 	case c.mode == Standalone && len(c.Peers) > 0:
 		return &Error{Name: "peers", Why: "a standalone node cannot have peers", Hint: "start it with raft-cluster, or remove peers"}
@@ -149,6 +147,12 @@ func MissingPeers() *Error {
 		Name: "peers", Why: "raft-cluster requires the other initial voters",
 		Hint: `set --peers, as in --peers "2@localhost:5002,3@localhost:5003", use --join to add this node to a cluster, or start a single node with standalone`,
 	}
+}
+
+// Listed reports whether peers lists this node itself.
+func (c *Config) Listed() bool {
+	peers, _ := ParsePeers(splitList(c.values[c.index["peers"]].Text))
+	return slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == c.NodeID })
 }
 
 // checkPeers leaves this node out of its peers: a list that names all founders can be the same at each.

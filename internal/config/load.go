@@ -82,7 +82,7 @@ func (l *loader) assemble(mode Mode) (*Config, error) {
 	}
 	if c.mode == ByPeers {
 		c.mode = Standalone
-		if len(c.Peers) > 0 || c.Join != "" {
+		if len(c.Peers) > 0 || len(c.Join) > 0 {
 			c.mode = RaftCluster
 		}
 	}

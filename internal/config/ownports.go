@@ -39,8 +39,8 @@ func (c *Config) RaftHost() Listener {
 // nodesShareMachine reports whether the node reaches others on loopback, or they reach it only there.
 func (c *Config) nodesShareMachine() bool {
 	raft, _, _ := splitAddr(c.RaftAddr)
-	join, _, _ := splitAddr(c.Join)
-	return isLoopback(raft) || isLoopback(join) || slices.ContainsFunc(c.Peers, func(p Peer) bool { return isLoopback(p.Host) })
+	joinsLoopback := slices.ContainsFunc(c.Join, func(addr string) bool { host, _, _ := splitAddr(addr); return isLoopback(host) })
+	return isLoopback(raft) || joinsLoopback || slices.ContainsFunc(c.Peers, func(p Peer) bool { return isLoopback(p.Host) })
 }
 
 // checkOwnPorts refuses listeners for clients that have the name of another port, and what those ports cannot be.

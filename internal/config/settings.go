@@ -36,14 +36,16 @@ type Settings struct {
 	SuperUsers   string // super.users
 	AllowIfNoACL bool   // allow.everyone.if.no.acl.found
 
-	RaftAddr string // raft.addr, host:port; "" for no Raft port
-	Peers    []Peer // peers, in id order
-	Join     string // join
+	RaftAddr  string   // raft.addr, host:port; "" for no Raft port
+	Peers     []Peer   // peers, in id order, without this node; see Config.Listed
+	Join      []string // join
+	ClusterID string   // cluster.id
 
 	RaftTLSOptional bool     // raft.ssl.optional
 	NewNodeList     []string // raft.new.nodes; Config.NewNodes reads it
 
-	ReplaceDisk bool // replace.disk
+	ReplaceDisk     bool // replace.disk
+	ReplaceDiskAuto bool // replace.disk.auto
 
 	RaftHeartbeatTimeout    time.Duration // raft.heartbeat.timeout.ms
 	RaftElectionTimeout     time.Duration // raft.election.timeout.ms

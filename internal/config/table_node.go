@@ -6,7 +6,7 @@ import "math"
 func nodeProperties() []Property {
 	return []Property{
 		{
-			Name: "node.id", Type: Int, Default: "1", Limit: between(1, math.MaxInt32), Flag: "all", Kafka: "-1",
+			Name: "node.id", Type: Int, Default: "1", Limit: between(0, math.MaxInt32), Flag: "all", Kafka: "-1",
 			Doc: "The id of this node, unique in the cluster. It is stored in the data directory and cannot be changed. " +
 				"Required for raft-cluster.",
 			field: func(s *Settings) any { return &s.NodeID },
@@ -79,14 +79,16 @@ func membershipProperties() []Property {
 		},
 		{
 			Name: "peers", Type: List, Own: true, Unset: true, Limit: checked("id@host:port,...", checkPeer), Flag: "raft-cluster",
-			Doc: "The initial voters of the cluster and their Raft addresses; this node may be omitted. On the first start, " +
-				"all initial voters must list the same set. Afterward the list only helps to locate the other nodes.",
+			Doc: "The initial voters of the cluster and their Raft addresses. Every node can have the same list: the listed nodes " +
+				"bootstrap the cluster, and the others join it. An initial voter may omit itself. After a node's first start, " +
+				"the list only helps to locate the other nodes.",
 			field: func(s *Settings) any { return &s.Peers },
 		},
 		{
-			Name: "join", Type: String, Own: true, Unset: true, Limit: checked("host:port", checkJoin), Flag: "raft-cluster",
-			Doc: "The Raft address of a member of an existing cluster, which this node joins on its first start. Use it " +
-				"instead of peers. Later starts do not need it.",
+			Name: "join", Type: List, Own: true, Unset: true, Limit: checked("host:port,...", checkJoin), Flag: "raft-cluster",
+			Doc: "The Raft addresses of members of an existing cluster, which this node joins on its first start. A name may " +
+				"resolve to many nodes. If peers is set too, the initial voters bootstrap a cluster only when no member is " +
+				"found at these addresses.",
 			field: func(s *Settings) any { return &s.Join },
 		},
 		{
@@ -94,6 +96,20 @@ func membershipProperties() []Property {
 			Doc: "Allows this node to start with an empty data directory in place of a lost one, and to restore its data from " +
 				"the other nodes. Set it for one start only: an empty directory can also be an unmounted volume.",
 			field: func(s *Settings) any { return &s.ReplaceDisk },
+		},
+		{
+			Name: "replace.disk.auto", Type: Boolean, Own: true, Default: "false",
+			Doc: "Allows an empty data directory to replace a lost one without replace.disk, unless the lost disk had the last " +
+				"complete copy of a partition. It can stay set, and does not prevent the bootstrap. A volume that is merely " +
+				"not mounted is then replaced too.",
+			field: func(s *Settings) any { return &s.ReplaceDiskAuto },
+		},
+		{
+			Name: "cluster.id", Type: String, Own: true, Unset: true, Limit: checked("letters, digits and ._+/=-", checkClusterID),
+			Doc: "The id of the cluster, like CLUSTER_ID of Kafka's images. A new cluster gets this id, and a node neither joins " +
+				"another cluster nor starts on a data directory of one. All initial voters need the same value. If unset, a new " +
+				"cluster gets a generated id.",
+			field: func(s *Settings) any { return &s.ClusterID },
 		},
 	}
 }

@@ -54,13 +54,18 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 // newcomer checks what does not depend on earlier nodes of the same id, and returns the new data directory.
 func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.Error) {
 	dir, ok := toID(req.GetDirectoryId())
-	if !ok || metadata.ReservedID(dir) || req.GetNodeId() < 1 {
+	if !ok || metadata.ReservedID(dir) || req.GetNodeId() < 0 {
 		return dir, metadata.Errorf(metadata.CodeInvalidRegistration, "node %d with data directory %x cannot join: the node id or directory id is invalid", req.GetNodeId(), req.GetDirectoryId())
 	}
 	if !d.img.Replicates() {
 		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "adding nodes requires %s=%d, and the cluster is at %d; "+
 			"run 'chronik-server cluster upgrade' on a member first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
+	}
+	if req.GetNodeId() == 0 { // earlier releases take it for no node
+		if err := d.img.RequireMembership("nodes with id 0"); err != nil {
+			return dir, err
+		}
 	}
 	if err := d.img.CheckSupported(featureRanges(req.GetFeatures())); err != nil {
 		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "node %d cannot join: %v", req.GetNodeId(), err)

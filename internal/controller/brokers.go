@@ -34,7 +34,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 		return d.amendRegistration(old, b)
 	}
 	if old != nil && req.GetPreviousBrokerEpoch() != old.Epoch {
-		d.returned = b.ID
+		d.returned = b
 	}
 	if old != nil && c.GetSessionAlive() {
 		return nil, metadata.Errorf(metadata.CodeDuplicateBrokerRegistration,
@@ -42,7 +42,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}
 	clean := old == nil || req.GetPreviousBrokerEpoch() == old.Epoch || old.BootID != "" && old.BootID == b.BootID
 	if !clean {
-		d.dropped = b.ID
+		d.dropped = b
 	}
 	if d.rolledBack = d.olderDirectories(req, old); len(d.rolledBack) > 0 {
 		clean = false
@@ -130,8 +130,8 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 	invalid := func(format string, args ...any) (*metadata.Broker, *metadata.Error) {
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration, "broker %d cannot register: "+format, append([]any{req.GetNodeId()}, args...)...)
 	}
-	if req.GetNodeId() < 1 {
-		return invalid("node ids start at 1")
+	if req.GetNodeId() < 0 {
+		return invalid("node ids start at 0")
 	}
 	incarnation, ok := toID(req.GetIncarnation())
 	if !ok || incarnation == (metadata.ID{}) {

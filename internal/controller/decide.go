@@ -197,7 +197,7 @@ type decision struct {
 	bytes   int
 	more    bool
 	// dropped, returned and rolledBack are those of election, in the decision about a registration.
-	dropped, returned int32
+	dropped, returned *metadata.Broker
 	rolledBack        []metadata.ID
 }
 

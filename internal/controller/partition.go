@@ -21,11 +21,11 @@ type election struct {
 	unclean bool
 	// preferred: the first replica becomes the leader if it can, even if another one leads.
 	preferred bool
-	// dropped is a broker that has returned from an unclean stop; 0 for none. It may have lost acknowledged records of partitions that
+	// dropped is a broker that has returned from an unclean stop; nil for none. It may have lost acknowledged records of partitions that
 	// are not durable.
-	dropped int32
-	// returned is a broker that has returned from a stop that was not in order; 0 for none.
-	returned int32
+	dropped *metadata.Broker
+	// returned is a broker that has returned from a stop that was not in order; nil for none.
+	returned *metadata.Broker
 	// rolledBack are data directories that have returned in an older state. Their replicas have lost records of durable partitions too.
 	rolledBack []metadata.ID
 	// logEnds returns the log ends of replicas of p, as Env.LogEnds does; nil if that is. It fills in what q says of the partition.
@@ -98,7 +98,7 @@ func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	}
 	return without(members, func(b int32) bool {
 		dir, _ := p.Directory(b)
-		return b == e.dropped && !p.Durable || slices.Contains(e.rolledBack, dir)
+		return e.dropped != nil && b == e.dropped.ID && !p.Durable || slices.Contains(e.rolledBack, dir)
 	})
 }
 
@@ -151,7 +151,7 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 
 // givenUp reports whether p's leader, which is absent, loses the leadership because a member of the ISR returns.
 func (e election) givenUp(p *metadata.Partition) bool {
-	return e.absent[p.Leader] && p.Leader != e.returned && slices.Contains(p.ISR, e.returned)
+	return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)
 }
 
 // complete returns the one of there, the available members of ISR and ELR, that has all records. Further ones are down. While it is not known which one has,

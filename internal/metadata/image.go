@@ -77,8 +77,13 @@ func (i *Image) Founders() []Founder { return i.founders }
 func (i *Image) Generation() uint64 { return i.generation }
 
 // Controller is the node that opened the last controller's term, and the term;
-// 0, 0 before the first.
-func (i *Image) Controller() (node int32, term uint64) { return i.controller, i.term }
+// NoLeader, 0 before the first.
+func (i *Image) Controller() (node int32, term uint64) {
+	if i.term == 0 {
+		return NoLeader, 0
+	}
+	return i.controller, i.term
+}
 
 // Broker returns nil if id is not registered.
 func (i *Image) Broker(id int32) *Broker {

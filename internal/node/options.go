@@ -87,7 +87,8 @@ func (n *Node) clusterOptions() cluster.Options {
 	if o.RaftListen != "" {
 		o.RaftAddr = net.JoinHostPort(n.raftHost, strconv.Itoa(int(c.RaftPort())))
 	}
-	o.Join, o.ReplaceDisk = c.Join, c.ReplaceDisk
+	o.Listed, o.Join, o.ClusterID = c.Listed(), c.Join, c.ClusterID
+	o.ReplaceDisk, o.ReplaceDiskAuto = c.ReplaceDisk, c.ReplaceDiskAuto
 	for _, p := range c.Peers {
 		o.Peers = append(o.Peers, cluster.Peer{ID: p.ID, Address: p.Addr()})
 	}

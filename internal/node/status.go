@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
@@ -139,7 +142,7 @@ func countPartitions(replicas *replica.Manager, counts func(*replica.Partition) 
 type Status struct {
 	Node       int32          `json:"node"`
 	ClusterID  string         `json:"cluster_id"`
-	RaftLeader int32          `json:"raft_leader"` // 0: none is known
+	RaftLeader int32          `json:"raft_leader"` // if none is known: 0, or -1 in a cluster that has a node 0
 	RaftTerm   uint64         `json:"raft_term"`
 	ImageIndex uint64         `json:"image_index"`
 	Digest     string         `json:"image_digest"` // of the image at ImageIndex; equal on every node at an equal index
@@ -162,12 +165,19 @@ func (n *Node) status() any {
 	s := Status{Node: n.cfg.NodeID}
 	s.RaftLeader, s.RaftTerm = n.cluster.Leader()
 	img := n.cluster.Image()
+	if s.RaftLeader == cluster.NoNode && !n.hasNodeZero(img) {
+		s.RaftLeader = 0 // existing scripts expect it
+	}
 	s.ClusterID, s.ImageIndex, s.Digest = img.ClusterID(), img.Index(), fmt.Sprintf("%016x", img.Digest())
 	s.Topics, s.Partitions, s.UncleanElections = img.TopicCount(), img.PartitionCount(), n.unclean.texts()
 	for _, b := range img.Brokers() {
 		s.Brokers = append(s.Brokers, brokerStatus(b))
 	}
 	return s
+}
+
+func (n *Node) hasNodeZero(img *metadata.Image) bool {
+	return n.cfg.NodeID == 0 || img.Broker(0) != nil || slices.ContainsFunc(n.cfg.Peers, func(p config.Peer) bool { return p.ID == 0 })
 }
 
 func brokerStatus(b *metadata.Broker) BrokerStatus {

@@ -27,15 +27,15 @@ func IsNode(id raft.ServerID, node int32) bool {
 	return err == nil && n == node
 }
 
-// ParseServerID reads the node id from what ServerID or JoinedID wrote.
+// ParseServerID reads the node id from what ServerID or JoinedID wrote. With an error it returns rpc.NoNode.
 func ParseServerID(id raft.ServerID) (int32, error) {
 	number, directory, joined := strings.Cut(string(id), "/")
 	n, err := strconv.ParseInt(number, 10, 32)
 	if joined && err == nil {
 		_, err = rpc.ParseUUID(directory)
 	}
-	if err != nil || n < 1 {
-		return 0, fmt.Errorf("raftrpc: %q is not a node id", id)
+	if err != nil || n < 0 {
+		return rpc.NoNode, fmt.Errorf("raftrpc: %q is not a node id", id)
 	}
 	return int32(n), nil
 }
@@ -52,13 +52,13 @@ func ParseAddress(a raft.ServerAddress) (node int32, directory [16]byte, err err
 	rest, ok := strings.CutPrefix(string(a), "node:")
 	id, uuid, ok2 := strings.Cut(rest, "/")
 	if !ok || !ok2 {
-		return 0, directory, fmt.Errorf("raftrpc: %q is not of the form node:<id>/<directory id>", a)
+		return rpc.NoNode, directory, fmt.Errorf("raftrpc: %q is not of the form node:<id>/<directory id>", a)
 	}
 	if node, err = ParseServerID(raft.ServerID(id)); err != nil {
-		return 0, directory, err
+		return rpc.NoNode, directory, err
 	}
 	if directory, err = rpc.ParseUUID(uuid); err != nil {
-		return 0, directory, fmt.Errorf("raftrpc: address %q: %w", a, err)
+		return rpc.NoNode, directory, fmt.Errorf("raftrpc: address %q: %w", a, err)
 	}
 	return node, directory, nil
 }

@@ -276,7 +276,7 @@ func TestAddress(t *testing.T) {
 	if n, d, err := ParseAddress(a); n != 7 || d != dir || err != nil {
 		t.Errorf("parsed %d, %x, %v", n, d, err)
 	}
-	for _, bad := range []raft.ServerAddress{"", "node:7", "7/dead0000-0000-0000-0000-0000000000ef", "node:0/dead0000-0000-0000-0000-0000000000ef", "node:7/x", "localhost:5001"} {
+	for _, bad := range []raft.ServerAddress{"", "node:7", "7/dead0000-0000-0000-0000-0000000000ef", "node:-1/dead0000-0000-0000-0000-0000000000ef", "node:7/x", "localhost:5001"} {
 		if _, _, err := ParseAddress(bad); err == nil {
 			t.Errorf("%q was accepted", bad)
 		}

@@ -78,7 +78,7 @@ func (f *Fetchers) Follow(p *replica.Partition, leader, epoch int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.openLocked(leader)
-	early := !inSync && f.of[p] == source{leader: leader} && f.sources[f.of[p]].early(p)
+	early := !inSync && f.fetchesLocked(p, source{leader: leader}) && f.fetcherLocked(p).early(p)
 	f.followLocked(p, source{leader, !inSync && !early}, epoch, early)
 }
 
@@ -113,6 +113,19 @@ func (f *Fetchers) openLocked(leader int32) {
 	}
 }
 
+// fetcherLocked returns the fetcher of a partition, nil if it has none.
+func (f *Fetchers) fetcherLocked(p *replica.Partition) *fetcher {
+	if from, ok := f.of[p]; ok { // the zero source is node 0
+		return f.sources[from]
+	}
+	return nil
+}
+
+func (f *Fetchers) fetchesLocked(p *replica.Partition, from source) bool {
+	current, ok := f.of[p]
+	return ok && current == from
+}
+
 // followLocked has a partition fetched from one source, and from no other. early is that of followed.
 func (f *Fetchers) followLocked(p *replica.Partition, from source, epoch int32, early bool) {
 	if before, ok := f.of[p]; ok && before != from {
@@ -129,7 +142,7 @@ func (f *Fetchers) followLocked(p *replica.Partition, from source, epoch int32, 
 func (f *Fetchers) move(p *replica.Partition, from source, epoch int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.of[p] == from && f.sources[from].in(p, epoch) {
+	if f.fetchesLocked(p, from) && f.sources[from].in(p, epoch) {
 		f.followLocked(p, source{from.leader, !from.catchUp}, epoch, from.catchUp)
 	}
 }
@@ -148,7 +161,7 @@ func (f *Fetchers) acknowledge(parts []*followed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, p := range parts {
-		if fetch := f.sources[f.of[p.Partition]]; fetch != nil {
+		if fetch := f.fetcherLocked(p.Partition); fetch != nil {
 			fetch.listNew(p.Partition)
 		}
 	}
@@ -158,7 +171,7 @@ func (f *Fetchers) acknowledge(parts []*followed) {
 func (f *Fetchers) listNew(p *replica.Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if fetch := f.sources[f.of[p]]; fetch != nil {
+	if fetch := f.fetcherLocked(p); fetch != nil {
 		fetch.listNew(p)
 	}
 }

@@ -46,6 +46,8 @@ type Book struct {
 	told       map[int32]string       // addresses that another member has in its image, for a node that finds nobody
 	excluded   []Endpoint             // not dialled, unless --peers or a handshake names them
 
+	claimant Identity // see noteClaim
+
 	newcomers    map[int32][]string // hosts of nodes that may join or move, by the configuration
 	vouched      map[int32][]string // hosts by which other members know nodes
 	left         map[int32]string   // hosts of nodes that were registered, or had another data directory there

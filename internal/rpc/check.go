@@ -58,7 +58,10 @@ func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 	}
 	id, err := parseIdentity(md)
 	if err != nil {
-		return Caller{}, refuse(0, raftv1.Refusal_REASON_NO_IDENTITY, "", err.Error())
+		return Caller{Identity: Identity{NodeID: NoNode}}, refuse(NoNode, raftv1.Refusal_REASON_NO_IDENTITY, "", err.Error())
+	}
+	if first(md, keyToNode) == strconv.Itoa(int(self.NodeID)) {
+		b.noteClaim(id)
 	}
 	c := Caller{Identity: id}
 	var who *proof

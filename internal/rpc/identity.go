@@ -27,6 +27,9 @@ const (
 	keyToDirectory = "chronik-to-directory-id"
 )
 
+// NoNode stands where a node id is not known. 0 is an id like any other.
+const NoNode int32 = -1
+
 // Identity identifies a node.
 type Identity struct {
 	ClusterID   string   // empty while the node has not founded or joined a cluster
@@ -77,7 +80,7 @@ func ParseUUID(s string) (id [16]byte, err error) {
 	return id, nil
 }
 
-// metadata returns id as the metadata of a call to the node to, or of an answer if to is 0.
+// metadata returns id as the metadata of a call to the node to, or of an answer if to is NoNode.
 func (id Identity) metadata(to int32, directory [16]byte) metadata.MD {
 	md := metadata.MD{
 		keyProtocol:    {strconv.Itoa(ProtocolMin) + "-" + strconv.Itoa(ProtocolMax)},
@@ -89,7 +92,7 @@ func (id Identity) metadata(to int32, directory [16]byte) metadata.MD {
 	if id.ClusterID != "" {
 		md[keyCluster] = []string{id.ClusterID}
 	}
-	if to != 0 {
+	if to != NoNode {
 		md[keyToNode] = []string{strconv.Itoa(int(to))}
 		if directory != ([16]byte{}) {
 			md[keyToDirectory] = []string{FormatUUID(directory)}
@@ -128,8 +131,8 @@ func parseIdentity(md metadata.MD) (id Identity, err error) {
 
 func parseNode(s string) (int32, error) {
 	n, err := strconv.ParseInt(s, 10, 32)
-	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%q is not a node id (1 to 2147483647)", s)
+	if err != nil || n < 0 {
+		return NoNode, fmt.Errorf("%q is not a node id (0 to 2147483647)", s)
 	}
 	return int32(n), nil
 }

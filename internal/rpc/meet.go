@@ -1,8 +1,10 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"sync/atomic"
 
@@ -15,12 +17,18 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Meet makes a handshake with the node at an address, whichever it is. With TLS its certificate must be for the host in the address.
-func (p *Peers) Meet(ctx context.Context, address string, hello *clusterv1.Hello) (*clusterv1.Hello, error) {
+// Meet exchanges Hellos with a node at an address, on a temporary connection. With TLS the node's certificate must be
+// for the host in the address.
+func (p *Peers) Meet(ctx context.Context, node int32, address string, hello *clusterv1.Hello) (*clusterv1.Hello, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
+	return p.meet(ctx, node, host, address, hello)
+}
+
+// meet is Meet for an address that host has resolved to. With NoNode it accepts any node.
+func (p *Peers) meet(ctx context.Context, node int32, host, address string, hello *clusterv1.Hello) (*clusterv1.Hello, error) {
 	var shown atomic.Pointer[x509.Certificate]
 	verify := func(c *x509.Certificate) error {
 		shown.Store(c)
@@ -31,10 +39,14 @@ func (p *Peers) Meet(ctx context.Context, address string, hello *clusterv1.Hello
 		return nil, err
 	}
 	defer cc.Close()
-	h, err := clusterv1.NewClusterClient(cc).Handshake(metadata.NewOutgoingContext(ctx, p.o.Book.Self().metadata(0, [16]byte{})), hello)
-	if refused, ok := asRefused(0, err); ok {
+	self := p.o.Book.Self()
+	h, err := clusterv1.NewClusterClient(cc).Handshake(metadata.NewOutgoingContext(ctx, self.metadata(node, [16]byte{})), hello)
+	if refused, ok := asRefused(node, err); ok {
 		refused.Peer = refused.By
 		return nil, refused
+	}
+	if bytes.Equal(h.GetIncarnation(), self.Incarnation[:]) {
+		return nil, fmt.Errorf("%w: %s leads to this node itself", ErrVacant, address)
 	}
 	if c := shown.Load(); err == nil && c != nil {
 		if id, ok := authority.NodeID(c); ok && id != h.GetNodeId() && !p.o.Security.Optional {

@@ -344,7 +344,7 @@ func (c *conn) prepare(ctx context.Context, method string) (context.Context, *gr
 	book := c.l.peers.o.Book
 	self := book.Self()
 	if met, ok := book.HandshakeDirectory(c.l.key.id); ok && c.directory != ([16]byte{}) && met != c.directory {
-		e := checkAnswer(self, c.l.key.id, c.directory, Identity{NodeID: c.l.key.id, DirectoryID: met}.metadata(0, met)).(*RefusedError)
+		e := checkAnswer(self, c.l.key.id, c.directory, Identity{NodeID: c.l.key.id, DirectoryID: met}.metadata(NoNode, met)).(*RefusedError)
 		logRefusal(c.l.peers.o.Logger, &c.l.peers.refusals, e)
 		return ctx, nil, self, e
 	}

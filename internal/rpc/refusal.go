@@ -77,6 +77,14 @@ func (e *RefusedError) GRPCStatus() *status.Status {
 	return d
 }
 
+// ErrNodeZero matches the refusal of node 0 by a release whose node ids start at 1.
+var ErrNodeZero = errors.New("the peer runs a release that does not support node id 0")
+
+// Is implements errors.Is for ErrNodeZero.
+func (e *RefusedError) Is(target error) bool {
+	return target == ErrNodeZero && e.Reason == raftv1.Refusal_REASON_NO_IDENTITY && strings.HasPrefix(e.Got, keyNode+`: "0" `)
+}
+
 // AsDuplicate reports whether err says that another process with this node's identity is alive. It returns the
 // address of that process, and its broker epoch, which is 0 if the refusing node knows of no registration.
 func AsDuplicate(err error) (address string, epoch int64, ok bool) {

@@ -164,7 +164,7 @@ type proof struct {
 	certificate *x509.Certificate // its chain was checked; nil: none, or no TLS, where that is let in
 
 	mu      sync.Mutex
-	node    int32  // that has called on the connection
+	node    int32  // that has called on the connection; NoNode before the first call
 	version uint64 // of the hosts in the book when that was proven for all calls
 }
 
@@ -204,7 +204,7 @@ func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
 	switch {
 	case p.certificate == nil:
 		return b.notProven(id, "")
-	case p.node != 0 && p.node != id: // nodes that share a host are still processes with connections of their own
+	case p.node != NoNode && p.node != id: // nodes that share a host are still processes with connections of their own
 		return b.notProven(id, fmt.Sprintf("node %d, which already uses this connection", p.node))
 	}
 	return b.proves(p.server.o.Security, p.certificate, id, left)
@@ -243,7 +243,7 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 		}
 		return raw, nil, nil
 	}
-	who := &proof{server: s}
+	who := &proof{server: s, node: NoNode}
 	if first[0] != tlsHandshake {
 		if o.Optional {
 			return raw, who, nil

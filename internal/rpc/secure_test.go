@@ -227,7 +227,7 @@ func TestServersAreChecked(t *testing.T) {
 		if _, err := a.peers.Stream(t.Context(), 2, [16]byte{}); !errors.As(err, &refused) || refused.Reason != raftv1.Refusal_REASON_NOT_PROVEN {
 			t.Errorf("a stream to something else: %v", err)
 		}
-		if _, err := a.peers.Meet(t.Context(), "b:5001", new(clusterv1.Hello)); err == nil || !strings.Contains(err.Error(), "valid for") {
+		if _, err := a.peers.Survey(t.Context(), "b:5001", new(clusterv1.Hello)); err == nil || !strings.Contains(err.Error(), "valid for") {
 			t.Errorf("a handshake with something else: %v", err)
 		}
 		if err := vote(t, a, 2); err == nil {

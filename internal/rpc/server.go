@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/platform/accept"
@@ -165,11 +166,14 @@ func (s *Server) Close() error {
 func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	full, _ := grpc.MethodFromServerStream(stream)
 	self := s.o.Book.Self()
-	if err := stream.SetHeader(self.metadata(0, [16]byte{})); err != nil {
+	if err := stream.SetHeader(self.metadata(NoNode, [16]byte{})); err != nil {
 		return err
 	}
 	if isIdentify(full) && self.isCaller(stream.Context()) {
 		return stream.SendMsg(&clusterv1.IdentifyResponse{}) // a former address of this node still leads to it
+	}
+	if md, _ := metadata.FromIncomingContext(stream.Context()); isHandshake(full) && first(md, keyToNode) == "" && self.isCaller(stream.Context()) {
+		return stream.SendMsg(&clusterv1.Hello{Incarnation: self.Incarnation[:]}) // --join may list this node too
 	}
 	caller, err := s.check(stream.Context(), full)
 	switch {

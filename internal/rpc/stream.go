@@ -117,7 +117,7 @@ func (s *Server) acceptStream(raw net.Conn, who *proof) (Caller, error) {
 	}
 	ctx := peer.NewContext(metadata.NewIncomingContext(context.Background(), md), at)
 	caller, err := s.check(ctx, "stream")
-	answer := s.o.Book.Self().metadata(0, [16]byte{})
+	answer := s.o.Book.Self().metadata(NoNode, [16]byte{})
 	s.mu.RLock()
 	served := s.streamHandler != nil
 	s.mu.RUnlock()

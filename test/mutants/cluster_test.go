@@ -57,8 +57,8 @@ var clusterMutants = []mutant{
 		Tests: tests{"internal/cluster": "TestWipedFounderHasNoVote|TestBootstrapDecision"},
 		Edits: []edit{{
 			File: "internal/cluster/bootstrap.go",
-			Old:  `case founders[at].Directory != b.directory:`,
-			New:  `case founders[at].Directory != b.directory && !MUTATED:`,
+			Old:  `case founders[at].Directory != b.o.DirectoryID:`,
+			New:  `case founders[at].Directory != b.o.DirectoryID && !MUTATED:`,
 		}},
 	},
 	{

@@ -173,7 +173,7 @@ func (v *replicas) vouched(t *testing.T, n *testcluster.Node, p *replica.Partiti
 		return
 	}
 	for _, id := range state.ISR {
-		other := v.c.Nodes[id-1]
+		other := v.c.Node(id)
 		process := other.Node()
 		if process == nil {
 			continue
@@ -307,7 +307,7 @@ func (v *replicas) late() string {
 					return fmt.Sprintf("node %d has no log of %s", p.Replicas[i], name)
 				}
 			}
-			leader, err := v.c.Nodes[p.Leader-1].Node().Replicas().ByID(topic.ID, p.Index)
+			leader, err := v.c.Node(p.Leader).Node().Replicas().ByID(topic.ID, p.Index)
 			if err != nil {
 				return fmt.Sprintf("%s: %v", name, err)
 			}
@@ -329,7 +329,7 @@ func (v *replicas) late() string {
 func (v *replicas) logs(topic *metadata.Topic, p *metadata.Partition) (logs []*storage.Log) {
 	for _, id := range p.Replicas {
 		var log *storage.Log
-		if process := v.c.Nodes[id-1].Node(); process != nil {
+		if process := v.c.Node(id).Node(); process != nil {
 			if r, err := process.Replicas().ByID(topic.ID, p.Index); err == nil {
 				log = r.Replica()
 			}

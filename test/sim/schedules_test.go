@@ -140,6 +140,7 @@ var sturdyKinds = []history.Kind{{Replicas: 3}, {Replicas: 2, MinISR: 2}, {Repli
 func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := testcluster.New(t, testcluster.Options{
+		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2,
 		Nodes: 3, Latency: time.Duration(50+rng.IntN(2000)) * time.Microsecond, Rand: rand.New(rand.NewPCG(seed, 2)),
 		Flush: time.Duration(rng.IntN(5000)) * time.Microsecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,
 		Properties: map[string]string{

@@ -132,9 +132,9 @@ func node(g *command.Globals) *cobra.Command {
 	cmd.Flags().Int32Var(&id, "id", 0, "id of the node")
 	cmd.Flags().StringSliceVar(&hosts, "host", nil, "host names and IP addresses of the node, separated by commas")
 	cmd.Flags().BoolVar(&m.replace, "replace", false, "overwrite the file if it exists")
-	cmd.RunE = func(*cobra.Command, []string) error {
-		if id < 1 {
-			return command.Usagef("cert node requires --id with the node id (1 or higher)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if id < 0 || !cmd.Flags().Changed("id") {
+			return command.Usagef("cert node requires --id with the node id (0 or higher)")
 		}
 		name := fmt.Sprintf("node-%d.pem", id)
 		if len(hosts) == 0 && m.replace {

@@ -25,8 +25,8 @@ import (
 type shown struct {
 	File       string    `json:"file"`
 	Subject    string    `json:"subject"`
-	User       string    `json:"user"`           // whom a node takes a client for that shows it
-	Node       int32     `json:"node,omitempty"` // 0: it names none
+	User       string    `json:"user"` // whom a node takes a client for that shows it
+	Node       *int32    `json:"node,omitempty"`
 	Hosts      []string  `json:"hosts"`
 	Uses       []string  `json:"uses"`
 	Issuer     string    `json:"issuer"`
@@ -128,7 +128,9 @@ func describe(file string, e certs.Entry, rules certs.Rules) shown {
 	}
 	s.Subject, _ = certs.Subject(c)
 	s.User, _ = rules.Name(s.Subject)
-	s.Node, _ = authority.NodeID(c)
+	if id, ok := authority.NodeID(c); ok {
+		s.Node = &id
+	}
 	return s
 }
 
@@ -182,8 +184,8 @@ func write(t *command.Table, list []shown) {
 			t.Row("  user", user)
 			t.Row("  hosts", command.OrDash(strings.Join(s.Hosts, ", ")))
 		}
-		if s.Node > 0 {
-			t.Row("  node", s.Node)
+		if s.Node != nil {
+			t.Row("  node", *s.Node)
 		}
 		t.Row("  use", command.OrDash(strings.Join(s.Uses, ", ")))
 		t.Row("  issuer", s.Issuer)

@@ -1,7 +1,6 @@
 package loop
 
 import (
-	"cmp"
 	"errors"
 
 	"google.golang.org/protobuf/proto"
@@ -73,7 +72,7 @@ func (l *Loop) gather(lead *leadership) *batch {
 // decide adds a job to a batch. It returns false if the job's records have no room there: then the
 // job has to be decided again for the next entry, on a newer image.
 func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env controller.Env, j *job) bool {
-	if node := entering(j.cmd); node != 0 && !lead.log.IsMember(node) {
+	if node, ok := entering(j.cmd); ok && !lead.log.IsMember(node) {
 		// Members change between entries (Exclusive), so this command is decided either before a removal or after it.
 		b.add(j, nil, 0, &clusterv1.Answer{Code: int32(metadata.CodeBrokerIDNotRegistered), Message: "this node was removed from the cluster"})
 		return true
@@ -97,9 +96,12 @@ func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env con
 	return true
 }
 
-// entering returns the node that a command registers or unfences; 0 for other commands.
-func entering(cmd *clusterv1.Command) int32 {
-	return cmp.Or(cmd.GetRegisterBroker().GetRequest().GetNodeId(), cmd.GetUnfenceBroker().GetBrokerId())
+// entering returns the node that a command registers or unfences, if it does.
+func entering(cmd *clusterv1.Command) (node int32, ok bool) {
+	if c := cmd.GetRegisterBroker(); c != nil {
+		return c.GetRequest().GetNodeId(), true
+	}
+	return cmd.GetUnfenceBroker().GetBrokerId(), cmd.GetUnfenceBroker() != nil
 }
 
 // fits reports whether an entry of at most limit bytes has room for the records of one more job.

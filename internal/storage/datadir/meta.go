@@ -70,7 +70,8 @@ func (m *Meta) encode() []byte {
 
 func decodeMeta(p []byte) (*Meta, error) {
 	text := string(p)
-	body, sum, ok := strings.Cut(text, "crc32c=")
+	body, sum, ok := strings.Cut(text, "\ncrc32c=")
+	body += "\n"
 	if want := fmt.Sprintf("%08x\n", crc32.Checksum([]byte(body), castagnoli)); !ok || sum != want {
 		return nil, errors.New("checksum mismatch: the file was edited or is corrupt")
 	}

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"path/filepath"
@@ -47,6 +48,10 @@ type Options struct {
 	Nodes int
 	// Founders is how many of the nodes found the cluster, those with the lowest ids; the others join it when they are started. 0: all are founders.
 	Founders int
+	// FromZero numbers the nodes from 0 instead of 1.
+	FromZero bool
+	// SharedPeers gives all nodes the same peers and replace.disk.auto, as one template would.
+	SharedPeers bool
 	// Latency of a packet between two hosts; 0 stands for 100 us.
 	Latency time.Duration
 	// Flush is how long it takes to make a file or a directory durable. Where it takes no time, as with
@@ -83,6 +88,8 @@ type Node struct {
 	Name string // of its host
 	// Standalone: the next start is that of a single node without a Raft port.
 	Standalone bool
+	// Properties override those of Options from the next start on.
+	Properties map[string]string
 
 	c     *Cluster
 	first string  // the host that the nodes' peers name
@@ -121,9 +128,13 @@ func New(t testing.TB, o Options) *Cluster {
 	}
 	trips := &trips{usual: o.Latency, slow: map[[2]string]time.Duration{}}
 	c := &Cluster{t: t, o: o, Net: vnet.New(trips.latency), trips: trips, logs: &ring{}}
-	for i := range o.Nodes {
-		name := fmt.Sprintf("node%d", i+1)
-		n := &Node{ID: int32(i + 1), Name: name, first: name, c: c, disk: vfs.NewMem(), raft: raftstore.NewMemory()}
+	for i := range int32(o.Nodes) {
+		id := i + 1
+		if o.FromZero {
+			id = i
+		}
+		name := fmt.Sprintf("node%d", id)
+		n := &Node{ID: id, Name: name, first: name, c: c, disk: vfs.NewMem(), raft: raftstore.NewMemory()}
 		c.Net.Host(n.Name).Down()
 		n.disk.SetCapacity(o.Capacity, 0)
 		n.HealRaft()
@@ -131,6 +142,9 @@ func New(t testing.TB, o Options) *Cluster {
 	}
 	return c
 }
+
+// Node returns the node with an id.
+func (c *Cluster) Node(id int32) *Node { return c.Nodes[id-c.Nodes[0].ID] }
 
 // Close kills what runs and waits for its end. A failed test gets the last log lines.
 func (c *Cluster) Close() {
@@ -383,7 +397,9 @@ func (n *Node) sources() config.Sources {
 	if len(n.c.Nodes) > 1 && !n.Standalone {
 		mode = config.RaftCluster
 		set["raft.addr"] = net.JoinHostPort(n.Name, strconv.Itoa(raftPort))
-		if n.lost {
+		if n.c.o.SharedPeers {
+			set["replace.disk.auto"] = "true"
+		} else if n.lost {
 			set["replace.disk"] = "true"
 		}
 		founders := n.c.Nodes
@@ -395,12 +411,12 @@ func (n *Node) sources() config.Sources {
 		}
 		var peers []string
 		for _, p := range founders {
-			if p.ID != n.ID {
+			if p.ID != n.ID || n.c.o.SharedPeers {
 				peers = append(peers, fmt.Sprintf("%d@%s:%d", p.ID, p.first, raftPort))
 			}
 		}
 		switch {
-		case len(peers) == len(founders):
+		case len(peers) == len(founders) && !n.c.o.SharedPeers:
 			set["join"] = net.JoinHostPort(founders[0].Name, strconv.Itoa(raftPort))
 		case len(peers) > 0:
 			set["peers"] = strings.Join(peers, ",")
@@ -412,8 +428,9 @@ func (n *Node) sources() config.Sources {
 		}
 	}
 	if n.c.o.Racks != nil {
-		set["broker.rack"] = n.c.o.Racks[n.ID-1]
+		set["broker.rack"] = n.c.o.Racks[n.ID-n.c.Nodes[0].ID]
 	}
+	maps.Copy(set, n.Properties)
 	src := config.Sources{Mode: mode}
 	for name, value := range set {
 		src.Flags = append(src.Flags, config.Setting{Name: name, Value: value, Flag: "-o"})

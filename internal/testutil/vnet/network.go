@@ -204,6 +204,9 @@ type Host struct {
 // Name returns the host's name, which others dial.
 func (h *Host) Name() string { return h.name }
 
+// IP returns the address of the host.
+func (h *Host) IP() net.IP { return h.ip }
+
 // Down stops the host as the death of its processes does: its listeners are
 // gone, its connections are reset. Another host learns of it as far as the links
 // carry the news; if they do not, its end stays half-open.

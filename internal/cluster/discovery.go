@@ -1,0 +1,189 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/rpc"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// All nodes may have the same --peers. A node with an empty data directory finds out what to do: it joins as soon as
+// it meets a member of a cluster, and it bootstraps (bootstrap.go) only if all its peers are empty too and list it.
+//
+// That alone would allow a second cluster. The initial voters may all have lost their disks or have been removed,
+// while nodes that joined later are alive. Two checks find those nodes:
+//
+//   - No node bootstraps until every address of --join is known to lead to no member.
+//   - A cluster whose initial voters are all away calls them (claimPeers), and a node that was called does not
+//     bootstrap. A node that is listed in its own --peers waits claimWait for such a call.
+
+const (
+	// claimEvery is how often a cluster calls its initial voters while none of them is in service.
+	claimEvery = 500 * time.Millisecond
+	// claimWait is how long a node waits for that call before it bootstraps.
+	claimWait = 4 * claimEvery
+)
+
+// sighting is the outcome of one handshake of a node that looks for its cluster.
+type sighting struct {
+	peer    int32 // from --peers, or NoNode
+	address string
+	hello   *clusterv1.Hello
+	err     error
+}
+
+// discover waits until this node can bootstrap a cluster, and returns the initial voters. If it finds a cluster
+// that this node must join, it returns the address of a member instead.
+func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, member string, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var seekers sync.WaitGroup
+	defer seekers.Wait()
+	defer cancel()
+	seen := make(chan sighting)
+	for _, p := range c.o.Peers {
+		seekers.Go(func() { c.poll(ctx, p, seen) })
+	}
+	unknown := map[string]error{} // addresses of --join that may lead to a member
+	for _, address := range c.o.Join {
+		unknown[address] = errors.New("no response yet")
+		seekers.Go(func() { c.seek(ctx, address, seen) })
+	}
+	seekers.Go(func() { c.seekClaimant(ctx, seen) })
+
+	b, start := newBootstrap(&c.o), time.Now()
+	var listening <-chan time.Time
+	if c.o.Listed {
+		listening = time.After(claimWait)
+	}
+	progress := time.NewTicker(logEvery)
+	defer progress.Stop()
+	for {
+		obstacle := c.obstacle(unknown)
+		if obstacle == "" && listening == nil {
+			if founders, err := b.decision(); err != nil || founders != nil {
+				return founders, "", err
+			}
+			if met := b.met; met != nil {
+				c.metFounders.Store(&met)
+			}
+		}
+		select {
+		case s := <-seen:
+			switch {
+			case errors.As(s.err, new(*FatalError)):
+				return nil, "", s.err
+			case s.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER:
+				founders, err := b.meetMember(s.hello)
+				return founders, s.address, err
+			case s.peer != NoNode:
+				b.record(s)
+			case s.err == nil, errors.Is(s.err, rpc.ErrVacant):
+				delete(unknown, s.address)
+			case slices.Contains(c.o.Join, s.address):
+				unknown[s.address] = s.err
+			}
+		case <-listening:
+			listening = nil
+		case <-progress.C:
+			c.logDiscovery(b, obstacle, time.Since(start))
+		case <-ctx.Done():
+			return nil, "", ctx.Err()
+		}
+	}
+}
+
+// obstacle returns why a cluster may exist already, or "".
+func (c *Cluster) obstacle(unknown map[string]error) string {
+	if who, ok := c.book.Claimant(); ok {
+		return fmt.Sprintf("node %d of the running cluster %s has called this node; add that node's address to --join, "+
+			"or stop that cluster and restart this node", who.NodeID, who.ClusterID)
+	}
+	for _, address := range c.o.Join {
+		if err := unknown[address]; err != nil {
+			return fmt.Sprintf("a cluster may be running at the --join address %s: %s", address, errorText(err))
+		}
+	}
+	return ""
+}
+
+func (c *Cluster) logDiscovery(b *bootstrap, obstacle string, waited time.Duration) {
+	about := []any{"node", c.o.NodeID, "waited", waited.Round(time.Second)}
+	switch {
+	case obstacle != "":
+		c.log.Warn("not bootstrapping a new cluster", append(about, "reason", obstacle)...)
+	case b.unlisted():
+		c.log.Info("waiting for the peers to bootstrap the cluster, which this node then joins", about...)
+	default:
+		c.log.Info("waiting for all initial voters to bootstrap the cluster", append(about, "waiting_for", b.missing())...)
+	}
+}
+
+// poll repeats the handshake with a peer until ctx ends, because its Hello changes until all initial voters have met.
+func (c *Cluster) poll(ctx context.Context, p Peer, seen chan<- sighting) {
+	for ctx.Err() == nil {
+		h, err := c.handshake(ctx, p.ID)
+		if errors.Is(err, rpc.ErrNodeZero) {
+			err = errNodeZero(p.Address)
+		}
+		report(ctx, seen, sighting{p.ID, p.Address, h, err})
+		_ = clock.Sleep(ctx, pollEvery)
+	}
+}
+
+// seek repeats the handshake with the nodes at an address until ctx ends.
+func (c *Cluster) seek(ctx context.Context, address string, seen chan<- sighting) {
+	for began := time.Now(); ctx.Err() == nil; {
+		h, err := c.meet(ctx, address)
+		report(ctx, seen, sighting{NoNode, address, h, err})
+		_ = clock.Sleep(ctx, clock.Backoff(time.Since(began), joinRetry, longestJoinRetry))
+	}
+}
+
+// seekClaimant calls back a member that has called this node, once its address is known, until ctx ends.
+func (c *Cluster) seekClaimant(ctx context.Context, seen chan<- sighting) {
+	for clock.Sleep(ctx, claimEvery) == nil {
+		if who, ok := c.book.Claimant(); ok {
+			if addresses, err := c.book.Addresses(who.NodeID); err == nil {
+				h, err := c.meet(ctx, addresses[0])
+				report(ctx, seen, sighting{NoNode, addresses[0], h, err})
+			}
+		}
+	}
+}
+
+func report(ctx context.Context, seen chan<- sighting, s sighting) {
+	select {
+	case seen <- s:
+	case <-ctx.Done():
+	}
+}
+
+// claimPeers calls the nodes of --peers while none of them is in service, so that they join this cluster if they
+// return with empty disks. The controller does that, or every node if there is none. It runs until ctx ends.
+func (c *Cluster) claimPeers(ctx context.Context) {
+	if len(c.o.Peers) == 0 || !c.identity().Joined { // while an initial voter has its disk, its peers cannot bootstrap
+		return
+	}
+	for clock.Sleep(ctx, clock.UntilTick(claimEvery)) == nil {
+		leader, _ := c.Leader()
+		img := c.Image()
+		present := slices.ContainsFunc(c.o.Peers, func(p Peer) bool { b := img.Broker(p.ID); return b != nil && !b.Fenced })
+		if leader != NoNode && (leader != c.o.NodeID || present) {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, registerTimeout)
+		var calls sync.WaitGroup
+		for _, p := range c.o.Peers {
+			calls.Go(func() { _, _ = c.peers.Meet(limited, p.ID, p.Address, c.hello()) })
+		}
+		calls.Wait()
+		cancel()
+	}
+}
