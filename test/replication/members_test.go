@@ -147,7 +147,7 @@ func TestTheOnlyReplicaOfAPartitionIsGivenUp(t *testing.T) {
 			lost.Start()
 			select {
 			case <-lost.Ended():
-				if err := lost.Err(); err == nil || !strings.Contains(err.Error(), "the last complete copy of orders:2:") {
+				if err := lost.Err(); err == nil || !strings.Contains(err.Error(), "the last complete copy of orders:2;") {
 					s.t.Errorf("the node ends with %v", err)
 				}
 			case <-time.After(time.Minute):

@@ -272,6 +272,6 @@ func (s *shop) takesPlaintext() bool {
 	defer peers.Close()
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
-	_, err := peers.Meet(ctx, "node1:5001", &clusterv1.Hello{NodeId: 9, DirectoryId: bytes.Repeat([]byte{9}, 16)})
+	_, err := peers.Survey(ctx, "node1:5001", &clusterv1.Hello{NodeId: 9, DirectoryId: bytes.Repeat([]byte{9}, 16)})
 	return err == nil
 }

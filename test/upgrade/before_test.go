@@ -77,7 +77,7 @@ func TestBeforeTheUpgrade(t *testing.T) {
 		}
 		want := []string{
 			"authorizer.class.name",
-			"authorizer.class.name, leader.replication.throttled.rate, unclean.leader.election.enable of 2 topics such as " + orders,
+			"authorizer.class.name, leader.replication.throttled.rate, unclean.leader.election.enable of 2 topics, such as " + orders,
 			"",
 		}
 		if !slices.Equal(named, want) {
@@ -86,7 +86,7 @@ func TestBeforeTheUpgrade(t *testing.T) {
 	})
 }
 
-var gainedEffect = regexp.MustCompile(`now take effect" properties=(".*?"|\S+)`)
+var gainedEffect = regexp.MustCompile(`now take effect".* properties=(".*?"|\S+)`)
 
 // addUserAndACL returns the messages with which a user and an ACL are refused.
 func addUserAndACL(ctx context.Context, t *testing.T, adm *kadm.Client) []string {
