@@ -124,8 +124,8 @@ var clusterMutants = []mutant{
 		Tests: tests{"internal/cluster": "TestARemovedNodeStaysOut"},
 		Edits: []edit{{
 			File: "internal/controller/loop/batch.go",
-			Old:  `node != 0 && !lead.log.IsMember(node) {`,
-			New:  `node != 0 && !lead.log.IsMember(node) && !MUTATED {`,
+			Old:  `ok && !lead.log.IsMember(node) {`,
+			New:  `ok && !lead.log.IsMember(node) && !MUTATED {`,
 		}},
 	},
 }

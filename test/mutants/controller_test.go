@@ -65,8 +65,8 @@ var controllerMutants = []mutant{
 		Tests: tests{"internal/controller": "TestScripts", "internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/controller/partition.go",
-			Old:  `return e.absent[p.Leader] && p.Leader != e.returned && slices.Contains(p.ISR, e.returned)`,
-			New:  `return e.absent[p.Leader] && p.Leader != e.returned && slices.Contains(p.ISR, e.returned) && !MUTATED`,
+			Old:  `return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)`,
+			New:  `return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID) && !MUTATED`,
 		}},
 	},
 	{
