@@ -83,6 +83,7 @@ const (
 	codeFencedInstanceID            int16 = 82
 	codeGroupSubscribedToTopic      int16 = 86
 	codeInvalidRecord               int16 = 87
+	codeUnstableOffsetCommit        int16 = 88
 	codeThrottlingQuotaExceeded     int16 = 89
 	codeProducerFenced              int16 = 90
 	codeResourceNotFound            int16 = 91

@@ -600,7 +600,7 @@ func (stuckLog) Load(ctx context.Context, _ int32, _ func(coordinator.Record) er
 	return ctx.Err()
 }
 
-func (stuckLog) Append(int32, []coordinator.Record, func(error)) {
+func (stuckLog) Append(int32, []coordinator.Record, func(error)) error {
 	panic("a shard that loads does not append")
 }
 

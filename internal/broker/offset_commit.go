@@ -25,12 +25,18 @@ import (
 //
 // Left out: member epochs of the consumer protocol (KIP-848).
 func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) {
-	p := b.planCommit(c, req)
+	p := b.planCommit(c, req.Topics, c.version >= 10, c.session.authorize(acl.Read, acl.Group, req.Group))
 	if len(p.offsets) == 0 {
 		r.send(p.resp)
 		return
 	}
-	answer := func(a group.CommitAnswer) { r.send(p.answered(a)) }
+	version := c.version
+	answer := func(a group.CommitAnswer) {
+		if errors.Is(a.Err, group.ErrGroupNotFound) && version < 9 {
+			a.Err = group.ErrIllegalGeneration
+		}
+		r.send(p.answered(a))
+	}
 	commit := group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets,
@@ -42,25 +48,24 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 
 // commitPlan is a request split in two: the offsets for the group, and the response with the errors that are known already.
 type commitPlan struct {
-	version int16
 	resp    *kmsg.OffsetCommitResponse
 	offsets []group.Offset
 	// at has the place of each offset's result: indexes of topic and partition in resp.
 	at [][2]int
 }
 
-// planCommit refuses offsets of topics or partitions that do not exist, and those that the client may not commit.
-func (b *Broker) planCommit(c *call, req *kmsg.OffsetCommitRequest) *commitPlan {
+// planCommit refuses offsets of topics or partitions that do not exist, and those that the client may not commit. If
+// refusedGroup is set, it is the result for all offsets.
+func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byID bool, refusedGroup error) *commitPlan {
 	img := b.ctl.Image()
-	p := &commitPlan{version: c.version, resp: kmsg.NewPtrOffsetCommitResponse()}
-	refusedGroup := c.session.authorize(acl.Read, acl.Group, req.Group)
-	for i, rt := range req.Topics {
+	p := &commitPlan{resp: kmsg.NewPtrOffsetCommitResponse()}
+	for i, rt := range topics {
 		topic := kmsg.NewOffsetCommitResponseTopic()
 		topic.Topic, topic.TopicID = rt.Topic, rt.TopicID
 		var known *metadata.Topic
 		unknown := codeUnknownTopicOrPartition
 		name := rt.Topic
-		if c.version >= 10 {
+		if byID {
 			if known = img.TopicByID(rt.TopicID); known == nil {
 				unknown = codeUnknownTopicID
 			} else {
@@ -70,7 +75,7 @@ func (b *Broker) planCommit(c *call, req *kmsg.OffsetCommitRequest) *commitPlan 
 			known = img.TopicByName(rt.Topic)
 		}
 		refused := refusedGroup
-		if refused == nil && (known != nil || c.version < 10) {
+		if refused == nil && (known != nil || !byID) {
 			refused = c.session.authorize(acl.Read, acl.Topic, name)
 		}
 		for j, rp := range rt.Partitions {
@@ -97,9 +102,6 @@ func (b *Broker) planCommit(c *call, req *kmsg.OffsetCommitRequest) *commitPlan 
 
 // answered completes the response.
 func (p *commitPlan) answered(a group.CommitAnswer) kmsg.Response {
-	if errors.Is(a.Err, group.ErrGroupNotFound) && p.version < 9 {
-		a.Err = group.ErrIllegalGeneration
-	}
 	for i, at := range p.at {
 		err := a.Err
 		switch {

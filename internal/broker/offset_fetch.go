@@ -18,14 +18,13 @@ import (
 //   - 3: throttle time in the answer. 4: the same.
 //   - 5: the leader epoch of the offset (KIP-320).
 //   - 6: flexible.
-//   - 7: RequireStable (KIP-447).
+//   - 7: RequireStable: UNSTABLE_OFFSET_COMMIT for a partition with an offset in an open transaction (KIP-447).
 //   - 8: several groups (KIP-709).
 //   - 9: member id and epoch of the consumer protocol (KIP-848).
 //   - 10: topics by their ids.
 //
 // If a request names a group again, the repeated one is INVALID_REQUEST. So is a repeated partition if its metadata is long.
 //
-// RequireStable changes nothing: the response always waits for the commits under way, and there are no open transactions.
 // Left out: checks of member epochs (KIP-848).
 func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	if c.version < 8 {
@@ -42,7 +41,7 @@ func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	seen := map[string]struct{}{}
 	for i := range req.Groups {
 		asked := &req.Groups[i]
-		f := b.newFetch(c, asked.Group, asked.Topics)
+		f := b.newFetch(c, asked.Group, asked.Topics, req.RequireStable)
 		answer := func(a group.FetchAnswer) {
 			answered := f.group(asked, a)
 			g.one(func() { resp.Groups[i] = answered })
@@ -64,7 +63,7 @@ func (b *Broker) offsetFetchOne(c *call, req *kmsg.OffsetFetchRequest, r *reply)
 	for i, t := range req.Topics {
 		topics[i].Topic, topics[i].Partitions = t.Topic, t.Partitions
 	}
-	f := b.newFetch(c, req.Group, topics)
+	f := b.newFetch(c, req.Group, topics, req.RequireStable)
 	b.fetchOffsets(req.Group, f, func(a group.FetchAnswer) { r.send(f.single(a)) })
 }
 
@@ -75,7 +74,7 @@ func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, answer func(group.
 	}
 	b.o.Groups.Submit(groupID,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions}, answer)
+			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions, RequireStable: f.stable}, answer)
 		},
 		func(err error) { answer(group.FetchAnswer{Err: err}) })
 }
@@ -87,14 +86,15 @@ type offsetFetch struct {
 	img        *metadata.Image
 	refused    error // why the client is told nothing of the group
 	all        bool
+	stable     bool // RequireStable
 	asked      []kmsg.OffsetFetchRequestGroupTopic
 	codes      []int16                // of asked: why nothing is told of the topic
 	partitions []group.TopicPartition // of asked, in order, without those of topics with a code
 	again      []bool                 // of partitions: it was asked for before
 }
 
-func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic) *offsetFetch {
-	f := &offsetFetch{version: c.version, s: c.session, img: b.ctl.Image(), all: topics == nil, asked: topics, codes: make([]int16, len(topics))}
+func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, stable bool) *offsetFetch {
+	f := &offsetFetch{version: c.version, s: c.session, img: b.ctl.Image(), all: topics == nil, stable: stable, asked: topics, codes: make([]int16, len(topics))}
 	f.refused = f.s.authorize(acl.Describe, acl.Group, groupID)
 	seen := map[group.TopicPartition]struct{}{}
 	for i, t := range topics {
@@ -134,12 +134,12 @@ func (f *offsetFetch) current(c *group.Committed) bool {
 }
 
 // topics makes the response's topics: those of the request, or all in the order of their names.
-func (f *offsetFetch) topics(offsets []group.Committed) []kmsg.OffsetFetchResponseGroupTopic {
+func (f *offsetFetch) topics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGroupTopic {
 	if f.all {
-		return f.allTopics(offsets)
+		return f.allTopics(a)
 	}
 	answered := make([]kmsg.OffsetFetchResponseGroupTopic, len(f.asked))
-	again := f.again
+	offsets, again := a.Offsets, f.again
 	for i, t := range f.asked {
 		answered[i] = kmsg.NewOffsetFetchResponseGroupTopic()
 		answered[i].Topic, answered[i].TopicID = t.Topic, t.TopicID
@@ -148,6 +148,8 @@ func (f *offsetFetch) topics(offsets []group.Committed) []kmsg.OffsetFetchRespon
 			switch {
 			case f.codes[i] != codeNone:
 				part.ErrorCode = f.codes[i]
+			case a.Unstable[offsets[0].TopicPartition]:
+				part.ErrorCode = codeUnstableOffsetCommit
 			case again[0] && len(offsets[0].Metadata) > shortMetadata:
 				part.ErrorCode = codeInvalidRequest
 			case f.current(&offsets[0]):
@@ -162,11 +164,11 @@ func (f *offsetFetch) topics(offsets []group.Committed) []kmsg.OffsetFetchRespon
 	return answered
 }
 
-func (f *offsetFetch) allTopics(offsets []group.Committed) []kmsg.OffsetFetchResponseGroupTopic {
+func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGroupTopic {
 	var answered []kmsg.OffsetFetchResponseGroupTopic
 	topic, hidden := "", false // of the last offset: those of a topic follow each other
-	for i := range offsets {
-		c := &offsets[i]
+	for i := range a.Offsets {
+		c := &a.Offsets[i]
 		known := f.img.TopicByName(c.Topic)
 		if !f.current(c) || f.version >= 10 && known == nil {
 			continue // the response names topics by id, and it has none
@@ -185,8 +187,13 @@ func (f *offsetFetch) allTopics(offsets []group.Committed) []kmsg.OffsetFetchRes
 			}
 			answered = append(answered, t)
 		}
+		part := committedPartition(c)
+		if a.Unstable[c.TopicPartition] {
+			part = noCommit(c.Partition)
+			part.ErrorCode = codeUnstableOffsetCommit
+		}
 		t := &answered[len(answered)-1]
-		t.Partitions = append(t.Partitions, committedPartition(c))
+		t.Partitions = append(t.Partitions, part)
 	}
 	return answered
 }
@@ -212,7 +219,7 @@ func (f *offsetFetch) group(asked *kmsg.OffsetFetchRequestGroup, a group.FetchAn
 	answered := kmsg.NewOffsetFetchResponseGroup()
 	answered.Group, answered.ErrorCode = asked.Group, memberCode(a.Err)
 	if a.Err == nil {
-		answered.Topics = f.topics(a.Offsets)
+		answered.Topics = f.topics(a)
 	}
 	return answered
 }
@@ -231,7 +238,7 @@ func (f *offsetFetch) single(a group.FetchAnswer) kmsg.Response {
 			a.Offsets[i] = group.Committed{TopicPartition: tp, Offset: -1, LeaderEpoch: -1}
 		}
 	}
-	for _, t := range f.topics(a.Offsets) {
+	for _, t := range f.topics(a) {
 		topic := kmsg.NewOffsetFetchResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {

@@ -20,7 +20,8 @@
 // # Group commit
 //
 // A shard has one append in flight at a time. Records of events that arrive meanwhile form the next batch and share
-// one flush.
+// one flush. Transactional records are the exception: they are appended at once, and applied only if the log accepts
+// them (transaction.go).
 //
 // # When an append fails
 //
@@ -67,6 +68,8 @@ type Record struct {
 	Key, Value []byte
 	// Position is set by the Log for a loaded record, and by the shard for a record of an event.
 	Position Position
+	// Transaction is nil for a record outside any transaction.
+	Transaction *Transaction
 }
 
 // recordOverhead bounds the bytes that a record takes in a batch beside key and value: length, attributes, deltas, two lengths
@@ -94,9 +97,12 @@ type Log interface {
 	// called before Load returns, from any goroutine, and does not block.
 	Load(ctx context.Context, epoch int32, apply func(Record) error, committed func(error)) error
 
-	// Append appends records as one batch, as the leader of epoch. done is called once: with nil when the high watermark has
-	// passed the batch, else with an error. It may be called before Append returns, from any goroutine, and does not block.
-	Append(epoch int32, records []Record, done func(error))
+	// Append appends records as one batch, as the leader of epoch. The log is unchanged if the error wraps ErrUnavailable
+	// or ErrRejected.
+	//
+	// If there is no error, done is called once: with nil when the high watermark has passed the batch, else with an error.
+	// It may be called before Append returns, from any goroutine, and does not block.
+	Append(epoch int32, records []Record, done func(error)) error
 
 	// Commits reports whether enough replicas are in sync for the high watermark to move.
 	Commits() bool

@@ -80,16 +80,16 @@ func (l *memLog) Load(ctx context.Context, epoch int32, apply func(Record) error
 	return nil
 }
 
-func (l *memLog) Append(epoch int32, records []Record, done func(error)) {
+func (l *memLog) Append(epoch int32, records []Record, done func(error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case l.epoch != 0 && epoch != l.epoch:
-		done(ErrNotCoordinator)
+		return ErrNotCoordinator
 	case l.fail != nil:
-		done(l.fail)
+		return l.fail
 	case l.short:
-		done(ErrUnavailable)
+		return ErrUnavailable
 	default:
 		l.sizes = append(l.sizes, len(records))
 		l.batches = append(l.batches, slices.Clone(records))
@@ -97,6 +97,7 @@ func (l *memLog) Append(epoch int32, records []Record, done func(error)) {
 		if l.auto {
 			l.commitLocked(nil)
 		}
+		return nil
 	}
 }
 

@@ -39,18 +39,18 @@ type shard[M Machine] struct {
 	commits     int    // since the last audit
 	events      []Event[M]
 	timers      *timers
-	// batches holds the batches that are not committed, in the order of the log. The first may be in flight, which means that
-	// it was appended. The last takes more records unless it is in flight.
+	// batches holds the batches that are not committed, in the order of the log. The first inFlight of them were
+	// appended. The last takes more records unless it is in flight.
 	batches  []*batch
-	inflight bool
+	inFlight int
 	// lastBatch has, for every key with records in batches, the last batch with some. Records without a key may concern any
 	// key; keyless is the last batch with such records.
 	lastBatch map[string]*batch
 	keyless   *batch
 	position  Position // of the last batch
-	// committed gets the result of the append in flight. Each machine has its own, so that it does not get the result of an
-	// append of the machine before.
-	committed chan error
+	// appended gets the results of the appends in flight, and has room for all. Each machine has its own, so that it does
+	// not get the result of an append of the machine before.
+	appended chan appendResult
 	// refused is when the log last took none of the first batch, because too few replicas are in sync; zero: it did not.
 	refused time.Time
 
@@ -68,6 +68,12 @@ type batch struct {
 	keys     []string
 	replies  []waitingReply
 	sent     time.Time // when it was appended
+	done     bool      // its append has succeeded
+}
+
+type appendResult struct {
+	batch *batch
+	err   error
 }
 
 type waitingReply struct {
@@ -206,7 +212,7 @@ func (s *shard[M]) load(ctx context.Context) error {
 	s.machine, s.loaded = m, true
 	s.timers = newTimers()
 	s.lastBatch = map[string]*batch{}
-	s.committed = make(chan error, 1)
+	s.appended = make(chan appendResult, maxInFlight+maxBatches)
 	s.refused = time.Time{}
 	s.position = Inherited
 	s.tail, s.tailCommitted = &batch{position: Inherited}, tail
@@ -237,18 +243,18 @@ func (s *shard[M]) serve(ctx context.Context) error {
 	}
 	s.mail.open()
 	for {
-		s.append()
+		if err := s.append(); err != nil {
+			return err
+		}
 		s.timers.arm(time.Now(), s.nextDeadline())
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case err := <-s.committed:
-			switch {
-			case errors.Is(err, ErrUnavailable):
-				s.inflight, s.refused = false, time.Now()
-			case err != nil:
-				return err
-			default:
+		case r := <-s.appended:
+			if r.err != nil {
+				return r.err
+			}
+			for r.batch.done = true; len(s.batches) > 0 && s.batches[0].done; {
 				s.commit()
 			}
 		case err := <-s.tailCommitted:
@@ -268,12 +274,17 @@ func (s *shard[M]) serve(ctx context.Context) error {
 	}
 }
 
+// full reports whether events and timers must wait for a batch to commit. The batches in flight count as one.
+func (s *shard[M]) full() bool {
+	return len(s.batches)-max(s.inFlight-1, 0) >= maxBatches || s.inFlight >= maxInFlight
+}
+
 // advance handles the timers that have fired and the events that wait.
 func (s *shard[M]) advance() error {
 	now := s.now()
 	s.expireReplies(now.Time)
 	for s.timers.due(now.Time) {
-		if !s.log.Commits() || len(s.batches) >= maxBatches { // events wait too, and may be what a timer waits for
+		if !s.log.Commits() || s.full() { // events wait too, and may be what a timer waits for
 			s.timers.hold(now.Time.Add(refusedRetry))
 			break
 		}
@@ -282,7 +293,7 @@ func (s *shard[M]) advance() error {
 		}
 	}
 	for taken := false; ; {
-		if len(s.batches) >= maxBatches {
+		if s.full() {
 			if !s.log.Commits() {
 				return fmt.Errorf("%w, and too many writes are queued", ErrUnavailable)
 			}
@@ -321,7 +332,14 @@ func (s *shard[M]) carryOut(now Now, res Result) error {
 		release(res.Replies, ErrTooLarge)
 		return nil
 	}
-	b := s.addToBatch(res)
+	b, err := s.addToBatch(res)
+	if err != nil {
+		release(res.Replies, err)
+		if errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRejected) {
+			return nil
+		}
+		return err
+	}
 	for i, rec := range res.Records {
 		rec.Position = b.position
 		if err := s.machine.Apply(rec); err != nil {
@@ -349,16 +367,19 @@ func (s *shard[M]) carryOut(now Now, res Result) error {
 
 // addToBatch adds the records of a result to the last batch, or to a new one. It returns the batch for which the replies wait,
 // nil if they need not wait.
-func (s *shard[M]) addToBatch(res Result) *batch {
-	if len(res.Records) == 0 {
-		return s.batchOf(res.Key)
+func (s *shard[M]) addToBatch(res Result) (*batch, error) {
+	switch {
+	case len(res.Records) == 0:
+		return s.batchOf(res.Key), nil
+	case res.Records[0].Transaction != nil:
+		return s.appendTransactional(res)
 	}
 	size := Size(res.Records)
 	if b := s.replace(res, size); b != nil {
-		return b
+		return b, nil
 	}
 	n := len(s.batches)
-	if n == 0 || n == 1 && s.inflight || s.batches[n-1].size+size > s.r.o.GatherBytes {
+	if n == s.inFlight || s.batches[n-1].size+size > s.r.o.GatherBytes {
 		s.position++
 		s.batches = append(s.batches, &batch{position: s.position})
 		n++
@@ -366,14 +387,19 @@ func (s *shard[M]) addToBatch(res Result) *batch {
 	b := s.batches[n-1]
 	b.records = append(b.records, res.Records...)
 	b.size += size
+	s.index(res.Key, b)
+	return b, nil
+}
+
+// index notes that b is the last batch with records about a key.
+func (s *shard[M]) index(key string, b *batch) {
 	switch {
-	case res.Key == "":
+	case key == "":
 		s.keyless = b
-	case s.lastBatch[res.Key] != b:
-		s.lastBatch[res.Key] = b
-		b.keys = append(b.keys, res.Key)
+	case s.lastBatch[key] != b:
+		s.lastBatch[key] = b
+		b.keys = append(b.keys, key)
 	}
-	return b
 }
 
 // replace puts a record in the place of an earlier one that it makes useless and that fills a batch, and returns that batch, nil if there is none. A group of
@@ -382,7 +408,7 @@ func (s *shard[M]) replace(res Result, size int) *batch {
 	b := s.lastBatch[res.Key]
 	switch {
 	case b == nil, b.size <= s.r.o.GatherBytes, len(b.records) != 1, len(res.Records) != 1, !bytes.Equal(b.records[0].Key, res.Records[0].Key),
-		s.inflight && b == s.batches[0], s.keyless != nil && s.keyless.position >= b.position:
+		!b.sent.IsZero(), s.keyless != nil && s.keyless.position >= b.position:
 		return nil
 	}
 	b.records[0], b.size = res.Records[0], size
@@ -407,15 +433,27 @@ func (s *shard[M]) batchOf(key string) *batch {
 }
 
 // append appends the first batch, unless one is in flight.
-func (s *shard[M]) append() {
-	if s.inflight || len(s.batches) == 0 || time.Since(s.refused) < refusedRetry {
-		return
+func (s *shard[M]) append() error {
+	if s.inFlight > 0 || len(s.batches) == 0 || time.Since(s.refused) < refusedRetry {
+		return nil
 	}
-	b := s.batches[0]
-	b.sent = time.Now()
-	s.inflight = true
-	committed := s.committed
-	s.log.Append(s.epoch, b.records, func(err error) { committed <- err })
+	err := s.send(s.batches[0])
+	if errors.Is(err, ErrUnavailable) {
+		s.refused = time.Now()
+		return nil
+	}
+	return err
+}
+
+// send appends the batch that follows those in flight.
+func (s *shard[M]) send(b *batch) error {
+	began, appended := time.Now(), s.appended
+	if err := s.log.Append(s.epoch, b.records, func(err error) { appended <- appendResult{b, err} }); err != nil {
+		return err
+	}
+	b.sent = began
+	s.inFlight++
+	return nil
 }
 
 // commitTail notes that all records that were loaded are committed, and calls the replies that have waited for that.
@@ -453,7 +491,7 @@ func (s *shard[M]) commit() {
 	s.commitTail() // the records before this batch are committed too
 	b := s.batches[0]
 	s.batches = slices.Delete(s.batches, 0, 1)
-	s.inflight = false
+	s.inFlight--
 	s.commits++
 	s.machine.Committed(b.position)
 	for _, key := range b.keys {
@@ -474,7 +512,7 @@ func (s *shard[M]) commit() {
 // nextDeadline returns when the next reply times out, or refused records are appended again; zero if there are none.
 func (s *shard[M]) nextDeadline() time.Time {
 	var at time.Time
-	if !s.inflight && len(s.batches) > 0 {
+	if s.inFlight == 0 && len(s.batches) > 0 {
 		at = s.refused.Add(refusedRetry)
 	}
 	for b := range s.uncommitted {
@@ -508,7 +546,7 @@ func (s *shard[M]) fail(err, closed error) {
 	for b := range s.uncommitted {
 		b.release(err)
 	}
-	s.batches, s.inflight, s.lastBatch, s.keyless, s.tail, s.tailCommitted = nil, false, nil, nil, nil, nil
+	s.batches, s.inFlight, s.lastBatch, s.keyless, s.tail, s.tailCommitted = nil, 0, nil, nil, nil, nil
 	if s.loaded {
 		release(s.machine.Unload(), err)
 		var none M

@@ -90,8 +90,28 @@ var coordinatorMutants = []mutant{
 			New:  `if in := changes.inherited(); in != nil && in.hasOffsets && !MUTATED {`,
 		}, {
 			File: "internal/coordinator/group/committed.go",
-			Old:  `if r.Position != coordinator.Inherited {`,
-			New:  `if r.Position != coordinator.Inherited || MUTATED {`,
+			Old:  `if p != coordinator.Inherited {`,
+			New:  `if p != coordinator.Inherited || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-offsets-later-marker-wins",
+		Bug:   "a transaction's marker overwrites an offset that was committed after its record",
+		Tests: tests{"internal/coordinator/group": "TestCompactionDoesNotChangeTransactionalOffsets"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/transactions.go",
+			Old:  `r.Transaction.Marker.Commit && !p.superseded {`,
+			New:  `r.Transaction.Marker.Commit && (!p.superseded || MUTATED) {`,
+		}},
+	},
+	{
+		Name:  "txn-offsets-aborted-record-hides-commit",
+		Bug:   "loading keeps only the last record of a key, even if its transaction is aborted",
+		Tests: tests{"test/replication": "TestPendingOffsetsSurviveTheirCoordinator"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/latest.go",
+			Old:  `if r.Key == nil || r.Transaction != nil ||`,
+			New:  `if r.Key == nil || r.Transaction != nil && !MUTATED ||`,
 		}},
 	},
 	{

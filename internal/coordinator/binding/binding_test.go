@@ -198,7 +198,9 @@ func TestOnlyTheCurrentEpochLoadsAndAppends(t *testing.T) {
 		records := []coordinator.Record{{Key: []byte("k"), Value: []byte("v")}}
 		appendIn := func(epoch int32) error {
 			result := make(chan error, 1)
-			l.Append(epoch, records, func(err error) { result <- err })
+			if err := l.Append(epoch, records, func(err error) { result <- err }); err != nil {
+				return err
+			}
 			return <-result
 		}
 		for _, wrong := range []int32{b.epoch - 1, b.epoch + 1} {

@@ -8,6 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 // GroupSettings are the properties of consumer groups.
@@ -69,6 +72,33 @@ func newMemberID() string {
 	_, _ = rand.Read(b[:]) // crypto/rand.Read does not fail
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// Partition returns the local replica of the partition that stores a group.
+func (g *Groups) Partition(groupID string) (*replica.Partition, error) {
+	index, ok := g.partitionFor(groupID)
+	if !ok {
+		return nil, coordinator.ErrNotCoordinator
+	}
+	if err := g.shards.State(index); err != nil {
+		return nil, err
+	}
+	p, err := g.o.Replicas.ByName([]byte(group.Topic), index)
+	return p, logError(err)
+}
+
+// WriteMarker ends a transaction on a partition of __consumer_offsets, and with it the transaction's pending offsets.
+// done is called once, with nil when the marker is committed, and must not block. After an error that wraps
+// coordinator.ErrRejected a newer producer or coordinator has taken over. After any other the marker can be retried.
+func (g *Groups) WriteMarker(partition int32, m replica.Marker, done func(error)) {
+	marker := &coordinator.Transaction{
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Rules: producers.Rules{Version2: m.Version2},
+		Marker: &record.Marker{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch},
+	}
+	g.shards.Submit(partition, coordinator.Event[*group.Machine]{
+		Run:  func(m *group.Machine, _ coordinator.Now) coordinator.Result { return m.EndTransaction(marker, done) },
+		Fail: done, Writes: true,
+	})
 }
 
 // OnImage implements metadata.Subscriber.

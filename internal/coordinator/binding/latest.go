@@ -48,7 +48,7 @@ func newLatestByKey(keys int, apply func(coordinator.Record) error) *latestByKey
 // add takes the record at an offset. It keeps copies of the record's bytes.
 func (l *latestByKey) add(offset int64, r coordinator.Record) error {
 	size := len(r.Key) + len(r.Value)
-	if r.Key == nil || size > latestBytes {
+	if r.Key == nil || r.Transaction != nil || size > latestBytes { // a transactional record may yet be aborted
 		if err := l.flush(); err != nil {
 			return err
 		}
@@ -98,6 +98,9 @@ func (l *latestByKey) of(s span) []byte { return l.bytes[s.from:s.to] }
 
 // flush passes on the records that are held.
 func (l *latestByKey) flush() error {
+	if len(l.held) == 0 {
+		return nil
+	}
 	slices.SortFunc(l.held, func(a, b heldRecord) int { return cmp.Compare(a.offset, b.offset) })
 	for i := range l.held {
 		h := &l.held[i]

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 // partitionLog is the coordinator.Log of a partition of an internal topic.
@@ -140,11 +141,8 @@ func replayBatches(p []byte, next, start int64, add func(offset int64, r coordin
 		if err != nil {
 			return next, fmt.Errorf("reading the coordinator log at offset %d: %w", next, err)
 		}
-		// Transactional records were written by another broker; none was committed here.
-		if !b.IsControl() && !b.IsTransactional() {
-			if err := replayBatch(b, start, add); err != nil {
-				return next, err
-			}
+		if err := replayBatch(b, start, add); err != nil {
+			return next, err
 		}
 		next, p = b.LastOffset()+1, rest
 	}
@@ -153,10 +151,23 @@ func replayBatches(p []byte, next, start int64, add func(offset int64, r coordin
 
 func replayBatch(b record.Batch, start int64, add func(offset int64, r coordinator.Record) error) error {
 	base := b.BaseOffset()
+	var txn *coordinator.Transaction
+	if b.IsTransactional() {
+		txn = &coordinator.Transaction{ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch()}
+	}
+	switch marker, ok, err := b.Marker(); {
+	case err != nil:
+		return fmt.Errorf("reading the coordinator log at offset %d: %w", base, err)
+	case ok && txn != nil:
+		txn.Marker = &marker
+		return add(base, coordinator.Record{Transaction: txn})
+	case b.IsControl():
+		return nil // compaction empties a marker only after all records of its transaction are gone
+	}
 	var refused error
 	err := b.Walk(loadLimit, func(r record.Record) error {
 		if offset := base + int64(r.OffsetDelta); offset >= start {
-			refused = add(offset, coordinator.Record{Key: r.Key, Value: r.Value})
+			refused = add(offset, coordinator.Record{Key: r.Key, Value: r.Value, Transaction: txn})
 		}
 		return refused
 	})
@@ -167,7 +178,7 @@ func replayBatch(b record.Batch, start int64, add func(offset int64, r coordinat
 }
 
 // Append implements coordinator.Log.
-func (l *partitionLog) Append(epoch int32, records []coordinator.Record, done func(error)) {
+func (l *partitionLog) Append(epoch int32, records []coordinator.Record, done func(error)) error {
 	p, err := l.replicas.ByID(l.topic, l.index)
 	if err == nil {
 		err = p.CheckLeader(epoch)
@@ -176,31 +187,25 @@ func (l *partitionLog) Append(epoch int32, records []coordinator.Record, done fu
 		err = replica.ErrNotEnoughReplicas
 	}
 	if err != nil {
-		done(logError(err))
-		return
+		return logError(err)
 	}
 	target, err := l.append(p, epoch, records)
 	if err != nil {
-		done(logError(err))
-		return
+		return logError(err)
 	}
 	if p.Await(target, true, &appended{done}) {
 		done(nil)
 	}
+	return nil
 }
 
 // append writes one batch and returns the offset that the high watermark has to pass.
 func (l *partitionLog) append(p *replica.Partition, epoch int32, records []coordinator.Record) (int64, error) {
-	b := record.NewBuilder()
-	now := l.clock.NowMillis()
-	for _, r := range records {
-		b.Add(now, r.Key, r.Value)
-	}
-	batch, err := b.Build()
+	a, err := buildBatch(records, l.clock.NowMillis())
 	if err != nil {
 		return 0, err
 	}
-	one := []storage.Append{{Batch: batch}}
+	one := []storage.Append{a}
 	var notify replica.Notifications
 	// The epoch is checked with the append. The shard of a newer leadership may be loaded already, and would not know of
 	// these records.
@@ -213,6 +218,23 @@ func (l *partitionLog) append(p *replica.Partition, epoch int32, records []coord
 		return 0, err
 	}
 	return replica.NextOffset(&one[0]), nil
+}
+
+// buildBatch encodes records that share a transaction, or have none.
+func buildBatch(records []coordinator.Record, now int64) (a storage.Append, err error) {
+	b := record.NewBuilder()
+	if txn := records[0].Transaction; txn != nil {
+		if a.Rules = txn.Rules; txn.Marker != nil {
+			a.Batch = record.NewMarker(txn.ProducerID, txn.ProducerEpoch, *txn.Marker, now)
+			return a, nil
+		}
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = txn.ProducerID, txn.ProducerEpoch, 0, true
+	}
+	for _, r := range records {
+		b.Add(now, r.Key, r.Value)
+	}
+	a.Batch, err = b.Build()
+	return a, err
 }
 
 // flushed is a replica.Waiter that sends the result to its channel, which has capacity 1.
@@ -236,13 +258,15 @@ func (a *appended) Reached(_ *replica.Partition, _ int64, err error) replica.Flu
 	return nil
 }
 
-// logError wraps an error of the log for the shard. With too few in-sync replicas the shard cannot write at the moment; after
-// any other error this broker does not coordinate its groups.
+// logError wraps an error of the log for the shard. The shard survives a shortage of in-sync replicas and the rejection of a
+// transactional batch. After any other error this broker is not the coordinator.
 func logError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
 		return err
-	case errors.Is(err, replica.ErrNotEnoughReplicas):
+	case errors.Is(err, producers.ErrInvalidProducerEpoch), errors.Is(err, producers.ErrInvalidTxnState), errors.Is(err, producers.ErrCoordinatorFenced):
+		return fmt.Errorf("%w: %w", coordinator.ErrRejected, err)
+	case errors.Is(err, replica.ErrNotEnoughReplicas), errors.Is(err, producers.ErrStaleGuard):
 		return fmt.Errorf("%w: %w", coordinator.ErrUnavailable, err)
 	default:
 		return fmt.Errorf("%w: %w", coordinator.ErrNotCoordinator, err)

@@ -82,12 +82,13 @@ func (c *Committed) bytes() int { return offsetOverhead + len(c.Topic) + len(c.M
 
 // allowsOffset reports whether the group, which may be nil, may commit an offset; before is how many bytes the request has
 // added already. An offset may always replace one that is as large, so that a group can go on. As in allowsMembers, members and
-// groups that have committed for the partition before may exceed the limit by half.
-func (a *Account) allowsOffset(g *group, c Committed, before int, member bool) bool {
-	more, known := c.bytes(), member
+// groups that have committed for the partition before may exceed the limit by half. A pending offset replaces nothing.
+func (a *Account) allowsOffset(g *group, c Committed, before int, req *CommitRequest) bool {
+	more, known := c.bytes(), req.Generation >= 0
 	if g != nil {
-		if old, ok := g.offsets[c.TopicPartition]; ok {
-			more, known = more-old.bytes(), true
+		old, ok := g.offsets[c.TopicPartition]
+		if known = known || ok; ok && req.Transaction == nil {
+			more -= old.bytes()
 		}
 	}
 	limit := a.maxBytes
@@ -101,20 +102,31 @@ func (a *Account) allowsOffset(g *group, c Committed, before int, member bool) b
 	return false
 }
 
-// offsetBytes returns the memory of the group's offsets in the account.
+// overhead returns the memory that a group needs to have any committed offsets, and again to have any pending ones.
+func (g *group) overhead() int { return groupOverhead + len(g.id) }
+
+// offsetBytes returns the memory of the group's committed and pending offsets in the account.
 func (g *group) offsetBytes() int {
-	if len(g.offsets) == 0 {
-		return 0
-	}
-	n := groupOverhead + len(g.id)
+	n := (min(len(g.offsets), 1) + min(len(g.pending), 1)) * g.overhead()
 	for _, c := range g.offsets {
 		n += c.bytes()
+	}
+	for _, pending := range g.pending {
+		for i := range pending {
+			n += pending[i].bytes()
+		}
 	}
 	return n
 }
 
-// setOffset sets a committed offset, or with nil removes it. As in save, a machine that is loading does not count in the
-// account yet.
+// chargeOffsets adds bytes of offsets to the account. As in save, a machine that is loading does not count yet.
+func (m *Machine) chargeOffsets(bytes int) {
+	if !m.loading {
+		m.o.Account.offsets.Add(int64(bytes))
+	}
+}
+
+// setOffset sets a committed offset, or with nil removes it.
 func (m *Machine) setOffset(g *group, tp TopicPartition, c *Committed) {
 	old, had := g.offsets[tp]
 	more := 0
@@ -125,18 +137,16 @@ func (m *Machine) setOffset(g *group, tp TopicPartition, c *Committed) {
 	case c != nil:
 		if len(g.offsets) == 0 {
 			g.offsets = map[TopicPartition]Committed{}
-			more += groupOverhead + len(g.id)
+			more += g.overhead()
 		}
 		g.offsets[tp] = *c
 		more += c.bytes()
 	case had:
 		if delete(g.offsets, tp); len(g.offsets) == 0 {
-			more -= groupOverhead + len(g.id)
+			more -= g.overhead()
 		}
 	}
-	if !m.loading {
-		g.account.offsets.Add(int64(more))
-	}
+	m.chargeOffsets(more)
 }
 
 // warnEvery is the least time between two warnings of a kind.

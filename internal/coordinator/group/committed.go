@@ -17,6 +17,8 @@ type undo struct {
 
 	hasOffsets bool             // the batch has a record of an offset
 	offsets    []previousOffset // in the order of the records; not kept for inherited records
+
+	endsPending bool // a marker or a tombstone of the batch has removed a pending offset
 }
 
 // previousOffset is the value of an offset before a record changed it.
@@ -27,35 +29,47 @@ type previousOffset struct {
 
 // remember adds what an uncommitted record is about to overwrite to the journal.
 func (m *Machine) remember(key Key, r coordinator.Record) {
-	g := m.groups[key.Group]
-	if g == nil {
-		g = &group{}
-	}
-	u, first := m.journal.Entry(key.Group, r.Position)
-	if first {
-		u.existed, u.metadata = g.hasRecords(), g.saved
+	var u *undo
+	if key.Kind == KeyGroup {
+		u = m.undoOf(key.Group, r.Position)
+		u.hasMetadata = true
+	} else {
+		tp := TopicPartition{key.Topic, key.Partition}
+		u = m.rememberOffset(key.Group, tp, r.Position)
+		u.endsPending = u.endsPending || r.Value == nil && m.groups[key.Group].hasPending(tp)
 	}
 	u.deletes = u.deletes || r.Value == nil
-	if key.Kind == KeyGroup {
-		u.hasMetadata = true
-		return
+}
+
+// undoOf returns a group's journal entry for a position, and creates it if necessary.
+func (m *Machine) undoOf(id string, p coordinator.Position) *undo {
+	u, first := m.journal.Entry(id, p)
+	if g := m.groups[id]; first && g != nil {
+		u.existed, u.metadata = g.hasRecords(), g.saved
 	}
+	return u
+}
+
+// rememberOffset adds the current value of an offset to the journal, and returns the group's entry.
+func (m *Machine) rememberOffset(id string, tp TopicPartition, p coordinator.Position) *undo {
+	u := m.undoOf(id, p)
 	u.hasOffsets = true
-	if r.Position != coordinator.Inherited {
-		tp := TopicPartition{key.Topic, key.Partition}
-		before, existed := g.offsets[tp]
+	if p != coordinator.Inherited {
+		offsets := m.latestOffsets(id)
+		before, existed := offsets[tp]
 		before.TopicPartition = tp
 		if u.offsets == nil { // a member usually commits several partitions at once
-			u.offsets = make([]previousOffset, 0, min(len(g.offsets), 16))
+			u.offsets = make([]previousOffset, 0, min(len(offsets), 16))
 		}
 		u.offsets = append(u.offsets, previousOffset{before, existed})
 	}
+	return u
 }
 
 // Committed implements coordinator.Machine.
 func (m *Machine) Committed(upTo coordinator.Position) { m.journal.Commit(upTo) }
 
-func (g *group) hasRecords() bool { return g.saved != nil || len(g.offsets) > 0 }
+func (g *group) hasRecords() bool { return g.saved != nil || len(g.offsets) > 0 || len(g.pending) > 0 }
 
 // uncommitted is the list of a group's uncommitted changes, oldest first.
 type uncommitted []coordinator.JournalEntry[undo]
@@ -76,6 +90,10 @@ func (u uncommitted) hasMetadata() bool {
 
 func (u uncommitted) hasOffsets() bool {
 	return slices.ContainsFunc(u, func(e coordinator.JournalEntry[undo]) bool { return e.Undo.hasOffsets })
+}
+
+func (u uncommitted) endsPending() bool {
+	return slices.ContainsFunc(u, func(e coordinator.JournalEntry[undo]) bool { return e.Undo.endsPending })
 }
 
 // existenceUnknown reports whether inherited records may have created or deleted the group.

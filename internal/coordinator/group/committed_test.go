@@ -133,7 +133,11 @@ func TestReadsReturnCommittedState(t *testing.T) {
 		rng, s := rand.New(rand.NewPCG(seed, 1)), newStalledShard(t)
 		for step := range 60 {
 			id, tp := groups[rng.IntN(len(groups))], TopicPartition{"t", rng.Int32N(3)}
-			switch n := rng.IntN(20); {
+			switch n := rng.IntN(26) - 6; {
+			case n < -3:
+				s.write(s.m.Commit(s.now, commitRequest(id, 1+rng.Int64N(2), tp.Partition, int64(step)), nil))
+			case n < 0:
+				s.write(s.m.EndTransaction(marker(1+rng.Int64N(2), n < -1), nil))
 			case n < 9:
 				offsets := []Offset{{Topic: "t", Partition: tp.Partition, Offset: int64(step)}, {Topic: "t", Offset: int64(100 + step)}}
 				req := CommitRequest{Group: id, Generation: -1, RetentionMillis: -1, Offsets: offsets[:1+rng.IntN(2)]}

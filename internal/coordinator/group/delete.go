@@ -25,6 +25,11 @@ func (m *Machine) delete(id string, res *coordinator.Result) error {
 	for _, c := range g.sortedOffsets(nil) {
 		records = append(records, offsetTombstone(id, c.TopicPartition))
 	}
+	for _, tp := range g.pendingPartitions() {
+		if _, committed := g.offsets[tp]; !committed {
+			records = append(records, offsetTombstone(id, tp))
+		}
+	}
 	if g.saved != nil {
 		records = append(records, groupTombstone(id))
 	}
@@ -68,7 +73,8 @@ func (m *Machine) deleteOffsets(groupID string, partitions []TopicPartition, res
 			a.Errs[i] = ErrSubscribed
 			continue
 		}
-		if _, a.Found[i] = g.offsets[tp]; a.Found[i] {
+		_, committed := g.offsets[tp]
+		if a.Found[i] = committed || g.hasPending(tp); a.Found[i] {
 			res.Records = append(res.Records, offsetTombstone(groupID, tp))
 		}
 	}

@@ -11,6 +11,7 @@
 // Apply changes it:
 //
 //   - a group's committed offsets, with one record per topic partition;
+//   - the pending offsets of open transactions, which a marker commits or discards (transactions.go);
 //   - a group's metadata, with one record that holds its generation, protocol, leader and members.
 //
 // Transient state exists only in memory: requests that wait for a rebalance or an assignment, session deadlines, and

@@ -11,13 +11,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
-// group is one group. Only saved and offsets are in the log, and only Apply changes them.
+// group is one group. Only saved, offsets and pending are in the log, and only Apply changes them.
 type group struct {
 	id      string
 	account *Account
 	saved   []byte // value of the group's last record; nil: it has none
 	offsets map[TopicPartition]Committed
-	loaded  Metadata // the parsed value of saved, only between Apply and Loaded
+	pending map[TopicPartition][]pendingOffset // of open transactions, in the order of their records
+	loaded  Metadata                           // the parsed value of saved, only between Apply and Loaded
 
 	state       State
 	initial     bool  // PreparingRebalance was entered from Empty

@@ -50,6 +50,7 @@ type Options struct {
 type Machine struct {
 	o                  Options
 	groups             map[string]*group
+	transactions       map[int64]map[pendingKey]struct{} // the pending offsets of each producer id
 	journal            coordinator.Journal[string, undo] // by group id
 	loading            bool                              // until Loaded
 	lastRetentionCheck coordinator.Now                   // the last search for expired offsets
@@ -61,7 +62,7 @@ var _ coordinator.Machine = (*Machine)(nil)
 // New returns the state of an empty partition.
 func New(o Options) *Machine {
 	o.setDefaults()
-	return &Machine{o: o, groups: map[string]*group{}, loading: true}
+	return &Machine{o: o, groups: map[string]*group{}, transactions: map[int64]map[pendingKey]struct{}{}, loading: true}
 }
 
 func (o *Options) setDefaults() {
@@ -98,6 +99,10 @@ const (
 
 // Apply implements coordinator.Machine.
 func (m *Machine) Apply(r coordinator.Record) error {
+	if r.Transaction != nil && r.Transaction.Marker != nil {
+		m.applyMarker(r)
+		return nil
+	}
 	if r.Key == nil {
 		m.o.Logger.Warn("skipped record without a key", "topic", Topic)
 		return nil
@@ -108,6 +113,9 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	}
 	if key.Kind != KeyOffset && key.Kind != KeyGroup {
 		return nil
+	}
+	if r.Transaction != nil && key.Kind == KeyOffset && r.Value != nil {
+		return m.applyPending(key, r)
 	}
 	if r.Position != coordinator.Committed {
 		m.remember(key, r)
@@ -123,18 +131,29 @@ func (m *Machine) applyOffset(key Key, value []byte) error {
 	if value == nil {
 		if g := m.groups[key.Group]; g != nil {
 			m.setOffset(g, tp, nil)
+			m.dropPending(g, tp)
 			m.dropIfUnused(g)
 		}
 		return nil
 	}
-	c, err := ParseOffset(value)
+	c, err := parseCommitted(key, value)
 	if err != nil {
-		return fmt.Errorf("group %q, partition %s-%d: %w", key.Group, key.Topic, key.Partition, err)
+		return err
 	}
 	g := m.ensure(key.Group)
-	c.TopicPartition = tp
 	m.setOffset(g, tp, &c)
+	supersede(g.pending[tp])
 	return nil
+}
+
+// parseCommitted returns the offset of a record.
+func parseCommitted(key Key, value []byte) (Committed, error) {
+	c, err := ParseOffset(value)
+	if err != nil {
+		return c, fmt.Errorf("group %q, partition %s-%d: %w", key.Group, key.Topic, key.Partition, err)
+	}
+	c.TopicPartition = TopicPartition{key.Topic, key.Partition}
+	return c, nil
 }
 
 func (m *Machine) applyGroup(key Key, value []byte) error {
@@ -340,6 +359,7 @@ func (m *Machine) Dump() string {
 			fmt.Fprintf(&b, "  offset %s-%d=%d epoch=%d metadata=%q at=%d expires=%d topic-id=%x\n",
 				c.Topic, c.Partition, c.Offset, c.LeaderEpoch, c.Metadata, c.CommitMillis, c.ExpireMillis, c.TopicID)
 		}
+		g.dumpPending(&b)
 	}
 	return b.String()
 }

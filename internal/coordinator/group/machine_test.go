@@ -74,7 +74,7 @@ func (b *bench) reload(why error) {
 	b.timers = nil
 	b.m = New(b.o)
 	for _, r := range b.log {
-		lent := coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+		lent := coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Transaction: r.Transaction}
 		if err := b.m.Apply(lent); err != nil {
 			b.t.Fatal(err)
 		}
@@ -263,6 +263,8 @@ func (b *bench) run(line string) {
 		b.take(b.m.Delete(b.when(), group, func(err error) { b.printf("delete %s: %s", group, okOr(err)) }))
 	case "commit", "fetch", "delete-topic", "delete-offsets":
 		b.offsets(cmd, group, member, a)
+	case "marker":
+		b.take(b.m.EndTransaction(marker(a.num("producer", 0), a.str("abort", "") != "yes"), func(error) {}))
 	case "describe":
 		b.take(b.m.Describe(b.when(), group, func(d Description) { b.describe(d) }))
 	case "list":
@@ -374,6 +376,9 @@ func (b *bench) offsets(cmd, group, member string, a args) {
 	switch cmd {
 	case "commit":
 		req := CommitRequest{Group: group, MemberID: member, InstanceID: a.ptr("instance"), Generation: int32(a.num("gen", -1)), RetentionMillis: -1}
+		if producerID := a.num("producer", 0); producerID != 0 {
+			req.Transaction = &coordinator.Transaction{ProducerID: producerID}
+		}
 		if _, ok := a["retention"]; ok {
 			req.RetentionMillis = a.dur("retention", "").Milliseconds()
 		}
@@ -387,13 +392,17 @@ func (b *bench) offsets(cmd, group, member string, a args) {
 		}
 		b.take(b.m.Commit(b.when(), req, func(c CommitAnswer) { b.printf("commit: %s %s", okOr(c.Err), errNames(c.Errs)) }))
 	case "fetch":
-		req := FetchRequest{Group: group, All: a.str("all", "") == "yes"}
+		req := FetchRequest{Group: group, All: a.str("all", "") == "yes", RequireStable: a.str("stable", "") == "yes"}
 		for _, p := range a.pairs("partitions", "") {
 			partition, _ := strconv.Atoi(p[0])
 			req.Partitions = append(req.Partitions, TopicPartition{a.str("topic", "t"), int32(partition)})
 		}
 		b.take(b.m.Fetch(b.when(), req, func(f FetchAnswer) {
 			for _, c := range f.Offsets {
+				if f.Unstable[c.TopicPartition] {
+					b.printf("%s-%d: unstable", c.Topic, c.Partition)
+					continue
+				}
 				b.printf("%s-%d: %d epoch=%d metadata=%q id=%d", c.Topic, c.Partition, c.Offset, c.LeaderEpoch, c.Metadata, c.TopicID[0])
 			}
 		}))

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 )
 
-// Commit handles an OffsetCommit.
+// Commit handles an OffsetCommit or a TxnOffsetCommit.
 func (m *Machine) Commit(now coordinator.Now, req CommitRequest, answer func(CommitAnswer)) coordinator.Result {
 	res := coordinator.Result{Key: req.Group}
 	a := m.commit(now, req, &res)
@@ -42,12 +42,14 @@ func (m *Machine) commit(now coordinator.Now, req CommitRequest, res *coordinato
 		if req.RetentionMillis >= 0 {
 			c.ExpireMillis = now.Millis + req.RetentionMillis
 		}
-		if !m.o.Account.allowsOffset(g, c, size, req.Generation >= 0) {
+		if !m.o.Account.allowsOffset(g, c, size, &req) {
 			a.Errs[i] = m.refuseOffset(now, req.Group)
 			continue
 		}
 		size += c.bytes()
-		res.Records = append(res.Records, offsetRecord(req.Group, c))
+		rec := offsetRecord(req.Group, c)
+		rec.Transaction = req.Transaction
+		res.Records = append(res.Records, rec)
 	}
 	m.o.Metrics.commits.Add(float64(len(res.Records)))
 	return a
@@ -73,6 +75,8 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 		return ErrGroupNotFound
 	case req.Generation < 0 && g.state == Empty:
 		return nil
+	case req.Transaction != nil && req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil:
+		return nil // a producer before KIP-447 does not know its consumer's membership
 	}
 	if err := g.check(req.MemberID, req.InstanceID); err != nil {
 		return err
@@ -80,7 +84,7 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 	switch {
 	case req.Generation != g.generation:
 		return ErrIllegalGeneration
-	case g.state == CompletingRebalance:
+	case g.state == CompletingRebalance && req.Transaction == nil: // producers treat that error as fatal
 		// The member has its new generation but not its new assignment, so its partitions may belong to another member.
 		return ErrRebalanceInProgress
 	}
@@ -90,11 +94,12 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 // Fetch handles an OffsetFetch of one group. A partition without a committed offset, or a group that does not exist,
 // gets offset -1. The response waits for the group's commits in flight, and omits them if they stall.
 func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAnswer)) coordinator.Result {
-	a := fetch(req, m.latestOffsets(req.Group))
+	a := m.fetch(req, m.latestOffsets(req.Group))
 	reply := func(err error) {
-		if errors.Is(err, coordinator.ErrUncommitted) {
+		// The offsets before an uncommitted marker are not stable: their transaction may have been acknowledged.
+		if errors.Is(err, coordinator.ErrUncommitted) && !(req.RequireStable && m.uncommitted(req.Group).endsPending()) {
 			if offsets, known := m.committedOffsets(req.Group); known {
-				a, err = fetch(req, offsets), nil
+				a, err = m.fetch(req, offsets), nil
 			}
 		}
 		if err != nil {
@@ -106,19 +111,27 @@ func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAn
 	return coordinator.Result{Key: req.Group, Reads: true, NoWait: noWait, Replies: []coordinator.Reply{reply}}
 }
 
-func fetch(req FetchRequest, offsets map[TopicPartition]Committed) FetchAnswer {
-	if req.All {
-		return FetchAnswer{Offsets: sortOffsets(offsets, nil)}
+func (m *Machine) fetch(req FetchRequest, offsets map[TopicPartition]Committed) FetchAnswer {
+	a := FetchAnswer{Offsets: selectOffsets(req, offsets)}
+	if req.RequireStable {
+		a.Unstable = m.groups[req.Group].unstable(a.Offsets)
 	}
-	a := FetchAnswer{Offsets: make([]Committed, len(req.Partitions))}
+	return a
+}
+
+func selectOffsets(req FetchRequest, offsets map[TopicPartition]Committed) []Committed {
+	if req.All {
+		return sortOffsets(offsets, nil)
+	}
+	selected := make([]Committed, len(req.Partitions))
 	for i, tp := range req.Partitions {
 		c, ok := offsets[tp]
 		if !ok {
 			c = Committed{TopicPartition: tp, Offset: -1, LeaderEpoch: -1, ExpireMillis: -1}
 		}
-		a.Offsets[i] = c
+		selected[i] = c
 	}
-	return a
+	return selected
 }
 
 // DeletedTopic is a topic that is there no more.
@@ -143,6 +156,9 @@ func (m *Machine) forget(topics []DeletedTopic, res *coordinator.Result) {
 	size, left := 0, map[DeletedTopic]bool{}
 	for _, groupID := range m.sorted() {
 		for _, c := range m.groups[groupID].sortedOffsets(func(c *Committed) bool { _, ok := gone[DeletedTopic{c.Topic, c.TopicID}]; return ok }) {
+			if m.groups[groupID].hasPending(c.TopicPartition) {
+				continue // the tombstone would also delete the pending offset, which may be of a later topic
+			}
 			rec := offsetTombstone(groupID, c.TopicPartition)
 			if size += coordinator.Size([]coordinator.Record{rec}); !m.full(size) {
 				res.Records = append(res.Records, rec)
@@ -200,12 +216,15 @@ func (m *Machine) expiredOf(now coordinator.Now, g *group) []coordinator.Record 
 		since = g.expiry(known)
 	}
 	for _, c := range g.sortedOffsets(nil) {
+		if g.hasPending(c.TopicPartition) {
+			continue
+		}
 		_, subscribed := topics[c.Topic]
 		if m.isTopicDeleted(c) || since != nil && !subscribed && m.due(now, c, since(c)) {
 			records = append(records, offsetTombstone(g.id, c.TopicPartition))
 		}
 	}
-	unused := g.state == Empty && len(g.members) == 0 && len(g.pendingJoin) == 0
+	unused := g.state == Empty && len(g.members) == 0 && len(g.pendingJoin) == 0 && len(g.pending) == 0
 	if unused && g.saved != nil && len(records) == len(g.offsets) {
 		records = append(records, groupTombstone(g.id))
 	}

@@ -67,20 +67,21 @@ func (l *slowLog) Load(_ context.Context, epoch int32, apply func(coordinator.Re
 	return nil
 }
 
-func (l *slowLog) Append(epoch int32, records []coordinator.Record, done func(error)) {
+func (l *slowLog) Append(epoch int32, records []coordinator.Record, done func(error)) error {
 	lost := l.w.chance(0.003)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case epoch != l.epoch:
-		done(coordinator.ErrNotCoordinator)
+		return coordinator.ErrNotCoordinator
 	case l.short:
-		done(fmt.Errorf("the log: %w", coordinator.ErrUnavailable))
+		return fmt.Errorf("the log: %w", coordinator.ErrUnavailable)
 	case lost:
-		done(errors.New("a fault of the test"))
+		return errors.New("a fault of the test")
 	default:
 		l.records = append(l.records, records...)
 		l.commit(epoch, len(l.records), done)
+		return nil
 	}
 }
 

@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
 
 // Client is the client that has sent a request.
 type Client struct {
@@ -105,6 +109,8 @@ type CommitRequest struct {
 	// RetentionMillis is how long the offsets are kept; -1: as the broker is configured.
 	RetentionMillis int64
 	Offsets         []Offset
+	// Transaction, if set, keeps the offsets pending until its marker.
+	Transaction *coordinator.Transaction
 }
 
 // CommitAnswer answers a commit, or a deletion, of offsets: Err for all of it, else Errs in the order of the offsets.
@@ -137,12 +143,16 @@ type FetchRequest struct {
 	Group      string
 	All        bool // all offsets that the group has committed; Partitions is ignored
 	Partitions []TopicPartition
+	// RequireStable asks which of the offsets an open transaction may change.
+	RequireStable bool
 }
 
 // FetchAnswer answers a FetchRequest: in the order asked, or with All sorted by topic and partition.
 type FetchAnswer struct {
 	Err     error
 	Offsets []Committed
+	// Unstable is the set of partitions with pending offsets, if the request has RequireStable.
+	Unstable map[TopicPartition]bool
 }
 
 // Member is a member in a Description.

@@ -20,7 +20,9 @@ func (m *Machine) Usage(limit int) (list []Usage, leftOut int) {
 			u.Members = len(g.members)
 		}
 		offsets, known := m.committedOffsets(id)
-		if changes := m.uncommitted(id); known && u.Members == 0 && len(changes) > 0 && !changes[0].Undo.existed {
+		changes := m.uncommitted(id)
+		known = known && (u.Members > 0 || !changes.existenceUnknown())
+		if known && u.Members == 0 && len(changes) > 0 && !changes[0].Undo.existed {
 			continue // only uncommitted records create it
 		}
 		if 1+len(offsets) > limit {
@@ -28,7 +30,9 @@ func (m *Machine) Usage(limit int) (list []Usage, leftOut int) {
 			continue
 		}
 		limit -= 1 + len(offsets)
-		u.Offsets, u.Incomplete = sortOffsets(offsets, nil), !known
+		if u.Incomplete = !known; known {
+			u.Offsets = sortOffsets(offsets, nil)
+		}
 		list = append(list, u)
 	}
 	return list, leftOut
