@@ -66,6 +66,10 @@ groups:
         expr: chronik_log_uncleanable_partitions > 0
         labels: {severity: ticket}
         annotations: {summary: "Compaction failed for {{ $value }} logs on {{ $labels.instance }}; they grow until the node restarts"}
+      - alert: ChronikTransactionOverdue
+        expr: chronik_replica_overdue_transaction_partitions > 0
+        labels: {severity: page}
+        annotations: {summary: "An overdue transaction blocks read_committed consumers on {{ $value }} partitions led by {{ $labels.instance }}"}
       - alert: ChronikDiskProblem
         expr: chronik_cluster_disk_problem == 1
         for: 5m

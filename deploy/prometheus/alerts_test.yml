@@ -89,6 +89,7 @@ tests:
       - {series: 'chronik_log_partitions_unreadable{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_coordinator_failed_shards{job="chronik", instance="a1", topic="__consumer_offsets"}', values: 1x30}
       - {series: 'chronik_log_uncleanable_partitions{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_replica_overdue_transaction_partitions{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_cluster_disk_problem{job="chronik", instance="a1", node="1"}', values: 1x30}
       - {series: 'chronik_log_fsync_seconds_sum{job="chronik", instance="a1"}', values: 0+20x30}
       - {series: 'chronik_log_fsync_seconds_count{job="chronik", instance="a1"}', values: 0+100x30}
@@ -111,6 +112,7 @@ tests:
           - {labels: '{alertname="ChronikPartitionsDamaged"}', value: 1}
           - {labels: '{alertname="ChronikGroupsWithoutCoordinator"}', value: 1}
           - {labels: '{alertname="ChronikCompactionFailed"}', value: 1}
+          - {labels: '{alertname="ChronikTransactionOverdue"}', value: 1}
           - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
           - {labels: '{alertname="ChronikSlowFlushes"}', value: 1}
           - {labels: '{alertname="ChronikManyElections"}', value: 1}

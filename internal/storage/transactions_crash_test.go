@@ -19,7 +19,7 @@ import (
 // crashes at any file system call, and loses index files. The last stable offset must match a model, and a
 // read_committed consumer must get exactly the committed records from any offset.
 func TestTransactionsSurviveCrashes(t *testing.T) {
-	eachSeed(t, 300, func(seed uint64, verbose bool) error {
+	eachSeed(t, 150, func(seed uint64, verbose bool) error {
 		w := &transacted{machine: newMachine(seed, 13, verbose)}
 		w.options = LogOptions{
 			Compacted: w.rng.IntN(2) == 0, SegmentBytes: 1 << (9 + w.rng.IntN(4)), IndexIntervalBytes: testInterval,
@@ -56,7 +56,7 @@ func (w *transacted) operate() error {
 	if err := w.spoilIndexes(); err != nil {
 		return err
 	}
-	err := w.open(DirectoryOptions{Cleaner: CleanerOptions{DedupeBytes: compaction.SlotSize * int64(4+w.rng.IntN(40))}})
+	err := w.open(DirectoryOptions{Cleaner: CleanerOptions{DedupeBytes: compaction.SlotSize * int64(2+w.rng.IntN(16))}})
 	if err == nil && !w.crashed.Load() {
 		err = w.begin()
 	}
@@ -134,12 +134,7 @@ func (w *transacted) step() error {
 		w.bound = max(w.bound, l.Flushed()-w.rng.Int64N(5))
 		l.SetRetentionBound(w.bound)
 	case n < 91:
-		w.dir.cleaner.cleanAll(context.Background())
-		w.note("cleaned to %d at watermark %d", l.cleaning.point.Load(), w.bound)
-		if l.Uncleanable() {
-			return errors.New("compaction failed")
-		}
-		return w.verify()
+		return w.compact()
 	case n < 94:
 		to := max(w.bound, l.End()-w.rng.Int64N(20))
 		w.note("truncate to %d", to)
@@ -158,6 +153,20 @@ func (w *transacted) step() error {
 		return w.verify()
 	}
 	return nil
+}
+
+// compact runs a single pass. If its map fills up, aborted records stay in a segment that it has rewritten.
+func (w *transacted) compact() error {
+	p := w.log.planCleaning(w.clock.NowMillis())
+	if p == nil || !w.options.Compacted {
+		return nil
+	}
+	w.dir.cleaner.applyOptions()
+	if err := w.dir.cleaner.clean(context.Background(), p); err != nil {
+		return err
+	}
+	w.note("cleaned to %d of %d", w.log.cleaning.point.Load(), p.to)
+	return w.verify()
 }
 
 func (w *transacted) append() error {

@@ -124,6 +124,7 @@ func TestAPurgedAbortIsNotListed(t *testing.T) {
 	l.clean()
 	l.wants("0 a=1, 3 c=1, 4 marker")
 	wantCommitted(t, l.Log, 0, 3, 6)
+	wantPurgeOffset(t, l.Log, 3) // a replica that ends below it must copy the log again
 }
 
 // The header of a purged marker stays while it is the producer's last. It has no outcome.
@@ -211,6 +212,61 @@ func TestRetentionRemovesTransactionIndexes(t *testing.T) {
 	}
 	l.marker(2, false)
 	wantCommitted(t, l.Log, 3)
+}
+
+// A replica that copies its log again can get a commit where it had an abort.
+func TestADiscardedLogForgetsItsAborts(t *testing.T) {
+	l := newCleanable(t, LogOptions{}, CleanerOptions{})
+	l.transact(1, 0, "a=1")
+	l.marker(1, false)
+	l.seal()
+	if err := l.TruncateFullyAndStartAt(0); err != nil {
+		t.Fatal(err)
+	}
+	l.transact(1, 0, "a=1")
+	l.marker(1, true)
+	l.transact(2, 0, "b=1")
+	l.marker(2, false)
+	mustFlush(t, l.dir)
+	wantCommitted(t, l.Log, 0)
+	wantCommitted(t, afterPowerLoss(t, l.mem), 0)
+}
+
+func TestARepairReopensTransactionsWhoseMarkersItCuts(t *testing.T) {
+	l := newCleanable(t, LogOptions{SegmentBytes: 1 << 20}, CleanerOptions{})
+	l.transact(1, 0, "a=1")
+	l.marker(1, false)
+	l.transact(2, 0, "b=1")
+	before, _ := l.active().extent()
+	l.marker(2, false)
+	if err := l.dir.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f, err := l.mem.OpenReadWrite(l.active().path(logSuffix))
+	if err == nil {
+		err = errors.Join(f.Truncate(before+10), f.Close())
+	}
+	if err == nil {
+		err = memDirectory(t, l.mem).Close(t.Context()) // records the corruption
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	damage, err := FindDamage(l.mem, dataDir)
+	if err != nil || len(damage) != 1 {
+		t.Fatal(damage, err)
+	}
+	if err := damage[0].Repair(l.mem, dataDir); err != nil {
+		t.Fatal(err)
+	}
+	l.Log = memDirectory(t, l.mem).Log("a", 0)
+	if stable := l.LastStable(l.End()); stable != 2 {
+		t.Errorf("the last stable offset is %d, want 2", stable)
+	}
+	l.marker(2, true)
+	mustFlush(t, l.dir)
+	wantCommitted(t, l.Log, 2)
+	wantCommitted(t, afterPowerLoss(t, l.mem), 2)
 }
 
 func TestAFailedWriteLeavesTransactionsUnchanged(t *testing.T) {

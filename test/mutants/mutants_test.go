@@ -36,6 +36,7 @@ var all = slices.Concat(
 	rpcMutants,
 	securityMutants,
 	storageMutants,
+	transactionLogMutants,
 )
 
 // testFlags repeats the tests of packages in which a bug shows only under some schedules or seeds.
