@@ -5,6 +5,9 @@
 // /livez fails if the process needs a restart, /readyz if this node cannot serve clients, and /healthz if the cluster
 // is unhealthy. /readyz checks only the local node, so that one failed node does not take the others out of service.
 //
+// /safe-to-stop fails if the cluster cannot spare this node now, and /caught-up until the node has rejoined its ISRs.
+// They pace a rolling restart.
+//
 // A Server owns its listener and is otherwise immutable.
 package admin
 
@@ -47,6 +50,8 @@ type Options struct {
 
 	// Live, Ready and Health are the checks of the three endpoints, shown in this order.
 	Live, Ready, Health []Check
+	// SafeToStop and CaughtUp are the checks of the endpoints for rolling restarts.
+	SafeToStop, CaughtUp []Check
 	// Status, if not nil, returns an overview that /healthz adds to its JSON.
 	Status func() any
 	// Gatherer has the metrics of /metrics.
@@ -54,7 +59,7 @@ type Options struct {
 	// TLS, if not nil, returns the configuration of the next connection.
 	TLS func() *tls.Config
 	// Admit, if not nil, returns an error if a client may not have its request answered: ErrLogin, ErrForbidden, or another one if that cannot be decided now.
-	// profiles says that it asks for one. Nobody is asked about /livez and /readyz.
+	// profiles says that it asks for one. It is not called for the probes of a single node.
 	Admit func(r *http.Request, profiles bool) error
 	// Logger gets the errors of requests.
 	Logger *slog.Logger
@@ -137,6 +142,8 @@ func handler(o Options) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /livez", endpoint{name: "livez", checks: o.Live})
 	mux.Handle("GET /readyz", endpoint{name: "readyz", checks: o.Ready})
+	mux.Handle("GET /safe-to-stop", endpoint{name: "safe-to-stop", checks: o.SafeToStop})
+	mux.Handle("GET /caught-up", endpoint{name: "caught-up", checks: o.CaughtUp})
 	mux.Handle("GET /healthz", o.guarded(false, endpoint{name: "healthz", checks: o.Health, status: o.Status}))
 	mux.Handle("GET /metrics", o.guarded(false, gzhttp.GzipHandler(promhttp.HandlerFor(o.Gatherer, promhttp.HandlerOpts{
 		ErrorLog:           gatherLog{o.Logger},
@@ -168,6 +175,8 @@ func index(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprint(w, "/livez          liveness of the process\n"+
 		"/readyz         readiness of this node\n"+
 		"/healthz        health of the cluster\n"+
+		"/safe-to-stop   whether the cluster can spare this node now\n"+
+		"/caught-up      whether all replicas of this node are in sync\n"+
 		"                each accepts ?verbose, ?format=json, ?exclude=CHECK\n"+
 		"/metrics        Prometheus metrics\n"+
 		"/debug/pprof/   profiles\n")

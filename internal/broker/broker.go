@@ -71,6 +71,9 @@ type Quorum struct {
 	HighWatermark int64
 	Voters        []QuorumReplica
 	Observers     []QuorumReplica
+	// PendingChange and RackAtRisk are the values of wire.TagVoterChange, nil if unknown, and wire.TagRackAtRisk.
+	PendingChange *string
+	RackAtRisk    string
 }
 
 // QuorumReplica is one voter or observer.

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // The topic of the metadata log: by its own name, and by the one that Kafka's clients ask for.
@@ -48,6 +50,11 @@ func (b *Broker) describeQuorum(c *call, req *kmsg.DescribeQuorumRequest) kmsg.R
 				part.LeaderID, part.LeaderEpoch, part.HighWatermark = quorum.LeaderID, quorum.LeaderEpoch, quorum.HighWatermark
 				part.CurrentVoters = quorumReplicas(quorum.Voters)
 				part.Observers = quorumReplicas(quorum.Observers)
+				req.UnknownTags.Each(func(tag uint32, _ []byte) {
+					if tag == wire.TagVoterChange {
+						tagQuorum(&part, quorum, b.ctl.Image())
+					}
+				})
 			}
 			topic.Partitions = append(topic.Partitions, part)
 		}
@@ -64,6 +71,28 @@ func (b *Broker) describeQuorum(c *call, req *kmsg.DescribeQuorumRequest) kmsg.R
 		resp.Nodes = append(resp.Nodes, node)
 	}
 	return resp
+}
+
+// tagQuorum adds what "cluster status" shows beyond Kafka's fields. No other response lists nodes that are only
+// controllers.
+func tagQuorum(part *kmsg.DescribeQuorumResponseTopicPartition, quorum Quorum, img *metadata.Image) {
+	if quorum.PendingChange != nil {
+		part.UnknownTags.Set(wire.TagVoterChange, []byte(*quorum.PendingChange))
+	}
+	part.UnknownTags.Set(wire.TagRackAtRisk, []byte(quorum.RackAtRisk))
+	for _, replicas := range [][]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{part.CurrentVoters, part.Observers} {
+		for i := range replicas {
+			node, tags := img.Broker(replicas[i].ReplicaID), &replicas[i].UnknownTags
+			if node == nil {
+				continue
+			}
+			tags.Set(wire.TagRoles, []byte(node.Roles.String()))
+			tags.Set(wire.TagRack, []byte(node.Rack))
+			if !node.Fenced {
+				tags.Set(wire.TagUnfenced, []byte{})
+			}
+		}
+	}
 }
 
 func quorumReplicas(list []QuorumReplica) []kmsg.DescribeQuorumResponseTopicPartitionReplicaState {

@@ -62,7 +62,7 @@ func resourceNames(img *metadata.Image, kind config.Kind) []string {
 			names = append(names, t.Name)
 		}
 	case config.KindBroker, config.KindBrokerLogger:
-		for _, br := range img.Brokers() {
+		for _, br := range img.DataBrokers() {
 			names = append(names, strconv.Itoa(int(br.ID)))
 		}
 	default:

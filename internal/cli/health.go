@@ -17,22 +17,24 @@ import (
 func (g *globals) health() *cobra.Command {
 	var format string
 	var timeout time.Duration
+	var exclude []string
 	cmd := &cobra.Command{
-		Use:   "health [livez|readyz|healthz]",
+		Use:   "health [livez|readyz|healthz|safe-to-stop|caught-up]",
 		Short: "Check the health of a node or its cluster",
 		Long: "Queries the admin port of a node. livez checks that the process is alive, readyz (the default) that the node can\n" +
-			"serve clients, and healthz that the cluster is healthy. The port comes from the node's configuration:\n" +
-			"--admin-addr, or --kafka-port + 552. If ACLs are enabled, healthz may require credentials from --command-config\n" +
-			"or -X.\n\n" +
+			"serve clients, and healthz that the cluster is healthy. For rolling restarts, safe-to-stop checks that the quorum\n" +
+			"and every min ISR hold without the node, and caught-up that its replicas are in sync.\n\n" +
+			"The port comes from the node's configuration: --admin-addr, or --kafka-port + 552. If ACLs are enabled, healthz\n" +
+			"may require credentials from --command-config or -X.\n\n" +
 			"The exit code is 0 if the check passes and 3 if it fails, so the command can serve as a container health check.",
-		Example:   "  chronik-server health\n  chronik-server health healthz --kafka-port 9093",
-		ValidArgs: []string{"livez", "readyz", "healthz"},
+		Example:   "  chronik-server health\n  chronik-server health healthz --kafka-port 9093\n  chronik-server health safe-to-stop --exclude replication-factor",
+		ValidArgs: []string{"livez", "readyz", "healthz", "safe-to-stop", "caught-up"},
 		Args: func(cmd *cobra.Command, args []string) error {
-			if err := command.RangeArgs(0, 1, "one of livez, readyz, healthz")(cmd, args); err != nil {
+			if err := command.RangeArgs(0, 1, "one of livez, readyz, healthz, safe-to-stop, caught-up")(cmd, args); err != nil {
 				return err
 			}
 			if len(args) == 1 && !slices.Contains(cmd.ValidArgs, args[0]) {
-				return command.Usagef("unknown endpoint %q; use livez, readyz or healthz", args[0])
+				return command.Usagef("unknown endpoint %q; use livez, readyz, healthz, safe-to-stop or caught-up", args[0])
 			}
 			return nil
 		},
@@ -40,6 +42,7 @@ func (g *globals) health() *cobra.Command {
 	login := command.NewAdminClient(g.Globals, cmd)
 	command.FormatVar(cmd.Flags(), &format)
 	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
+	cmd.Flags().StringSliceVar(&exclude, "exclude", nil, "skip this `check`; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		cfg, err := g.Load(cmd, config.ByPeers)
 		if err != nil {
@@ -56,7 +59,7 @@ func (g *globals) health() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		report, err := port.Health(ctx, endpoint)
+		report, err := port.Health(ctx, endpoint, exclude...)
 		if errors.As(err, new(command.AdminRefusal)) {
 			return err
 		}

@@ -39,7 +39,8 @@ import (
 // refuses to start on it. A directory that has the log and no id belongs to a founder
 // that stopped in between; it reads F from the entry.
 
-// maxVoters is how many of the founders vote at most: those with the lowest ids.
+// maxVoters is how many of the founders vote at most: at first those with the lowest ids, until their
+// racks are registered (voting.go).
 const maxVoters = 5
 
 // clusterID derives the id of a cluster from its founders.
@@ -153,6 +154,10 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 		h := b.heard[id]
 		if id == b.o.NodeID || h == nil {
 			continue
+		}
+		if metadata.Roles(h.GetRoles()) == metadata.BrokerOnly {
+			return nil, fatalf(ReasonFounders, "--peers lists node %d as an initial voter, but it has process.roles=broker; "+
+				"list only nodes with the controller role", id)
 		}
 		if !slices.Equal(h.GetFounders(), b.founders) {
 			return nil, b.disagree(h)

@@ -47,6 +47,10 @@ func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err erro
 	if err := c.images.awaitIndex(ctx, max(r.GetIndex(), uint64(r.GetBrokerEpoch()))); err != nil {
 		return 0, c.stoppedOr(err)
 	}
+	if own := c.Image().Broker(c.o.NodeID); own != nil && own.Roles != c.o.Roles {
+		return 0, fatalf(ReasonUnwanted, "the controller runs a release without process.roles; remove that property until all nodes "+
+			"are upgraded and 'chronik-server cluster upgrade' has run")
+	}
 	// The image holds this broker's registration, so it is not older than this start, and
 	// subscribers may act on it.
 	c.images.startDelivery()
@@ -75,7 +79,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 	req := &clusterv1.RegisterRequest{
 		NodeId: c.o.NodeID, Incarnation: c.o.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
 		Rack: b.Rack, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.o.RaftAddr, BootId: b.BootID,
-		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs,
+		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.o.Roles),
 	}
 	for i, incarnation := range b.Interrupted {
 		if i == 0 {

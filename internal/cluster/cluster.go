@@ -58,7 +58,7 @@ type Cluster struct {
 	relocated chan struct{}            // one token: location is to be saved
 
 	admission admission
-	leaving   map[int32]time.Time // when nodes gave back their votes; guarded by admission
+	leaving   sync.Map // node id to the time.Time when takeVote demoted it
 
 	id          atomic.Pointer[Identity]           // nil while pristine
 	metFounders atomic.Pointer[[]metadata.Founder] // set when a pristine node has met all other founders
@@ -92,7 +92,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		o: o, log: o.Logger, m: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
 		began: time.Now(), images: newImages(), leader: newLeaderView(), seq: newSequences(),
-		relocated: make(chan struct{}, 1), admission: make(admission, 1), leaving: map[int32]time.Time{}, formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
+		relocated: make(chan struct{}, 1), admission: make(admission, 1), formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
 		transportMetrics: raftrpc.NewMetrics(o.Registerer), storeMetrics: raftstore.NewMetrics(o.Registerer),
 	}
 	c.runCtx, c.endRun = context.WithCancel(context.Background())

@@ -32,6 +32,7 @@
 //     and a wiped disk gets a new directory id (bootstrap.go).
 //   - A process that runs on a copy of a data directory does not displace the live node, and a copy of a
 //     cluster does not contact the original (duplicate.go, location.go, fork.go).
+//   - The voters change one at a time, and no change takes the healthy majority away (voting.go).
 //   - A removed node cannot register again (leave.go).
 //
 // # State and ownership

@@ -40,6 +40,7 @@ type node struct {
 	w         *world
 	id        int32
 	name      string // of its host
+	rack      string
 	directory [16]byte
 	peers     []int32
 	fs        *vfs.Mem
@@ -158,6 +159,7 @@ func (n *node) start() {
 			Directories:   [][16]byte{n.directory},
 			Listeners:     []metadata.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092}},
 			PreviousEpoch: -1,
+			Rack:          n.rack,
 		})
 		if err == nil {
 			c.Serve()

@@ -18,7 +18,7 @@ func (c *Cluster) hello() *clusterv1.Hello {
 		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:],
 		Incarnation: c.o.Incarnation[:], Founders: c.o.founders(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
 		RaftAddress: c.o.RaftAddr, Version: c.o.Version, Starting: c.member.current.Load() == nil, Authorizer: c.o.Authorizer,
-		PresetClusterId: c.o.ClusterID,
+		PresetClusterId: c.o.ClusterID, Roles: clusterv1.Roles(c.o.Roles),
 	}
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation

@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
@@ -628,38 +626,4 @@ func TestWhoMayNotJoin(t *testing.T) {
 		w.nodes[2].start()
 		w.awaitReady(5 * time.Second)
 	})
-}
-
-func TestNextVoter(t *testing.T) {
-	server := func(node int32, s raft.ServerSuffrage) raft.Server {
-		return raft.Server{ID: raftrpc.JoinedID(node, [16]byte{1}), Suffrage: s}
-	}
-	for _, tc := range []struct {
-		voters, followers, ill []int32
-		want                   int32
-	}{
-		{voters: []int32{1}},
-		{voters: []int32{1}, followers: []int32{2}},
-		{voters: []int32{1}, followers: []int32{3, 2}, want: 3},
-		{voters: []int32{1}, followers: []int32{3, 2}, ill: []int32{2}},
-		{voters: []int32{1, 3}, followers: []int32{2}, want: 2},
-		{voters: []int32{1, 3}, followers: []int32{2}, ill: []int32{3}},
-		{voters: []int32{1, 2, 3}, followers: []int32{4, 5}},
-		{voters: []int32{1, 2, 3, 4}, followers: []int32{5}, want: 5},
-	} {
-		var c raft.Configuration
-		for _, id := range tc.voters {
-			c.Servers = append(c.Servers, server(id, raft.Voter))
-		}
-		for _, id := range tc.followers {
-			c.Servers = append(c.Servers, server(id, raft.Nonvoter))
-		}
-		got := int32(0)
-		if s := nextVoter(c, func(id int32) bool { return !slices.Contains(tc.ill, id) }); s != nil {
-			got, _ = raftrpc.ParseServerID(s.ID)
-		}
-		if got != tc.want {
-			t.Errorf("%+v: node %d gets a vote", tc, got)
-		}
-	}
 }

@@ -105,7 +105,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 	} else if a, err = unregister(false); err != nil || a.GetCode() != 0 {
 		return a, err
 	}
-	delete(c.leaving, node) // it may join again
+	c.leaving.Delete(node) // it may join again
 	c.log.Info("removed node from cluster", "node", node)
 	return a, nil
 }
@@ -155,14 +155,11 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		return refusal("node %d has the only replica of %d partitions; reassign them first with 'chronik-server partition move --all --from %d'", node, single, node), nil
 	}
 	if len(voters) == 1 {
-		heir := c.heir(conf)
+		heir := c.heir(img, conf)
 		if heir == nil {
 			return refusal("node %d is the only voter, and no other node is ready to replace it; add a node and wait until it is ready", node), nil
 		}
-		err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
-			return r.AddVoter(heir.ID, heir.Address, 0, timeout)
-		})
-		if err != nil {
+		if err := c.promote(ctx, heir); err != nil {
 			return nil, err
 		}
 	}
@@ -170,25 +167,20 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		c.member.handOver() // the next leader goes on
 		return nil, loop.ErrNotController
 	}
-	s := serverOf(conf, node)
-	err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.DemoteVoter(s.ID, 0, timeout) })
-	if err != nil {
+	if err := c.demote(ctx, serverOf(conf, node)); err != nil {
 		return nil, err
 	}
-	c.leaving[node] = time.Now()
-	c.log.Info("demoted departing voter", "node", node)
+	c.leaving.Store(node, time.Now())
 	a := refusal("node %d is still running but is no longer a voter; stop it and repeat this command", node)
 	a.VoteTaken = true
 	return a, nil
 }
 
-// heir returns a server without a vote that is well, nil if there is none.
-func (c *Cluster) heir(conf raft.Configuration) *raft.Server {
-	healthy := c.healthy()
-	for i := range conf.Servers {
-		s := &conf.Servers[i]
-		if id, err := raftrpc.ParseServerID(s.ID); err == nil && s.Suffrage != raft.Voter && slices.Contains(healthy, id) {
-			return s
+// heir returns a healthy observer that may vote, nil if there is none.
+func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Server {
+	for _, n := range c.candidates(img, conf) {
+		if !n.Voter && n.Healthy && img.Broker(n.ID) != nil && img.Broker(n.ID).Roles != metadata.BrokerOnly {
+			return serverOf(conf, n.ID)
 		}
 	}
 	return nil

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -30,19 +29,6 @@ import (
 // Each arrow is one entry of the log, which a majority has before the next one is made. Whoever ends in between, the controller or the new node, the new
 // node asks again, and the next controller goes on from the configuration that it finds. A node that follows counts for no majority. In the log that it gets,
 // it may find older configurations in which its lost disk votes. Raft does not take that for its own vote, because the names differ (raftrpc.JoinedID).
-//
-// The first three nodes that are well vote. A second one alone does not: the cluster would stop with either of the two.
-
-const (
-	// voterCheck is how often the controller looks for nodes that should vote.
-	voterCheck = 500 * time.Millisecond
-	// voterProbation is how long a node must have been well before it votes.
-	voterProbation = 3 * time.Second
-	// leavingFor is how long a node gets no vote after it has given back one, to be stopped.
-	leavingFor = 10 * time.Minute
-	// enoughVoters is with how many voters no further ones are wanted.
-	enoughVoters = 3
-)
 
 // changeMembers has raft change its configuration between two entries of the controller, and returns when the
 // change is committed.
@@ -107,7 +93,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 	defer cancel()
 	forwarded := &clusterv1.JoinRequest{
 		NodeId: req.GetNodeId(), DirectoryId: req.GetDirectoryId(), RaftAddress: req.GetRaftAddress(), Features: req.GetFeatures(),
-		ReplaceDisk: req.GetReplaceDisk(), Forwarded: true,
+		ReplaceDisk: req.GetReplaceDisk(), Roles: req.GetRoles(), Forwarded: true,
 	}
 	return clusterv1.NewClusterClient(s.c.conn(leader)).Join(ctx, forwarded)
 }
@@ -225,73 +211,3 @@ func (c *Cluster) followMembers(conf raft.Configuration) {
 	}
 	c.book.SetMembers(members)
 }
-
-// watchVoters gives votes to nodes that should have one, while this node is the controller, until ctx ends.
-func (c *Cluster) watchVoters(ctx context.Context) {
-	well := map[int32]time.Time{} // since when the nodes that follow are well
-	for clock.Sleep(ctx, clock.UntilTick(voterCheck)) == nil {
-		now, healthy := time.Now(), c.healthy()
-		maps.DeleteFunc(well, func(node int32, _ time.Time) bool { return !slices.Contains(healthy, node) })
-		if len(healthy) == 0 {
-			continue // this node is not the controller
-		}
-		for _, node := range healthy {
-			if well[node].IsZero() {
-				well[node] = now
-			}
-		}
-		if err := c.addVoter(ctx, func(node int32) bool { since, ok := well[node]; return ok && now.Sub(since) >= voterProbation }); err != nil {
-			c.log.Debug("cannot promote node to voter", "error", err)
-		}
-	}
-}
-
-// addVoter gives a vote to the node that should get one, if there is one.
-func (c *Cluster) addVoter(ctx context.Context, well func(node int32) bool) error {
-	if err := c.admission.enter(ctx); err != nil {
-		return err
-	}
-	defer c.admission.leave()
-	s := nextVoter(c.configuration(), func(node int32) bool { return well(node) && time.Since(c.leaving[node]) > leavingFor })
-	if s == nil {
-		return nil
-	}
-	err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
-		return r.AddVoter(s.ID, s.Address, 0, timeout)
-	})
-	if err == nil {
-		c.log.Info("promoted node to voter", "node", s.ID)
-	}
-	return err
-}
-
-// nextVoter returns the next server that should get a vote, nil if there is none. All voters must be well, because each further one raises the majority.
-func nextVoter(conf raft.Configuration, well func(node int32) bool) *raft.Server {
-	voters := 0
-	var ready []*raft.Server
-	for i := range conf.Servers {
-		s := &conf.Servers[i]
-		node, err := raftrpc.ParseServerID(s.ID)
-		switch {
-		case err != nil:
-		case s.Suffrage == raft.Voter:
-			if voters++; !well(node) {
-				return nil
-			}
-		case well(node):
-			ready = append(ready, s)
-		}
-	}
-	missing := 1 - voters%2 // an even number tolerates no more faults than the odd one below it
-	if voters < enoughVoters {
-		missing = enoughVoters - voters
-	}
-	if missing == 0 || len(ready) < missing {
-		return nil
-	}
-	return ready[0]
-}
-
-// healthy returns the brokers that serve and have the metadata log. That a broker has the newest entries is known
-// up to two heartbeats late.
-func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.o.Timing.Beat) }

@@ -56,6 +56,15 @@ func (c *Cluster) watchRaft(r prometheus.Registerer) {
 	gauge("chronik_raft_last_index", "Last index of the metadata log.", func(i *instance) float64 { return float64(i.raft.LastIndex()) })
 	gauge("chronik_raft_applied_index", "Last index applied to the metadata image.", func(i *instance) float64 { return float64(i.raft.AppliedIndex()) })
 	gauge("chronik_raft_last_contact_ms", "Milliseconds since the last contact with the Raft leader; 0 on the leader.", lastContact)
+	gauge("chronik_raft_voters", "Voters of the metadata quorum.",
+		func(i *instance) float64 { return float64(len(otherVoters(i.configuration(), NoNode))) })
+	gauge("chronik_raft_quorum_rack_risk", "1 if the loss of one rack would take the metadata quorum although the racks allow better; otherwise 0.",
+		func(*instance) float64 {
+			if c.rackAtRisk() != "" {
+				return 1
+			}
+			return 0
+		})
 	gauge("chronik_metadata_image_index", "Index of the metadata image published on this node.",
 		func(*instance) float64 { return float64(c.Image().Index()) })
 	gauge("chronik_controller_leaderless_partitions", "Partitions without a leader. Reported by the active controller; 0 on other nodes.",

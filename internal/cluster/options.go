@@ -87,6 +87,10 @@ type Options struct {
 	ReplaceDisk bool
 	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.
 	ReplaceDiskAuto bool
+	// Roles are those of process.roles.
+	Roles metadata.Roles
+	// Voters returns the current value of raft.voters, 0 if it is not set. Default: it is not.
+	Voters func() int
 	// RaftAddr is where other nodes reach this node's Raft port (host:port); empty when it has none.
 	RaftAddr string
 	// RaftListen is where the Raft port is bound (host:port). Empty binds none:
@@ -232,6 +236,9 @@ func (o *Options) setDefaults() {
 	if o.Intn == nil {
 		o.Intn = mrand.IntN
 	}
+	if o.Voters == nil {
+		o.Voters = func() int { return 0 }
+	}
 	if o.NoteEpoch == nil {
 		o.NoteEpoch = func(int64) error { return nil }
 	}
@@ -319,6 +326,9 @@ func (o *Options) check() error {
 
 // joins reports whether this node can only join a cluster, and never bootstraps one.
 func (o *Options) joins() bool {
+	if o.Roles == metadata.BrokerOnly {
+		return true
+	}
 	if len(o.Peers) > 0 || o.Listed {
 		return o.ReplaceDisk
 	}

@@ -21,6 +21,11 @@ type QuorumInfo struct {
 	HighWatermark uint64
 	Voters        []QuorumReplica // sorted by node id
 	Observers     []QuorumReplica
+	// PendingChange describes the change of the voters that is due, and is empty if none is. It is nil if the
+	// leader runs a release that does not report it.
+	PendingChange *string
+	// RackAtRisk is the rack whose loss would take the quorum although the racks allow better, or "".
+	RackAtRisk string
 }
 
 // QuorumReplica is one copy of the metadata log.
@@ -47,6 +52,7 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumInfo, error) {
 	for retries := c.leaderRetries(); ; {
 		q, err := c.quorumOnce(ctx)
 		if err == nil {
+			q.RackAtRisk = c.rackAtRisk()
 			return q, nil
 		}
 		if last == nil || ctx.Err() == nil {
@@ -85,7 +91,8 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 	if inst == nil {
 		return QuorumInfo{}, loop.ErrNotController
 	}
-	q := QuorumInfo{Leader: c.o.NodeID, Term: term, HighWatermark: inst.raft.CommitIndex()}
+	pending := c.pendingVoterChange()
+	q := QuorumInfo{Leader: c.o.NodeID, Term: term, HighWatermark: inst.raft.CommitIndex(), PendingChange: &pending}
 	image := inst.Image()
 	for _, s := range inst.configuration().Servers {
 		node, dir, err := raftrpc.ParseAddress(s.Address)
@@ -121,7 +128,7 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 }
 
 func (q QuorumInfo) message() *clusterv1.QuorumResponse {
-	m := &clusterv1.QuorumResponse{Leader: q.Leader, Term: q.Term, HighWatermark: q.HighWatermark}
+	m := &clusterv1.QuorumResponse{Leader: q.Leader, Term: q.Term, HighWatermark: q.HighWatermark, PendingChange: q.PendingChange}
 	list := func(replicas []QuorumReplica) (all []*clusterv1.QuorumReplica) {
 		for _, r := range replicas {
 			all = append(all, &clusterv1.QuorumReplica{
@@ -136,7 +143,7 @@ func (q QuorumInfo) message() *clusterv1.QuorumResponse {
 }
 
 func quorumOf(m *clusterv1.QuorumResponse) QuorumInfo {
-	q := QuorumInfo{Leader: m.GetLeader(), Term: m.GetTerm(), HighWatermark: m.GetHighWatermark()}
+	q := QuorumInfo{Leader: m.GetLeader(), Term: m.GetTerm(), HighWatermark: m.GetHighWatermark(), PendingChange: m.PendingChange}
 	list := func(replicas []*clusterv1.QuorumReplica) (all []QuorumReplica) {
 		for _, r := range replicas {
 			x := QuorumReplica{

@@ -21,7 +21,7 @@ func (c *Config) complete() Errors {
 		return Errors{c.placed(e)}
 	}
 	var errs Errors
-	for _, check := range []func() *Error{c.checkMode, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights} {
+	for _, check := range []func() *Error{c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights} {
 		if e := check(); e != nil {
 			errs = append(errs, c.placed(e))
 		}

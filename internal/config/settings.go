@@ -41,6 +41,9 @@ type Settings struct {
 	Join      []string // join
 	ClusterID string   // cluster.id
 
+	ProcessRoles []string // process.roles; Config.HasRole reads it
+	RaftVoters   int32    // raft.voters; 0 when not set
+
 	RaftTLSOptional bool     // raft.ssl.optional
 	NewNodeList     []string // raft.new.nodes; Config.NewNodes reads it
 

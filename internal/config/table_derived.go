@@ -13,10 +13,6 @@ func derivedProperties() []Property {
 			derived: func(c *Config) string { return c.values[c.index["node.id"]].Text },
 		},
 		{
-			Name: "process.roles", Type: List, Instead: "remove it: roles are not configured per node", Doc: "The roles of the node: always broker and controller.",
-			derived: func(*Config) string { return "broker,controller" },
-		},
-		{
 			Name: "controller.listener.names", Type: List, Instead: "use raft.addr (--raft-addr), and remove that listener from listeners, where it would serve clients", Doc: "The fixed listener name of the Raft port.",
 			derived: func(*Config) string { return "RAFT" },
 		},

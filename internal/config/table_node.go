@@ -34,7 +34,7 @@ func nodeProperties() []Property {
 			Name: "admin.addr", Type: String, Own: true, Unset: true, Limit: checked("host:port", checkListenAddr), Flag: "all",
 			Doc: "The address of the admin server, which serves health checks, metrics and profiles. Without an authorizer it " +
 				"requires no authentication, so keep it on loopback or a private network. With an authorizer, remote clients " +
-				"must authenticate for everything except /livez and /readyz. If unset: 127.0.0.1 and the Kafka port + 552 " +
+				"must authenticate for /healthz, metrics and profiles. If unset: 127.0.0.1 and the Kafka port + 552 " +
 				"(9644 for 9092); if that port is in use, the node picks a free one and logs it.",
 			field: func(s *Settings) any { return &s.AdminAddr },
 		},
@@ -103,6 +103,21 @@ func membershipProperties() []Property {
 				"complete copy of a partition. It can stay set, and does not prevent the bootstrap. A volume that is merely " +
 				"not mounted is then replaced too.",
 			field: func(s *Settings) any { return &s.ReplaceDiskAuto },
+		},
+		{
+			Name: "process.roles", Type: List, Unset: true, Limit: notEmpty(oneOf(RoleBroker, RoleController)),
+			Doc: "The roles of this node. A node that is only a broker never votes in the metadata quorum. A node that is only " +
+				"a controller is preferred as a voter, has no partitions, and is not advertised to clients. If unset: " +
+				"broker,controller.",
+			field:   func(s *Settings) any { return &s.ProcessRoles },
+			derived: func(*Config) string { return RoleBroker + "," + RoleController },
+		},
+		{
+			Name: "raft.voters", Type: Int, Own: true, Unset: true, Limit: voterCount(), Change: ClusterWide,
+			Doc: "The number of voters in the metadata quorum: three tolerate one failure, and five tolerate two. The active " +
+				"controller's value applies, so set it for the whole cluster. If unset: 3, or 5 in a cluster with at least five " +
+				"initial voters or dedicated controllers, unless only three would survive the loss of a rack.",
+			field: func(s *Settings) any { return &s.RaftVoters },
 		},
 		{
 			Name: "cluster.id", Type: String, Own: true, Unset: true, Limit: checked("letters, digits and ._+/=-", checkClusterID),

@@ -67,7 +67,7 @@ var (
 		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, // addresses: Listeners, RaftListenAddr
 		"listeners": true, "advertised.listeners": true, "listener.security.protocol.map": true, "inter.broker.listener.name": true, "security.inter.broker.protocol": true, "raft.new.nodes": true,
 		"log.roll.hours": true, "log.roll.jitter.hours": true, "log.retention.minutes": true, "log.retention.hours": true,
-		"log.flush.scheduler.interval.ms": true,
+		"log.flush.scheduler.interval.ms": true, "process.roles": true,
 	}
 )
 

@@ -67,6 +67,9 @@ func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.
 			return dir, err
 		}
 	}
+	if err := d.checkRoles(req.GetNodeId(), metadata.Roles(req.GetRoles())); err != nil {
+		return dir, err
+	}
 	if err := d.img.CheckSupported(featureRanges(req.GetFeatures())); err != nil {
 		return dir, metadata.Errorf(metadata.CodeUnsupportedVersion, "node %d cannot join: %v", req.GetNodeId(), err)
 	}

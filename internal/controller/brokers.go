@@ -85,6 +85,9 @@ func (d *decision) olderDirectories(req *clusterv1.RegisterRequest, old *metadat
 // electReplicas changes the partitions of b after its registration, which img already has. It returns the number of b's replicas on
 // missing directories, and whether all changes fit into the entry.
 func (d *decision) electReplicas(b *metadata.Broker) (lost int32, done bool) {
+	if b.ControllerOnly() {
+		return 0, d.withdrawReplicas(b.ID)
+	}
 	done = true
 	for t, p := range d.img.BrokerPartitions(b.ID, metadata.RoleReplica) {
 		if dir, _ := p.Directory(b.ID); !b.Online(dir) {
@@ -155,7 +158,10 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 	}
 	b := &metadata.Broker{
 		ID: req.GetNodeId(), Incarnation: incarnation, BootID: req.GetBootId(),
-		RaftAddr: req.GetRaftAddress(), Rack: req.GetRack(), Fenced: true,
+		RaftAddr: req.GetRaftAddress(), Rack: req.GetRack(), Fenced: true, Roles: metadata.Roles(req.GetRoles()),
+	}
+	if err := d.checkRoles(b.ID, b.Roles); err != nil {
+		return nil, err
 	}
 	for _, l := range req.GetListeners() {
 		if l.GetHost() == "" || l.GetPort() < 1 || l.GetPort() > 65535 || l.GetSecurityProtocol() < 0 || l.GetSecurityProtocol() > 3 {
@@ -165,7 +171,7 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 			Name: l.GetName(), Host: l.GetHost(), Port: l.GetPort(), SecurityProtocol: int16(l.GetSecurityProtocol()),
 		})
 	}
-	if len(b.Listeners) == 0 {
+	if len(b.Listeners) == 0 && !b.ControllerOnly() {
 		return invalid("it has no client listener")
 	}
 	b.Features = featureRanges(req.GetFeatures())

@@ -296,7 +296,7 @@ func (s *script) command(img *metadata.Image, w words) *clusterv1.Command {
 	case "unregister":
 		c.Kind = &clusterv1.Command_UnregisterBroker{UnregisterBroker: &clusterv1.UnregisterBroker{BrokerId: w.int("1", 0), ValidateOnly: w.has("validate")}}
 	case "join":
-		r := &clusterv1.JoinRequest{NodeId: w.int("1", 0), DirectoryId: wordBytes(w.get("dir", "")), ReplaceDisk: w.has("replace")}
+		r := &clusterv1.JoinRequest{NodeId: w.int("1", 0), DirectoryId: wordBytes(w.get("dir", "")), ReplaceDisk: w.has("replace"), Roles: roles(w)}
 		if !w.has("old") {
 			r.Features = metadata.AnnouncedFeatures()
 		}
@@ -359,11 +359,15 @@ func (s *script) command(img *metadata.Image, w words) *clusterv1.Command {
 	return c
 }
 
+func roles(w words) clusterv1.Roles {
+	return clusterv1.Roles(clusterv1.Roles_value["ROLES_"+strings.ToUpper(w.get("roles", "unspecified"))])
+}
+
 func registration(w words) *clusterv1.RegisterRequest {
 	r := &clusterv1.RegisterRequest{
 		NodeId: w.int("1", 0), Incarnation: wordBytes(w.get("inc", "i1")), ClusterId: w.get("cluster", "c1"),
 		Generation: uint64(w.int("generation", 1)), PreviousBrokerEpoch: int64(w.int("prev", -1)), BootId: w.get("boot", ""),
-		RaftAddress: w.get("raft", "h:5001"), Rack: w.get("rack", ""),
+		RaftAddress: w.get("raft", "h:5001"), Rack: w.get("rack", ""), Roles: roles(w),
 	}
 	for _, d := range w.list("dirs") {
 		r.Directories = append(r.Directories, wordBytes(d))

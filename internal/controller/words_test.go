@@ -153,6 +153,9 @@ func recordText(r *metadatav1.Record) string {
 		return fmt.Sprintf("ControllerActive node=%d term=%d", k.ControllerActive.GetNode(), k.ControllerActive.GetTerm())
 	case *metadatav1.Record_Broker:
 		b := k.Broker
+		if b.GetRoles() == clusterv1.Roles_ROLES_CONTROLLER {
+			return fmt.Sprintf("Broker %d roles=controller", b.GetId())
+		}
 		l := b.GetListeners()[0]
 		return fmt.Sprintf("Broker %d inc=%s epoch=%d dirs=%s at %s:%d fenced=%t shutdown=%t", b.GetId(), idText(b.GetIncarnation()), b.GetEpoch(),
 			idTexts(b.GetDirectories()), l.GetHost(), l.GetPort(), b.GetFenced(), b.GetInControlledShutdown())

@@ -29,7 +29,7 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	recs = append(recs,
 		metadata.FeatureRecord(metadata.MembershipVersion, 1),
 		metadata.BrokerRecord(&metadata.Broker{
-			ID: 4, Incarnation: metadata.ID{2}, Directories: []metadata.ID{{5}}, Cordoned: true, Listeners: []metadata.Listener{{Host: "h4", Port: 9095}},
+			ID: 4, Incarnation: metadata.ID{2}, Directories: []metadata.ID{{5}}, Cordoned: true, Roles: metadata.BrokerOnly, Listeners: []metadata.Listener{{Host: "h4", Port: 9095}},
 		}),
 		metadata.NodeStateRecord(1, metadata.NodeDraining),
 		metadata.NodeStateRecord(7, metadata.NodeRemoved),

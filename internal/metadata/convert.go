@@ -51,6 +51,7 @@ func brokerOf(r *metadatav1.Broker) *Broker {
 		Fenced:               r.GetFenced(),
 		InControlledShutdown: r.GetInControlledShutdown(),
 		Storage:              r.GetStorage(),
+		Roles:                Roles(r.GetRoles()),
 		Cordoned:             r.GetCordoned(),
 	}
 	for _, l := range r.GetListeners() {
@@ -78,6 +79,7 @@ func BrokerRecord(b *Broker) *Record {
 		Fenced:               b.Fenced,
 		InControlledShutdown: b.InControlledShutdown,
 		Storage:              b.Storage,
+		Roles:                clusterv1.Roles(b.Roles),
 		Cordoned:             b.Cordoned,
 	}
 	for _, l := range b.Listeners {

@@ -150,6 +150,7 @@ func hashBroker(b *Broker) uint64 {
 	c.flag(10, b.Fenced)
 	c.flag(11, b.InControlledShutdown)
 	c.num(12, int64(b.Storage))
+	c.num(13, int64(b.Roles))
 	c.flag(14, b.Cordoned)
 	return c.sum()
 }

@@ -60,7 +60,9 @@ func (i *Image) CordonedByConfig(id int32) bool {
 }
 
 // AcceptsReplicas reports whether a broker may get new replicas, now or when it is running again.
-func (i *Image) AcceptsReplicas(b *Broker) bool { return i.NodeState(b.ID).AcceptsReplicas() }
+func (i *Image) AcceptsReplicas(b *Broker) bool {
+	return !b.ControllerOnly() && i.NodeState(b.ID).AcceptsReplicas()
+}
 
 // Departing reports whether a node is being decommissioned and has no replicas left. It is removed as soon as it is
 // no voter.

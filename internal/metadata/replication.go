@@ -35,7 +35,7 @@ func (i *Image) MinISR(t *Topic, p *Partition) int {
 
 // Nodes returns how many nodes can have replicas: the registered brokers, and founders that are about to register.
 func (i *Image) Nodes() int {
-	n := len(i.Brokers())
+	n := len(i.DataBrokers())
 	for _, f := range i.Founders() {
 		if i.Broker(f.Node) == nil {
 			n++

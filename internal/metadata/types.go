@@ -69,7 +69,7 @@ type Broker struct {
 	Directories []ID
 	// BootID changes whenever the host's page cache is lost; it is only compared.
 	BootID string
-	// Listeners has at least one. Nodes of earlier versions know only the first, and tell it to all clients.
+	// Listeners has at least one, unless the node is only a controller. Nodes of earlier versions know only the first, and tell it to all clients.
 	Listeners []Listener
 	// RaftAddr is the host:port of the broker's Raft port, as others reach it.
 	RaftAddr string
@@ -81,6 +81,7 @@ type Broker struct {
 	InControlledShutdown bool
 	// Storage is the state of the broker's disk, unspecified if it is well.
 	Storage clusterv1.Storage
+	Roles   Roles
 	// Cordoned: the node was started with cordoned.log.dirs. Image.NodeState takes that into account.
 	Cordoned bool
 

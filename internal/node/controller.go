@@ -24,6 +24,8 @@ func (c controller) Quorum(ctx context.Context) (broker.Quorum, error) {
 		HighWatermark: int64(q.HighWatermark) + 1,
 		Voters:        quorumReplicas(q.Voters),
 		Observers:     quorumReplicas(q.Observers),
+		PendingChange: q.PendingChange,
+		RackAtRisk:    q.RackAtRisk,
 	}
 	return out, nil
 }

@@ -88,11 +88,22 @@ func (n *Node) clusterOptions() cluster.Options {
 		o.RaftAddr = net.JoinHostPort(n.raftHost, strconv.Itoa(int(c.RaftPort())))
 	}
 	o.Listed, o.Join, o.ClusterID = c.Listed(), c.Join, c.ClusterID
+	o.Roles, o.Voters = n.roles(), func() int { return int(n.live.Config().RaftVoters) }
 	o.ReplaceDisk, o.ReplaceDiskAuto = c.ReplaceDisk, c.ReplaceDiskAuto
 	for _, p := range c.Peers {
 		o.Peers = append(o.Peers, cluster.Peer{ID: p.ID, Address: p.Addr()})
 	}
 	return o
+}
+
+func (n *Node) roles() metadata.Roles {
+	switch {
+	case !n.cfg.HasRole(config.RoleController):
+		return metadata.BrokerOnly
+	case !n.cfg.HasRole(config.RoleBroker):
+		return metadata.ControllerOnly
+	}
+	return metadata.Combined
 }
 
 func newQuotas(c *config.Config) *quota.Quotas {
@@ -370,13 +381,15 @@ func (n *Node) adminOptions(ctx context.Context) admin.Options {
 		Listen: func(network, addr string) (net.Listener, error) {
 			return n.listen(ctx, network, addr)
 		},
-		Live:     []admin.Check{{Name: "process", Run: func(context.Context) error { return nil }}, n.diskCheck()},
-		Ready:    n.readiness(),
-		Health:   n.clusterHealth(),
-		Status:   n.status,
-		Gatherer: n.env.Registry,
-		TLS:      n.adminTLS,
-		Admit:    n.admit,
-		Logger:   n.loggers.Logger("admin"),
+		Live:       []admin.Check{{Name: "process", Run: func(context.Context) error { return nil }}, n.diskCheck()},
+		Ready:      n.readiness(),
+		Health:     n.clusterHealth(),
+		SafeToStop: n.safeToStop(),
+		CaughtUp:   n.caughtUp(),
+		Status:     n.status,
+		Gatherer:   n.env.Registry,
+		TLS:        n.adminTLS,
+		Admit:      n.admit,
+		Logger:     n.loggers.Logger("admin"),
 	}
 }

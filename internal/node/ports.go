@@ -105,6 +105,9 @@ func (n *Node) logPorts() {
 
 // registeredListeners lists what clients are told. Nodes of earlier versions tell all clients the first, and speak plaintext only.
 func (n *Node) registeredListeners() []metadata.Listener {
+	if n.roles() == metadata.ControllerOnly {
+		return nil // its ports still serve administrators, and direct other clients to the brokers
+	}
 	var list []metadata.Listener
 	for _, p := range n.ports {
 		if p.public {

@@ -22,6 +22,20 @@ const TagBrokenLinks = 10_010
 // advertise. The response describes each in a line of text.
 const TagSharedAddresses = 10_011
 
+// The tagged fields of DescribeQuorum. The response has them only if the request has TagVoterChange. Their values
+// are text.
+const (
+	// TagVoterChange, in the partition, describes the change of the voters that is due, and is empty if none is.
+	TagVoterChange = 10_040
+	// TagRackAtRisk, in the partition, is the rack whose loss would take the quorum although the racks allow better.
+	TagRackAtRisk = 10_041
+	// TagRoles and TagRack, in each registered replica, are the node's process.roles and broker.rack.
+	TagRoles = 10_042
+	TagRack  = 10_043
+	// TagUnfenced is present in each replica whose node is registered and unfenced.
+	TagUnfenced = 10_044
+)
+
 // AppendNodeIDs appends each id as a big-endian int32.
 func AppendNodeIDs(dst []byte, ids []int32) []byte {
 	for _, id := range ids {

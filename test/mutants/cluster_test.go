@@ -128,4 +128,34 @@ var clusterMutants = []mutant{
 			New:  `ok && !lead.log.IsMember(node) && !MUTATED {`,
 		}},
 	},
+	{
+		Name:  "cluster-voters-ignore-racks",
+		Bug:   "a vacant vote goes to a node in a rack that has one already",
+		Tests: tests{"test/replication": "TestTheVoteOfARemovedNodeStaysInItsRack"},
+		Edits: []edit{{
+			File: "internal/cluster/voting.go",
+			Old:  `n.Rack, roles = b.Rack, b.Roles`,
+			New:  `if n.Rack, roles = b.Rack, b.Roles; MUTATED { n.Rack = "" }`,
+		}},
+	},
+	{
+		Name:  "cluster-broker-votes",
+		Bug:   "a node with process.roles=broker gets a vote",
+		Tests: tests{"internal/cluster": "TestVotesFollowRoles"},
+		Edits: []edit{{
+			File: "internal/cluster/voting.go",
+			Old:  `case roles == metadata.BrokerOnly, `,
+			New:  `case roles == metadata.BrokerOnly && !MUTATED, `,
+		}},
+	},
+	{
+		Name:  "cluster-safe-to-stop-without-majority",
+		Bug:   "a voter may stop while another one of three is down",
+		Tests: tests{"internal/cluster": "TestAVoterThatIsDownKeepsItsVote"},
+		Edits: []edit{{
+			File: "internal/cluster/voting.go",
+			Old:  `2*(len(others)-len(down)) > len(all):`,
+			New:  `2*(len(others)-len(down)) > len(all) || MUTATED:`,
+		}},
+	},
 }

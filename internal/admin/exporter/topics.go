@@ -72,7 +72,7 @@ func (e *Exporter) topics(img *metadata.Image, out *series) {
 	controls := controller == e.o.NodeID
 	if controls {
 		active := int64(0)
-		for _, b := range img.Brokers() {
+		for _, b := range img.DataBrokers() {
 			if b.Fenced {
 				continue
 			}

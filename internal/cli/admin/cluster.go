@@ -20,9 +20,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// metadataTopic is the name Kafka's tools ask the quorum's state under.
-const metadataTopic = "__cluster_metadata"
-
 // ClusterCommand makes the command for the cluster itself.
 func ClusterCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and upgrade a cluster, and unregister nodes"}
@@ -35,7 +32,8 @@ type clusterState struct {
 	ClusterID  string      `json:"clusterId"`
 	Healthy    bool        `json:"healthy"`
 	Problems   []string    `json:"problems"`
-	Leader     int32       `json:"leader"` // of the metadata quorum; -1: none
+	Warnings   []string    `json:"warnings"` // they do not make the cluster unhealthy
+	Leader     int32       `json:"leader"`   // of the metadata quorum; -1: none
 	Term       int32       `json:"term"`
 	Committed  int64       `json:"committed"`
 	Nodes      []nodeState `json:"nodes"`
@@ -55,17 +53,21 @@ type clusterState struct {
 
 	BrokenLinks [][2]int32 `json:"brokenLinks"` // pairs of running nodes that cannot reach each other
 
-	led     map[int32][]kmsg.ListOffsetsRequestTopic // the partitions that each node leads
-	lagging []lagging
-	disks   []string // that are slow or nearly full
-	shared  []string // addresses that two nodes advertise
-	waiting []leaderless
+	QuorumRackAtRisk string `json:"quorumRackAtRisk,omitempty"` // its loss would take the quorum, although the racks allow better
+
+	voterChange string                                   // that is due
+	led         map[int32][]kmsg.ListOffsetsRequestTopic // the partitions that each node leads
+	lagging     []lagging
+	disks       []string // that are slow or nearly full
+	shared      []string // addresses that two nodes advertise
+	waiting     []leaderless
 }
 
 type nodeState struct {
 	ID        int32  `json:"id"`
 	Addr      string `json:"addr"`
 	Rack      string `json:"rack,omitempty"`
+	Roles     string `json:"roles,omitempty"` // its process.roles, if the quorum has responded
 	Fenced    bool   `json:"fenced"`
 	Unreached string `json:"unreached,omitempty"` // why this command cannot connect to the node's advertised address
 	Voter     bool   `json:"voter"`
@@ -105,7 +107,7 @@ func (c *client) clusterStatus() *cobra.Command {
 // clusterState asks for the cluster, its quorum and its topics. It asks one node that answers, and
 // leaves no choice to the client library, which would also try nodes that are gone.
 func (c *client) clusterState(ctx context.Context) (*clusterState, error) {
-	s := &clusterState{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Nodes: []nodeState{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
+	s := &clusterState{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Warnings: []string{}, Nodes: []nodeState{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
 	var failed error
 	patience := c.patience()
 	for _, b := range c.Kafka.SeedBrokers() {
@@ -322,61 +324,6 @@ func (s *clusterState) dial(ctx context.Context) {
 	all.Wait()
 }
 
-// quorum adds the Raft leader and the voters.
-func (s *clusterState) quorum(ctx context.Context, b *kgo.Broker) error {
-	q, err := DescribeQuorum(ctx, b)
-	if err != nil {
-		return err
-	}
-	s.Leader, s.Term, s.Committed = q.LeaderID, q.LeaderEpoch, q.HighWatermark
-	node := func(id int32) *nodeState {
-		for i := range s.Nodes {
-			if s.Nodes[i].ID == id {
-				return &s.Nodes[i]
-			}
-		}
-		s.Nodes = append(s.Nodes, nodeState{ID: id, Addr: "-", Fenced: true, LogEnd: -1}) // a voter that has not registered
-		return &s.Nodes[len(s.Nodes)-1]
-	}
-	for _, v := range q.CurrentVoters {
-		n := node(v.ReplicaID)
-		n.Voter, n.LogEnd, n.Leader = true, v.LogEndOffset, v.ReplicaID == q.LeaderID
-	}
-	for _, v := range q.Observers {
-		node(v.ReplicaID).LogEnd = v.LogEndOffset
-	}
-	return nil
-}
-
-// DescribeQuorum asks one node for the state of the metadata log's replicas.
-func DescribeQuorum(ctx context.Context, b *kgo.Broker) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
-	resp, err := b.Request(ctx, quorumRequest())
-	if err != nil {
-		return nil, err
-	}
-	return quorumAnswer(resp.(*kmsg.DescribeQuorumResponse))
-}
-
-func quorumRequest() *kmsg.DescribeQuorumRequest {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = metadataTopic
-	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, topic)
-	return req
-}
-
-func quorumAnswer(resp *kmsg.DescribeQuorumResponse) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
-	if err := command.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errors.New("the DescribeQuorum response is empty")
-	}
-	p := &resp.Topics[0].Partitions[0]
-	return p, command.KafkaError(p.ErrorCode, p.ErrorMessage)
-}
-
 // judge lists the problems.
 func (s *clusterState) judge() {
 	if s.Leader < 0 && len(s.Problems) == 0 {
@@ -398,9 +345,7 @@ func (s *clusterState) judge() {
 	if len(fenced) > 0 {
 		s.Problems = append(s.Problems, fmt.Sprintf("not serving: node %s; start it or check its log", command.IDs(fenced)))
 	}
-	if coming := s.comingVoters(); len(coming) > 0 {
-		s.Problems = append(s.Problems, fmt.Sprintf("the metadata quorum cannot tolerate a failure until node %s becomes a voter, which takes a few seconds", command.IDs(coming)))
-	}
+	s.judgeQuorum()
 	if len(s.Leaderless) > 0 {
 		s.Problems = append(s.Problems, command.Plural(len(s.Leaderless), "partition")+" without a leader: "+some(s.Leaderless))
 		s.Problems = append(s.Problems, advice(s.waiting)...)
@@ -418,23 +363,6 @@ func (s *clusterState) judge() {
 		s.Problems = append(s.Problems, command.Plural(len(s.Unreadable), "partition")+" with unreadable records; see the leader's log: "+some(s.Unreadable))
 	}
 	s.Healthy = len(s.Problems) == 0
-}
-
-// comingVoters returns the nodes of which one is about to get a vote: an even number of voters survives no more losses than the odd one below it.
-func (s *clusterState) comingVoters() (coming []int32) {
-	voters := 0
-	for _, n := range s.Nodes {
-		switch {
-		case n.Voter:
-			voters++
-		case !n.Fenced:
-			coming = append(coming, n.ID)
-		}
-	}
-	if voters == 0 || voters%2 == 1 {
-		return nil
-	}
-	return coming
 }
 
 // some names a few of many.
@@ -456,6 +384,9 @@ func (s *clusterState) table(t *command.Table) {
 	for _, p := range s.Problems {
 		t.Line("  %s", p)
 	}
+	for _, w := range s.Warnings {
+		t.Line("  warning: %s", w)
+	}
 	leader := "no leader"
 	if s.Leader >= 0 {
 		leader = fmt.Sprintf("leader %d, term %d, committed %d", s.Leader, s.Term, s.Committed)
@@ -474,7 +405,11 @@ func (s *clusterState) table(t *command.Table) {
 	for _, e := range s.Unclean {
 		t.Line("  %s", e)
 	}
-	t.Head("NODE", "ADDRESS", "STATE", "QUORUM", "METADATA LOG", "RACK")
+	head := []string{"NODE", "ADDRESS", "STATE", "QUORUM", "METADATA LOG", "RACK"}
+	if s.hasRoles() {
+		head = append(head, "ROLES")
+	}
+	t.Head(head...)
 	for _, n := range s.Nodes {
 		state, quorum, end := "serving", "observer", "-"
 		if s.Term < 0 {
@@ -495,6 +430,7 @@ func (s *clusterState) table(t *command.Table) {
 		if n.LogEnd >= 0 {
 			end = fmt.Sprint(n.LogEnd)
 		}
-		t.Row(n.ID, n.Addr, state, quorum, end, command.OrDash(n.Rack))
+		row := []any{n.ID, n.Addr, state, quorum, end, command.OrDash(n.Rack), command.OrDash(n.Roles)}
+		t.Row(row[:len(head)]...)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -40,12 +41,13 @@ func (a AdminPort) refusal(status int) error {
 }
 
 // Health fetches the report of one endpoint.
-func (a AdminPort) Health(ctx context.Context, endpoint string) (*admin.Report, error) {
+func (a AdminPort) Health(ctx context.Context, endpoint string, exclude ...string) (*admin.Report, error) {
 	scheme := "http"
 	if a.TLS != nil {
 		scheme = "https"
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+a.Addr+"/"+endpoint+"?format=json", nil)
+	query := url.Values{"format": {"json"}, "exclude": exclude}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+a.Addr+"/"+endpoint+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +69,9 @@ func (a AdminPort) Health(ctx context.Context, endpoint string) (*admin.Report, 
 	}
 	if err := a.refusal(resp.StatusCode); err != nil {
 		return nil, err
+	}
+	if resp.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("the server at this address has no /%s; it is an earlier release, or not a Chronik admin port", endpoint)
 	}
 	var report admin.Report
 	if err := json.Unmarshal(body, &report); err != nil || report.Endpoint != endpoint {

@@ -976,6 +976,7 @@ type Hello struct {
 	ReplacedBy []byte `protobuf:"bytes,18,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
 	// The cluster.id that the sender is configured with. All initial voters must have the same.
 	PresetClusterId string `protobuf:"bytes,19,opt,name=preset_cluster_id,json=presetClusterId,proto3" json:"preset_cluster_id,omitempty"`
+	Roles           Roles  `protobuf:"varint,20,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1141,6 +1142,13 @@ func (x *Hello) GetPresetClusterId() string {
 		return x.PresetClusterId
 	}
 	return ""
+}
+
+func (x *Hello) GetRoles() Roles {
+	if x != nil {
+		return x.Roles
+	}
+	return Roles_ROLES_UNSPECIFIED
 }
 
 type Ping struct {
@@ -7950,7 +7958,7 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06age_ms\x18\x02 \x01(\x12R\x05ageMs\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xb9\x05\n" +
+	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xea\x05\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12\x1d\n" +
@@ -7977,7 +7985,8 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\amembers\x18\x11 \x03(\v2\x1f.chronik.cluster.v1.PeerAddressR\amembers\x12\x1f\n" +
 	"\vreplaced_by\x18\x12 \x01(\fR\n" +
 	"replacedBy\x12*\n" +
-	"\x11preset_cluster_id\x18\x13 \x01(\tR\x0fpresetClusterId\"\xe8\x01\n" +
+	"\x11preset_cluster_id\x18\x13 \x01(\tR\x0fpresetClusterId\x12/\n" +
+	"\x05roles\x18\x14 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"\xe8\x01\n" +
 	"\x04Ping\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x19.chronik.cluster.v1.HelloR\x05hello\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x1b\n" +
@@ -8672,139 +8681,140 @@ var file_cluster_v1_cluster_proto_depIdxs = []int32{
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
 	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
 	32,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
-	19,  // 8: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
-	27,  // 9: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	1,   // 10: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	18,  // 11: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	32,  // 12: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
-	26,  // 13: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
-	27,  // 14: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	99,  // 15: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	1,   // 16: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
-	2,   // 17: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
-	3,   // 18: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	32,  // 19: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	33,  // 20: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	34,  // 21: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	39,  // 22: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	41,  // 23: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	43,  // 24: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	45,  // 25: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	47,  // 26: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	51,  // 27: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	60,  // 28: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	61,  // 29: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	63,  // 30: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	53,  // 31: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	56,  // 32: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	58,  // 33: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	118, // 34: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
-	119, // 35: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	65,  // 36: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	67,  // 37: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	68,  // 38: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	69,  // 39: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	70,  // 40: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	72,  // 41: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	74,  // 42: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	76,  // 43: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	77,  // 44: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	78,  // 45: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	79,  // 46: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	81,  // 47: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	80,  // 48: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	40,  // 49: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	42,  // 50: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	44,  // 51: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	46,  // 52: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	48,  // 53: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	52,  // 54: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	62,  // 55: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	64,  // 56: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	54,  // 57: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	57,  // 58: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	59,  // 59: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	66,  // 60: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	71,  // 61: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	73,  // 62: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	75,  // 63: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	87,  // 64: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	88,  // 65: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	89,  // 66: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	90,  // 67: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	91,  // 68: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	92,  // 69: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	94,  // 70: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	95,  // 71: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	96,  // 72: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	97,  // 73: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	98,  // 74: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	99,  // 75: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	100, // 76: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	55,  // 77: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	101, // 78: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	102, // 79: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	103, // 80: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	104, // 81: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	105, // 82: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	107, // 83: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	109, // 84: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 85: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	111, // 86: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	28,  // 87: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 88: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	112, // 89: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	113, // 90: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	115, // 91: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	116, // 92: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	117, // 93: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 94: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 95: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	21,  // 96: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	38,  // 97: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	37,  // 98: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	38,  // 99: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 100: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	93,  // 101: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	49,  // 102: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	50,  // 103: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	55,  // 104: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 105: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	106, // 106: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	108, // 107: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	110, // 108: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	114, // 109: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 110: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 111: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	20,  // 112: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	24,  // 113: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	28,  // 114: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	30,  // 115: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	35,  // 116: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 117: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 118: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 119: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 120: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	21,  // 121: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	23,  // 122: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 123: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 124: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	20,  // 125: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	25,  // 126: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	29,  // 127: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	31,  // 128: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	36,  // 129: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 130: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 131: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 132: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 133: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	22,  // 134: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	36,  // 135: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	123, // [123:136] is the sub-list for method output_type
-	110, // [110:123] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	1,   // 8: chronik.cluster.v1.Hello.roles:type_name -> chronik.cluster.v1.Roles
+	19,  // 9: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
+	27,  // 10: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	1,   // 11: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
+	18,  // 12: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
+	32,  // 13: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	26,  // 14: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
+	27,  // 15: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	99,  // 16: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	1,   // 17: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
+	2,   // 18: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
+	3,   // 19: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
+	32,  // 20: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	33,  // 21: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	34,  // 22: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	39,  // 23: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	41,  // 24: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	43,  // 25: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	45,  // 26: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	47,  // 27: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	51,  // 28: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	60,  // 29: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	61,  // 30: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	63,  // 31: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	53,  // 32: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	56,  // 33: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	58,  // 34: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	118, // 35: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	119, // 36: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	65,  // 37: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	67,  // 38: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	68,  // 39: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	69,  // 40: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	70,  // 41: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	72,  // 42: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	74,  // 43: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	76,  // 44: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	77,  // 45: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	78,  // 46: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	79,  // 47: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	81,  // 48: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	80,  // 49: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	40,  // 50: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	42,  // 51: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	44,  // 52: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	46,  // 53: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	48,  // 54: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	52,  // 55: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	62,  // 56: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	64,  // 57: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	54,  // 58: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	57,  // 59: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	59,  // 60: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	66,  // 61: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	71,  // 62: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	73,  // 63: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	75,  // 64: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	87,  // 65: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	88,  // 66: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	89,  // 67: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	90,  // 68: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	91,  // 69: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	92,  // 70: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	94,  // 71: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	95,  // 72: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	96,  // 73: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	97,  // 74: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	98,  // 75: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	99,  // 76: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	100, // 77: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	55,  // 78: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	101, // 79: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	102, // 80: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	103, // 81: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	104, // 82: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	105, // 83: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	107, // 84: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	109, // 85: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 86: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	111, // 87: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	28,  // 88: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 89: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	112, // 90: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	113, // 91: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	115, // 92: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	116, // 93: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	117, // 94: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 95: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 96: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	21,  // 97: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	38,  // 98: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	37,  // 99: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	38,  // 100: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 101: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	93,  // 102: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	49,  // 103: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	50,  // 104: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	55,  // 105: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 106: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	106, // 107: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	108, // 108: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	110, // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	114, // 110: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 111: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 112: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	20,  // 113: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	24,  // 114: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	28,  // 115: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	30,  // 116: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	35,  // 117: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 118: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 119: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 120: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 121: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	21,  // 122: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	23,  // 123: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 124: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 125: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	20,  // 126: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	25,  // 127: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	29,  // 128: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	31,  // 129: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	36,  // 130: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 131: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 132: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 133: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 134: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	22,  // 135: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	36,  // 136: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	124, // [124:137] is the sub-list for method output_type
+	111, // [111:124] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_cluster_proto_init() }

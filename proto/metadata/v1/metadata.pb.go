@@ -827,6 +827,8 @@ type Broker struct {
 	InControlledShutdown bool               `protobuf:"varint,11,opt,name=in_controlled_shutdown,json=inControlledShutdown,proto3" json:"in_controlled_shutdown,omitempty"`
 	// Of its disk; unspecified: it is well. Written from metadata.version 31 on.
 	Storage v1.Storage `protobuf:"varint,12,opt,name=storage,proto3,enum=chronik.cluster.v1.Storage" json:"storage,omitempty"`
+	// Written from chronik.membership.version 1 on.
+	Roles v1.Roles `protobuf:"varint,13,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	// The node was started with cordoned.log.dirs. Written from chronik.membership.version 1 on.
 	Cordoned      bool `protobuf:"varint,14,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -945,6 +947,13 @@ func (x *Broker) GetStorage() v1.Storage {
 		return x.Storage
 	}
 	return v1.Storage(0)
+}
+
+func (x *Broker) GetRoles() v1.Roles {
+	if x != nil {
+		return x.Roles
+	}
+	return v1.Roles(0)
 }
 
 func (x *Broker) GetCordoned() bool {
@@ -2157,7 +2166,7 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\xdd\x03\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\x8e\x04\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x14\n" +
@@ -2171,7 +2180,8 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06fenced\x18\n" +
 	" \x01(\bR\x06fenced\x124\n" +
 	"\x16in_controlled_shutdown\x18\v \x01(\bR\x14inControlledShutdown\x125\n" +
-	"\astorage\x18\f \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\x12\x1a\n" +
+	"\astorage\x18\f \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\x12/\n" +
+	"\x05roles\x18\r \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x12\x1a\n" +
 	"\bcordoned\x18\x0e \x01(\bR\bcordoned\"\xe4\x01\n" +
 	"\fBrokerChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x1b\n" +
@@ -2336,11 +2346,12 @@ var file_metadata_v1_metadata_proto_goTypes = []any{
 	(*v1.Listener)(nil),                 // 28: chronik.cluster.v1.Listener
 	(*v1.FeatureRange)(nil),             // 29: chronik.cluster.v1.FeatureRange
 	(v1.Storage)(0),                     // 30: chronik.cluster.v1.Storage
-	(v1.AdminState)(0),                  // 31: chronik.cluster.v1.AdminState
-	(*v1.QuotaEntity)(nil),              // 32: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 33: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 34: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 35: chronik.cluster.v1.Answer
+	(v1.Roles)(0),                       // 31: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 32: chronik.cluster.v1.AdminState
+	(*v1.QuotaEntity)(nil),              // 33: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 34: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 35: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 36: chronik.cluster.v1.Answer
 }
 var file_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -2368,29 +2379,30 @@ var file_metadata_v1_metadata_proto_depIdxs = []int32{
 	28, // 22: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
 	29, // 23: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
 	30, // 24: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	30, // 25: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	31, // 26: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	0,  // 27: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	23, // 28: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	24, // 29: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	23, // 30: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	23, // 31: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 32: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	23, // 33: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	23, // 34: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	23, // 35: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	1,  // 36: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	25, // 37: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	32, // 38: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	33, // 39: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 40: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	34, // 41: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	35, // 42: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	31, // 25: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	30, // 26: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	32, // 27: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	0,  // 28: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	23, // 29: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	24, // 30: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	23, // 31: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	23, // 32: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 33: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	23, // 34: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	23, // 35: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	23, // 36: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	1,  // 37: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	25, // 38: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	33, // 39: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	34, // 40: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 41: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	35, // 42: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	36, // 43: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_metadata_v1_metadata_proto_init() }

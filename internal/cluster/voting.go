@@ -1,0 +1,197 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/internal/cluster/voters"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/raftrpc"
+)
+
+// The controller keeps the voters spread over the racks. Package voters plans one Raft configuration change at a
+// time from the current members, and this file applies it.
+
+const (
+	// voterCheck is the interval between two plans.
+	voterCheck = 500 * time.Millisecond
+	// voterProbation is how long a node must have been healthy before it votes. A new controller waits as long
+	// before it changes anything, because it does not know yet which nodes are healthy.
+	voterProbation = 3 * time.Second
+	// leavingFor is how long a node gets no vote after it was demoted so that it can be stopped.
+	leavingFor = 10 * time.Minute
+)
+
+// watchVoters changes the voters while this node is the controller, until ctx ends.
+func (c *Cluster) watchVoters(ctx context.Context) {
+	healthySince := map[int32]time.Time{}
+	stable := func(node int32) bool {
+		since, ok := healthySince[node]
+		return ok && time.Since(since) >= voterProbation
+	}
+	for clock.Sleep(ctx, clock.UntilTick(voterCheck)) == nil {
+		healthy := c.healthy()
+		maps.DeleteFunc(healthySince, func(node int32, _ time.Time) bool { return !slices.Contains(healthy, node) })
+		for _, node := range healthy {
+			if healthySince[node].IsZero() {
+				healthySince[node] = time.Now()
+			}
+		}
+		if !stable(c.o.NodeID) {
+			continue
+		}
+		resigned, err := c.changeVoter(ctx, stable)
+		if resigned {
+			clear(healthySince) // if no voter took over, do not interrupt the controller again immediately
+		}
+		if err != nil {
+			c.log.Debug("cannot change voters", "error", err)
+		}
+	}
+}
+
+// changeVoter makes the next change of the voters, if one is due. If this node is to lose its vote, it resigns
+// as leader instead, and its successor demotes it.
+func (c *Cluster) changeVoter(ctx context.Context, stable func(node int32) bool) (resigned bool, err error) {
+	if err := c.admission.enter(ctx); err != nil {
+		return false, err
+	}
+	defer c.admission.leave()
+	img, conf := c.ctl.Image(), c.configuration()
+	if img == nil {
+		return false, nil
+	}
+	nodes := c.candidates(img, conf)
+	for i := range nodes {
+		nodes[i].Stable = stable(nodes[i].ID)
+	}
+	switch step := voters.Next(nodes, c.voterPolicy(img)); {
+	case step.Action == voters.Promote:
+		return false, c.promote(ctx, serverOf(conf, step.Node))
+	case step.Action == voters.Demote && step.Node == c.o.NodeID:
+		c.log.Info("transferring Raft leadership before this node is demoted", "node", c.o.NodeID)
+		c.member.handOver()
+		return true, nil
+	case step.Action == voters.Demote:
+		return false, c.demote(ctx, serverOf(conf, step.Node))
+	}
+	return false, nil
+}
+
+func (c *Cluster) promote(ctx context.Context, s *raft.Server) error {
+	err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
+		return r.AddVoter(s.ID, s.Address, 0, timeout)
+	})
+	if err == nil {
+		c.logVoters("promoted node to voter", s)
+	}
+	return err
+}
+
+func (c *Cluster) demote(ctx context.Context, s *raft.Server) error {
+	err := c.changeMembers(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
+		return r.DemoteVoter(s.ID, 0, timeout)
+	})
+	if err == nil {
+		c.logVoters("demoted voter to observer", s)
+	}
+	return err
+}
+
+func (c *Cluster) logVoters(msg string, changed *raft.Server) {
+	node, _ := raftrpc.ParseServerID(changed.ID)
+	c.log.Info(msg, "node", node, "voters", idList(otherVoters(c.configuration(), NoNode)))
+}
+
+// candidates describes the members for package voters. Only the controller knows which of them are healthy.
+func (c *Cluster) candidates(img *metadata.Image, conf raft.Configuration) (nodes []voters.Node) {
+	healthy := c.healthy()
+	for _, s := range conf.Servers {
+		id, err := raftrpc.ParseServerID(s.ID)
+		if err != nil {
+			continue
+		}
+		n := voters.Node{ID: id, Voter: s.Suffrage == raft.Voter, Leader: id == c.o.NodeID, Healthy: slices.Contains(healthy, id)}
+		var roles metadata.Roles
+		if b := img.Broker(id); b != nil {
+			n.Rack, roles = b.Rack, b.Roles
+		}
+		switch {
+		case roles == metadata.BrokerOnly, img.Departing(id), img.NodeState(id) == metadata.NodeRemoved, c.isLeaving(id):
+			n.Fitness = voters.Barred
+		case roles == metadata.ControllerOnly: // it stays drained after it has changed its roles
+			n.Fitness = voters.Dedicated
+		case img.NodeState(id).Drains():
+			n.Fitness = voters.Reluctant
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+func (c *Cluster) isLeaving(node int32) bool {
+	since, ok := c.leaving.Load(node)
+	return ok && time.Since(since.(time.Time)) < leavingFor
+}
+
+// voterPolicy returns how many nodes should vote. Until the cluster is upgraded, no voter loses its vote.
+func (c *Cluster) voterPolicy(img *metadata.Image) voters.Policy {
+	dedicated := len(img.Brokers()) - len(img.DataBrokers())
+	switch size := c.o.Voters(); {
+	case !img.HasMembership():
+		return voters.Policy{}
+	case size != 0:
+		return voters.Policy{Size: size}
+	case max(len(c.identity().Founders), dedicated) >= maxVoters:
+		return voters.Policy{Size: maxVoters, Flexible: true}
+	}
+	return voters.Policy{Size: 3}
+}
+
+// pendingVoterChange describes the change of the voters that is due. It returns "" if there is none, or if this
+// node is not the controller.
+func (c *Cluster) pendingVoterChange() string {
+	img := c.ctl.Image()
+	if img == nil {
+		return ""
+	}
+	switch step := voters.Next(c.candidates(img, c.configuration()), c.voterPolicy(img)); step.Action {
+	case voters.Promote, voters.Await:
+		return fmt.Sprintf("node %d is about to become a voter, which takes a few seconds", step.Node)
+	case voters.Demote:
+		return fmt.Sprintf("node %d is about to lose its vote, which takes a few seconds", step.Node)
+	case voters.Blocked:
+		return fmt.Sprintf("node %d must lose its vote, but the other voters would have no majority; "+
+			"start the voters that are down, or add a node with the controller role", step.Node)
+	}
+	return ""
+}
+
+// rackAtRisk returns the rack whose loss would take the quorum although the racks allow better, or "".
+func (c *Cluster) rackAtRisk() string {
+	return voters.RackAtRisk(c.candidates(c.Image(), c.configuration()))
+}
+
+// CheckQuorumWithout returns an error if the quorum would be lost without this node.
+func (c *Cluster) CheckQuorumWithout() error {
+	conf, img := c.configuration(), c.Image()
+	all, others := otherVoters(conf, NoNode), otherVoters(conf, c.o.NodeID)
+	down := slices.DeleteFunc(slices.Clone(others), func(id int32) bool { b := img.Broker(id); return b != nil && b.Active() })
+	switch {
+	case len(others) == len(all), 2*(len(others)-len(down)) > len(all):
+		return nil
+	case len(down) > 0:
+		return fmt.Errorf("the quorum needs this node, because these voters are down: %s; start them first", idList(down))
+	}
+	return fmt.Errorf("the quorum needs this node, because it has fewer than three voters: %s", idList(all))
+}
+
+// healthy returns the nodes that are unfenced and have the metadata log. That a node has the newest entries is
+// known up to two heartbeats late.
+func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.o.Timing.Beat) }

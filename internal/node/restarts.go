@@ -1,0 +1,75 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// The probes of a rolling restart. They need no authentication, so their messages name no topics.
+
+// safeToStop returns the checks that pass if the cluster can spare this node now.
+func (n *Node) safeToStop() []admin.Check {
+	return []admin.Check{
+		n.clusterCheck("raft-leader"), // without these two, the image may be out of date
+		n.clusterCheck("metadata-image"),
+		n.imageCheck("quorum", func(*metadata.Image) error { return n.cluster.CheckQuorumWithout() }),
+		n.imageCheck("min-isr", func(img *metadata.Image) error {
+			if lagging, _ := dependentPartitions(img, n.cfg.NodeID); lagging > 0 {
+				return fmt.Errorf("%d partitions would fall below min.insync.replicas; wait until their other replicas are in sync", lagging)
+			}
+			return nil
+		}),
+		n.imageCheck("replication-factor", func(img *metadata.Image) error {
+			if _, unreplicated := dependentPartitions(img, n.cfg.NodeID); unreplicated > 0 {
+				return fmt.Errorf("%d partitions have no more replicas than their min.insync.replicas, so they reject writes during any "+
+					"restart; raise their replication factor, or exclude this check", unreplicated)
+			}
+			return nil
+		}),
+	}
+}
+
+// dependentPartitions counts the partitions that need a node for their min ISR: those that need it until other
+// replicas are in sync, and those that have too few replicas to ever spare one.
+func dependentPartitions(img *metadata.Image, node int32) (lagging, unreplicated int) {
+	for t, p := range img.BrokerPartitions(node, metadata.RoleISR) {
+		others := 0
+		for _, id := range p.ISR {
+			if b := img.Broker(id); id != node && b != nil && b.Active() {
+				others++
+			}
+		}
+		switch minISR := img.MinISR(t, p); {
+		case others >= minISR, p.Leader == metadata.NoLeader:
+		case others < len(p.Replicas)-1:
+			lagging++
+		default:
+			unreplicated++
+		}
+	}
+	return lagging, unreplicated
+}
+
+// caughtUp returns the checks that pass if this node is ready and has rejoined its ISRs.
+func (n *Node) caughtUp() []admin.Check {
+	return append(n.readiness(), n.clusterCheck("raft-leader"), n.imageCheck("replicas", func(img *metadata.Image) error {
+		if behind := replicasBehind(img, n.cfg.NodeID); behind > 0 {
+			return fmt.Errorf("%d replicas of this node are not in sync yet", behind)
+		}
+		return nil
+	}))
+}
+
+// replicasBehind counts the replicas of a node that are outside the ISR. It omits those that a reassignment adds
+// or removes, which can take hours, and those without a leader to copy from.
+func replicasBehind(img *metadata.Image, node int32) (behind int) {
+	for _, p := range img.BrokerPartitions(node, metadata.RoleReplica) {
+		if p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, node) && !slices.Contains(p.Adding, node) && !slices.Contains(p.Removing, node) {
+			behind++
+		}
+	}
+	return behind
+}

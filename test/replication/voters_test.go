@@ -1,0 +1,166 @@
+package replication
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// inLayout runs f on a cluster of the given layout, with a topic of four partitions. roles holds process.roles
+// by node id.
+func inLayout(t *testing.T, o testcluster.Options, roles map[int32]string, f func(s *shop)) {
+	skipShort(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+		defer cancel()
+		o.Rand, o.Flush, o.RaftWrite = rand.New(rand.NewPCG(1, 2)), time.Millisecond, time.Millisecond
+		o.Properties = map[string]string{"offsets.topic.num.partitions": "2"}
+		c := testcluster.New(t, o)
+		defer c.Close()
+		for id, value := range roles {
+			c.Node(id).Properties = map[string]string{"process.roles": value}
+		}
+		s := &shop{Cluster: c, t: t, ctx: ctx, written: make([]int, 4)}
+		s.start(c.Nodes...)
+		s.k = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer s.k.Close()
+		if _, err := kadm.NewClient(s.k).CreateTopic(ctx, 4, -1, nil, orders); err != nil {
+			t.Fatal(err)
+		}
+		f(s)
+	})
+}
+
+func (s *shop) awaitVoters(want ...int32) {
+	s.t.Helper()
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	for {
+		var got []int32
+		resp, err := req.RequestWith(s.ctx, s.k)
+		if err == nil && len(resp.Topics) == 1 {
+			for _, v := range resp.Topics[0].Partitions[0].CurrentVoters {
+				got = append(got, v.ReplicaID)
+			}
+		}
+		if slices.Equal(got, want) {
+			return
+		}
+		if s.ctx.Err() != nil {
+			s.t.Fatalf("the voters are not %v: %v", want, err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// failing returns the names of the checks of a node's probe that fail.
+func (s *shop) failing(n *testcluster.Node, probe string) string {
+	s.t.Helper()
+	client := &http.Client{Transport: &http.Transport{DialContext: s.Net.Host("client").DialContext, DisableKeepAlives: true}}
+	resp, err := client.Get("http://" + n.Name + ":9644/" + probe + "?format=json")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var report admin.Report
+	if err := json.NewDecoder(resp.Body).Decode(&report); err != nil {
+		s.t.Fatal(err)
+	}
+	var names []string
+	for _, c := range report.Checks {
+		if !c.OK {
+			names = append(names, c.Name)
+		}
+	}
+	if (resp.StatusCode == http.StatusOK) != (len(names) == 0) {
+		s.t.Errorf("/%s has status %d with the failed checks %v", probe, resp.StatusCode, names)
+	}
+	return strings.Join(names, " ")
+}
+
+func (s *shop) expectProbe(n *testcluster.Node, probe, failing string) {
+	s.t.Helper()
+	if got := s.failing(n, probe); got != failing {
+		s.t.Errorf("/%s of node %d fails the checks %q, want %q", probe, n.ID, got, failing)
+	}
+}
+
+// Node 5 replaces node 3 in rack c. It must get the vote, and not node 4 in rack a, so that rack a can be lost.
+func TestTheVoteOfARemovedNodeStaysInItsRack(t *testing.T) {
+	inLayout(t, testcluster.Options{Nodes: 5, Founders: 3, Racks: []string{"a", "b", "c", "a", "c"}}, nil, func(s *shop) {
+		time.Sleep(6 * time.Second) // both new nodes could get a vote
+		s.move([]int32{1, 2, 5}, []int32{2, 5, 4}, []int32{5, 1, 2}, []int32{4, 2, 5})
+		s.await("node 3 is empty", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 && !slices.Contains(p.Replicas, 3) })
+		if err := s.Node(3).Stop(); err != nil {
+			s.t.Fatal(err)
+		}
+		req := kmsg.NewPtrUnregisterBrokerRequest()
+		req.BrokerID = 3
+		if resp, err := req.RequestWith(s.ctx, s.k); err != nil || resp.ErrorCode != 0 {
+			s.t.Fatal(resp, err)
+		}
+		s.awaitVoters(1, 2, 5)
+		s.write(5)
+		s.Node(1).Kill()
+		s.Node(4).Kill()
+		s.write(5)
+		s.checkAll()
+	})
+}
+
+func TestProbesPaceARollingRestart(t *testing.T) {
+	inLayout(t, testcluster.Options{Nodes: 3}, nil, func(s *shop) {
+		first, second, third := s.Node(1), s.Node(2), s.Node(3)
+		s.write(5)
+		for _, n := range s.Nodes {
+			s.expectProbe(n, "safe-to-stop", "")
+			s.expectProbe(n, "caught-up", "")
+		}
+		if err := third.Stop(); err != nil {
+			s.t.Fatal(err)
+		}
+		s.expectProbe(second, "safe-to-stop", "quorum min-isr")
+		s.expectProbe(second, "caught-up", "")
+
+		// The third node returns, but hardly reaches one of the leaders.
+		s.write(5)
+		controller, _ := first.Node().Image().Controller()
+		s.Slow(third.Name, s.Node(3-controller).Name, 3*time.Second)
+		s.start(third)
+		s.expectProbe(third, "readyz", "")
+		s.expectProbe(third, "caught-up", "replicas")
+		time.Sleep(100 * time.Millisecond)
+		s.expectProbe(second, "safe-to-stop", "min-isr")
+		s.Heal()
+		s.await("all replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
+		time.Sleep(100 * time.Millisecond)
+		s.expectProbe(third, "caught-up", "")
+		s.expectProbe(second, "safe-to-stop", "")
+
+		s.move([]int32{2})
+		s.await("the first partition has one replica", func(p kadm.PartitionDetail) bool { return p.Partition > 0 || len(p.Replicas) == 1 })
+		time.Sleep(100 * time.Millisecond)
+		s.expectProbe(second, "safe-to-stop", "replication-factor")
+		s.expectProbe(first, "safe-to-stop", "")
+
+		second.Kill()
+		third.Kill()
+		time.Sleep(5 * time.Second)
+		if got := s.failing(first, "safe-to-stop"); !strings.Contains(got, "raft-leader") {
+			s.t.Errorf("without a quorum, /safe-to-stop fails the checks %q", got)
+		}
+	})
+}
