@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/proctest/jvm"
 )
 
 // The sets of jars of java/pom.xml, each a profile of it.
@@ -27,8 +28,7 @@ const (
 	javaClientPrevious = "clients-4.3.1" // the client alone, of the previous release
 )
 
-// jvmFlags make short-lived Java processes start sooner.
-var jvmFlags = []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx512m"}
+var jvmFlags = jvm.Flags
 
 // classPaths are what Maven resolved, by profile, once a process.
 var classPaths struct {
@@ -64,40 +64,20 @@ func classPath(t *testing.T, profile string) string {
 		t.Fatal(err)
 	}
 	out := filepath.Join(top, "bin", "java", profile)
-	if err := os.MkdirAll(out, 0o755); err != nil {
-		t.Fatal(err)
+	jars, err := jvm.Resolve("java/pom.xml", profile, out)
+	if err != nil {
+		t.Log(err)
+		requireOrSkip(t, "what java/pom.xml names")
 	}
-	list := filepath.Join(out, "classpath")
-	mvn := func(flags ...string) ([]byte, error) {
-		return exec.Command("mvn", append(flags, "-q", "-B", "-f", "java/pom.xml", "-P", profile,
-			"org.apache.maven.plugins:maven-dependency-plugin:build-classpath", "-Dmdep.outputFile="+list)...).CombinedOutput()
-	}
-	if _, err := mvn("-o"); err != nil {
-		if said, err := mvn(); err != nil {
-			t.Logf("mvn: %v\n%s", err, said)
-			requireOrSkip(t, "what java/pom.xml names")
-		}
-	}
-	jars, err := os.ReadFile(list)
+	cp, err := jvm.Compile(jars, out, []string{"-Xlint:-removal"}, "java/*.java", "java/"+profile+"/*.java")
 	if err != nil {
 		t.Fatal(err)
-	}
-	var sources []string
-	for _, pattern := range []string{"java/*.java", "java/" + profile + "/*.java"} {
-		files, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sources = append(sources, files...)
-	}
-	if said, err := exec.Command("javac", append([]string{"-Xlint:-removal", "-cp", string(jars), "-d", out}, sources...)...).CombinedOutput(); err != nil {
-		t.Fatalf("javac: %v\n%s", err, said)
 	}
 	if classPaths.m == nil {
 		classPaths.m = map[string]string{}
 	}
-	classPaths.m[profile] = out + string(os.PathListSeparator) + string(jars)
-	return classPaths.m[profile]
+	classPaths.m[profile] = cp
+	return cp
 }
 
 // TestClassPaths resolves what java/pom.xml names: from the network at first, offline from then on.

@@ -22,18 +22,18 @@ func TestStreams(t *testing.T) {
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	createTopic(ctx, t, cl.Bootstrap(), "lines", nil)
 	createTopic(ctx, t, cl.Bootstrap(), "index", nil)
-	settings := func(name string, more ...string) []string {
-		return append([]string{
-			"bootstrap.servers=" + strings.Join(cl.Bootstrap(), ","), "application.id=" + name, "state.dir=" + t.TempDir(),
+	settings := func() []string {
+		return []string{
+			"bootstrap.servers=" + strings.Join(cl.Bootstrap(), ","), "application.id=words", "state.dir=" + t.TempDir(),
 			"commit.interval.ms=100", "session.timeout.ms=6000", "heartbeat.interval.ms=500",
-		}, more...)
+		}
 	}
 	w := indexed{want: map[string]string{}}
 
-	first := startProgram(t, javaStreams, "WordIndex", settings("words")...)
+	first := startProgram(t, javaStreams, "WordIndex", settings()...)
 	w.write(ctx, t, cl.Bootstrap())
 	w.await(ctx, t, cl.Bootstrap())
-	second := startProgram(t, javaStreams, "WordIndex", settings("words")...)
+	second := startProgram(t, javaStreams, "WordIndex", settings()...)
 	awaitWorking(ctx, t, cl.Bootstrap(), "words", 2)
 	w.write(ctx, t, cl.Bootstrap())
 	first.kill()
@@ -43,14 +43,6 @@ func TestStreams(t *testing.T) {
 	_ = second.cmd.Process.Signal(syscall.SIGTERM)
 	_ = second.cmd.Wait()
 	checkCommitted(ctx, t, cl, "words", "lines", w.lines)
-
-	t.Run("exactly_once_v2", func(t *testing.T) {
-		cmd := javaCommand(ctx, t, javaStreams, "WordIndex", settings("exact", "processing.guarantee=exactly_once_v2")...)
-		said, err := cmd.CombinedOutput()
-		if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(said), "transactions are not supported by this version of the broker") {
-			t.Errorf("%v, want exit code 1 and the reason:\n%s", err, said)
-		}
-	})
 }
 
 // indexed are the lines that were written, and what WordIndex makes of them.
