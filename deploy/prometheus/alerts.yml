@@ -68,6 +68,7 @@ groups:
         annotations: {summary: "Compaction failed for {{ $value }} logs on {{ $labels.instance }}; they grow until the node restarts"}
       - alert: ChronikTransactionOverdue
         expr: chronik_replica_overdue_transaction_partitions > 0
+        for: 1m
         labels: {severity: page}
         annotations: {summary: "An overdue transaction blocks read_committed consumers on {{ $value }} partitions led by {{ $labels.instance }}"}
       - alert: ChronikDiskProblem

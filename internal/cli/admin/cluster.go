@@ -53,6 +53,8 @@ type clusterState struct {
 
 	BrokenLinks [][2]int32 `json:"brokenLinks"` // pairs of running nodes that cannot reach each other
 
+	Overdue []overdueTransaction `json:"overdueTransactions"`
+
 	QuorumRackAtRisk string `json:"quorumRackAtRisk,omitempty"` // its loss would take the quorum, although the racks allow better
 
 	voterChange string                                   // that is due
@@ -108,6 +110,7 @@ func (c *client) clusterStatus() *cobra.Command {
 // leaves no choice to the client library, which would also try nodes that are gone.
 func (c *client) clusterState(ctx context.Context) (*clusterState, error) {
 	s := &clusterState{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Warnings: []string{}, Nodes: []nodeState{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
+	s.Overdue = []overdueTransaction{}
 	var failed error
 	patience := c.patience()
 	for _, b := range c.Kafka.SeedBrokers() {
@@ -277,6 +280,7 @@ func (s *clusterState) logs(ctx context.Context, cl *kgo.Client, patience time.D
 			req := kmsg.NewPtrListOffsetsRequest()
 			req.ReplicaID, req.Topics = -1, s.led[n.ID]
 			req.UnknownTags.Set(wire.TagUnreadable, []byte{})
+			req.UnknownTags.Set(wire.TagOverdueTransaction, []byte{})
 			resp, err := cl.Broker(int(n.ID)).Request(ctx, req)
 			mu.Lock()
 			defer mu.Unlock()
@@ -290,9 +294,12 @@ func (s *clusterState) logs(ctx context.Context, cl *kgo.Client, patience time.D
 					if p.ErrorCode == kerr.KafkaStorageError.Code {
 						s.Offline = append(s.Offline, name)
 					}
-					p.UnknownTags.Each(func(tag uint32, _ []byte) {
-						if tag == wire.TagUnreadable {
+					p.UnknownTags.Each(func(tag uint32, value []byte) {
+						switch tag {
+						case wire.TagUnreadable:
 							s.Unreadable = append(s.Unreadable, name)
+						case wire.TagOverdueTransaction:
+							s.addOverdue(t.Topic, p.Partition, value)
 						}
 					})
 				}
@@ -361,6 +368,9 @@ func (s *clusterState) judge() {
 	}
 	if len(s.Unreadable) > 0 {
 		s.Problems = append(s.Problems, command.Plural(len(s.Unreadable), "partition")+" with unreadable records; see the leader's log: "+some(s.Unreadable))
+	}
+	if len(s.Overdue) > 0 {
+		s.Problems = append(s.Problems, s.overdueProblem())
 	}
 	s.Healthy = len(s.Problems) == 0
 }
