@@ -18,8 +18,7 @@ import (
 //	5  the client says which cluster and node it means to talk to (KIP-1242)
 //
 // A version above 5 gets version 0 of the response with UNSUPPORTED_VERSION and the versions of this API alone (KIP-511); its
-// body is not read. Only features that Chronik has are listed. Others, as transactions of version 2, would make clients use
-// APIs that are not served.
+// body is not read. Only features that Chronik has are listed. Others would make clients use APIs that are not served.
 
 const apiVersionsKey = 18
 

@@ -17,12 +17,13 @@ const (
 	anyBroker        where = iota
 	leader                 // the leader of the partition
 	groupCoordinator       // the coordinator of the group
+	txnCoordinator         // the coordinator of the transactional id
 	controller             // any broker; it forwards the request to the active controller
 )
 
 // String returns the name that docs/reference/PROTOCOL.md gives it.
 func (w where) String() string {
-	return [...]string{"any broker", "partition leader", "group coordinator", "controller, forwarded"}[w]
+	return [...]string{"any broker", "partition leader", "group coordinator", "transaction coordinator", "controller, forwarded"}[w]
 }
 
 // row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/PROTOCOL.md are made from it.
@@ -51,15 +52,14 @@ func (r *row) listed(img *metadata.Image) bool {
 // apis makes the table. It is a function because ApiVersions, which is in the table, reads it.
 func apis() []row {
 	return []row{
-		raw(produceKey, 0, 13, leader, (*session).produce).needs(acl.Write, acl.Topic).except("transactions; versions 0 to 2 are advertised but " +
-			"rejected, as in Kafka"),
-		raw(fetchKey, 4, 18, leader, (*session).fetch).needs(acl.Read, acl.Topic).except("transactions; replica fetches return TOPIC_AUTHORIZATION_FAILED"),
+		raw(produceKey, 0, 13, leader, (*session).produce).needs(acl.Write, acl.Topic, acl.TransactionalID).to("write in a transaction").
+			except("versions 0 to 2 are advertised but rejected, as in Kafka"),
+		raw(fetchKey, 4, 18, leader, (*session).fetch).needs(acl.Read, acl.Topic).except("replica fetches return TOPIC_AUTHORIZATION_FAILED"),
 		blocking(1, 11, leader, (*Broker).listOffsets).needs(acl.Describe, acl.Topic).except("tiered storage: its special timestamps return no offset"),
 		blocking(0, 13, anyBroker, (*Broker).metadata).needs(acl.Describe, acl.Topic).needs(acl.Create, acl.Topic).or(acl.Create, acl.Cluster).to("create a topic"),
 		deferred(2, 10, groupCoordinator, (*Broker).offsetCommit).needs(acl.Read, acl.Group, acl.Topic).except("member epochs of the consumer protocol (KIP-848)"),
 		deferred(1, 10, groupCoordinator, (*Broker).offsetFetch).needs(acl.Describe, acl.Group, acl.Topic).except("member epochs of the consumer protocol (KIP-848)"),
-		blocking(0, 6, anyBroker, (*Broker).findCoordinator).needs(acl.Describe, acl.Group).except("transactions return CLUSTER_AUTHORIZATION_FAILED, " +
-			"so that producers fail fast; share groups return INVALID_REQUEST"),
+		blocking(0, 6, anyBroker, (*Broker).findCoordinator).needs(acl.Describe, acl.Group, acl.TransactionalID).except("share groups return INVALID_REQUEST"),
 		deferred(0, 9, groupCoordinator, (*Broker).joinGroup).needs(acl.Read, acl.Group).except("the consumer protocol (KIP-848)"),
 		deferred(0, 4, groupCoordinator, (*Broker).heartbeat).needs(acl.Read, acl.Group),
 		deferred(0, 5, groupCoordinator, (*Broker).leaveGroup).needs(acl.Read, acl.Group),
@@ -73,7 +73,16 @@ func apis() []row {
 		blocking(2, 7, controller, (*Broker).createTopics).needs(acl.Create, acl.Topic).or(acl.Create, acl.Cluster).needs(acl.DescribeConfigs, acl.Topic).to("receive the topic's configuration"),
 		blocking(1, 6, controller, (*Broker).deleteTopics).needs(acl.Delete, acl.Topic).or(acl.Delete, acl.Cluster),
 		blocking(0, 2, leader, (*Broker).deleteRecords).needs(acl.Delete, acl.Topic),
-		blocking(0, 5, anyBroker, (*Broker).initProducerID).needs(acl.Write, acl.Topic).or(acl.IdempotentWrite, acl.Cluster).except("transactional ids return INVALID_REQUEST"),
+		blocking(0, 5, anyBroker, (*Broker).initProducerID).needs(acl.Write, acl.Topic).or(acl.IdempotentWrite, acl.Cluster).
+			needs(acl.Write, acl.TransactionalID).to("use a transactional id, which needs no other permission").except("two-phase commit (KIP-939)"),
+		blocking(0, 5, txnCoordinator, (*Broker).addPartitionsToTxn).needs(acl.Write, acl.TransactionalID, acl.Topic).
+			or(acl.ClusterAction, acl.Cluster).to("use version 4 or higher").transactional(),
+		blocking(0, 4, txnCoordinator, (*Broker).addOffsetsToTxn).needs(acl.Write, acl.TransactionalID).needs(acl.Read, acl.Group).transactional(),
+		blocking(0, 5, txnCoordinator, (*Broker).endTxn).needs(acl.Write, acl.TransactionalID).transactional(),
+		blocking(1, 2, leader, (*Broker).writeTxnMarkers).needs(acl.Alter, acl.Cluster).or(acl.ClusterAction, acl.Cluster).transactional(),
+		blocking(0, 6, groupCoordinator, (*Broker).txnOffsetCommit).needs(acl.Write, acl.TransactionalID).needs(acl.Read, acl.Group, acl.Topic).transactional(),
+		blocking(0, 0, txnCoordinator, (*Broker).describeTransactions).needs(acl.Describe, acl.TransactionalID, acl.Topic).transactional(),
+		blocking(0, 2, anyBroker, (*Broker).listTransactions).needs(acl.Describe, acl.TransactionalID).transactional(),
 		immediate(2, 4, leader, (*Broker).offsetForLeaderEpoch).needs(acl.Describe, acl.Topic).or(acl.ClusterAction, acl.Cluster),
 		immediate(1, 2, anyBroker, (*Broker).alterReplicaLogDirs).needs(acl.Alter, acl.Cluster).except("moving replicas: a node has one log directory"),
 		immediate(1, 5, anyBroker, (*Broker).describeLogDirs).needs(acl.Describe, acl.Cluster).except("moving replicas between log directories; cordoned directories"),
@@ -155,3 +164,6 @@ func (r row) since(feature string, level int32) row {
 	r.feature = metadata.Feature{Name: feature, Level: level}
 	return r
 }
+
+// transactional marks an API that exists only for transactions.
+func (r row) transactional() row { return r.since(metadata.TransactionVersion, 1) }

@@ -52,7 +52,8 @@ type box struct {
 	ctl     *boxController
 	set     Settings
 	group   binding.GroupSettings
-	offsets binding.TopicSettings
+	offsets binding.TopicSettings // also those of __transaction_state
+	txns    binding.TransactionSettings
 	flags   []config.Setting   // of the configuration that requests show and change
 	logins  *Logins            // how clients must log in, but for those of OUTSIDE; nil: they need not
 	rights  *acl.Settings      // of the authorizer; nil: there is none
@@ -136,6 +137,10 @@ func newBox(t testing.TB) *box {
 			MaxSize: 1000, MaxOffsetMetadata: 4096, OffsetsRetention: 7 * 24 * time.Hour, OffsetsRetentionCheck: 10 * time.Minute,
 			MemberBytes: listener.DefaultMemory,
 		},
+		txns: binding.TransactionSettings{
+			MaxTimeout: 15 * time.Minute, Expiration: 7 * 24 * time.Hour, ExpirationCheck: time.Hour, Bytes: listener.DefaultMemory,
+			Verifies: func() bool { return true },
+		},
 		offsets: binding.TopicSettings{Partitions: 5, ReplicationFactor: 1, SegmentBytes: 100 << 20, WriteTimeout: 5 * time.Second},
 	}
 	b.loggers = logging.New(slog.DiscardHandler, slog.LevelInfo)
@@ -168,13 +173,14 @@ func (b *box) start() {
 	b.must(err)
 	b.must(dir.Recover(b.t.Context()))
 	replicas.Open(dir)
-	groups := binding.NewGroups(binding.Options{
-		NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets,
-	}, b.group)
+	coordinators := binding.Options{NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets}
+	groups := binding.NewGroups(coordinators, b.group)
+	txns := binding.NewTransactions(coordinators, b.txns, groups, noPeers{})
 	account := memory.New(listener.DefaultMemory)
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
+		TxnCoordinator: txns, Transactions: txns,
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Logins: func(c *listener.Client) *Logins {
 			if c.Endpoint().Name == "OUTSIDE" {
 				return nil
@@ -199,7 +205,7 @@ func (b *box) start() {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	for name, run := range map[string]func(context.Context) error{"storage": dir.Run, "replicas": replicas.Run, "groups": groups.Run, "listener": l.Run} {
+	for name, run := range map[string]func(context.Context) error{"storage": dir.Run, "replicas": replicas.Run, "groups": groups.Run, "txns": txns.Run, "listener": l.Run} {
 		running.Go(func() {
 			if err := run(ctx); err != nil && !errors.Is(err, context.Canceled) {
 				b.t.Errorf("%s ended: %v", name, err)
@@ -207,7 +213,7 @@ func (b *box) start() {
 		})
 	}
 	b.ctl.register(1, b.lives, directory)
-	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, groups, b.broker)
+	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, groups, txns, b.broker)
 	b.ctl.unfence(1)
 	b.end = func() {
 		b.ctl.subscribe()
@@ -539,7 +545,7 @@ func (b *box) topic(name string, partitions int32, configs ...string) metadata.I
 // groupTopic creates __consumer_offsets, so that the shards are there when the test goes on.
 func (b *box) groupTopic() {
 	b.t.Helper()
-	if _, err := b.broker.offsetsTopic(b.t.Context()); err != nil {
+	if _, err := b.broker.internalTopic(b.t.Context(), group.Topic); err != nil {
 		b.t.Fatal(err)
 	}
 	synctest.Wait()

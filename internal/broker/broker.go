@@ -103,6 +103,9 @@ type Options struct {
 	// Transactions reaches the transaction coordinators. Nil: transactional batches and markers are rejected.
 	Transactions Transactions
 
+	// TxnCoordinator serves the requests of transactional producers and admin clients.
+	TxnCoordinator *binding.Transactions
+
 	// Logins returns how the client of a connection must log in; nil if it must not. Nil: no client must.
 	Logins func(*listener.Client) *Logins
 

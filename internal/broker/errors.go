@@ -6,7 +6,9 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -90,10 +92,12 @@ const (
 	codeDuplicateResource           int16 = 92
 	codeUnknownTopicID              int16 = 100
 	codeInconsistentTopicID         int16 = 103
+	codeTransactionalIDNotFound     int16 = 105
 	codeFetchSessionTopicIDError    int16 = 106
 	codeMismatchedEndpointType      int16 = 114
 	codeUnsupportedEndpointType     int16 = 115
 	codeTransactionAbortable        int16 = 120
+	codeInvalidRegularExpression    int16 = 128
 	codeRebootstrapRequired         int16 = 129
 )
 
@@ -138,9 +142,19 @@ var codes = []struct {
 	{group.ErrNonEmptyGroup, codeNonEmptyGroup},
 	{group.ErrSubscribed, codeGroupSubscribedToTopic},
 	{group.ErrDeletionUnfinished, codeCoordinatorLoadInProgress}, // clients repeat the request at the same broker
+	{binding.ErrUnavailable, codeCoordinatorNotAvailable},
+	{txn.ErrInvalidID, codeInvalidRequest},
+	{txn.ErrInvalidTimeout, codeInvalidTransactionTimeout},
+	{txn.ErrNotFound, codeTransactionalIDNotFound},
+	{txn.ErrProducerIDMapping, codeInvalidProducerIDMapping},
+	{txn.ErrFenced, codeProducerFenced},
+	{txn.ErrInvalidState, codeInvalidTxnState},
+	{txn.ErrConcurrent, codeConcurrentTransactions},
+	{txn.ErrNotInTransaction, codeTransactionAbortable},
+	{txn.ErrTooManyPartitions, codeInvalidRequest},
+	{txn.ErrNoRoom, codeCoordinatorLoadInProgress}, // clients repeat the request at the same broker
 	{errCommitTooLarge, codeInvalidCommitOffsetSize},
 	{errInvalidRequest, codeInvalidRequest},
-	{errNoTransactions, codeClusterAuthorizationFailed},
 	{errNotCreatedYet, codeLeaderNotAvailable},
 
 	{replica.ErrUnknownPartition, codeUnknownTopicOrPartition},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -21,9 +22,9 @@ const (
 	coordinatorOfTransactions int8 = 1
 )
 
-// FindCoordinator (key 10), versions 0 to 6, at any broker: which broker coordinates a group. It is the leader of the
-// partition of __consumer_offsets to which the group's name hashes. The first request creates the topic. While that leader is
-// down the answer is COORDINATOR_NOT_AVAILABLE.
+// FindCoordinator (key 10), versions 0 to 6, at any broker: which broker coordinates a group or a transactional id. It is
+// the leader of the partition of __consumer_offsets or __transaction_state to which the key hashes. The first request
+// creates the topic. While that leader is down the answer is COORDINATOR_NOT_AVAILABLE.
 //
 // If this broker is the coordinator and still reads its log, the response waits until it has, because some clients give up
 // at COORDINATOR_LOAD_IN_PROGRESS.
@@ -36,7 +37,7 @@ const (
 //   - 5: TRANSACTION_ABORTABLE among the errors (KIP-890).
 //   - 6: share groups (KIP-932).
 //
-// Left out: transactions, which get CLUSTER_AUTHORIZATION_FAILED, and share groups, which get INVALID_REQUEST.
+// Left out: share groups, which get INVALID_REQUEST.
 func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	keys := req.CoordinatorKeys
 	if c.version < 4 {
@@ -46,9 +47,6 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 	many := len(keys) > fewTopics
 	if many && !c.awaitPlace() {
 		return nil
-	}
-	if req.CoordinatorType == coordinatorOfTransactions && len(keys) > 0 {
-		b.refusedTransactional(c, keys[0])
 	}
 	for _, key := range keys {
 		resp.Coordinators = append(resp.Coordinators, b.coordinatorOf(c, req.CoordinatorType, key))
@@ -60,8 +58,12 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 	defer cancel()
 	began := time.Now()
 	for _, one := range resp.Coordinators {
-		if one.NodeID == b.o.NodeID {
+		switch {
+		case one.NodeID != b.o.NodeID:
+		case req.CoordinatorType == coordinatorOfGroups:
 			b.o.Groups.AwaitLoaded(loading, one.Key)
+		default:
+			b.o.TxnCoordinator.AwaitLoaded(loading, one.Key)
 		}
 	}
 	c.awaited(began)
@@ -77,12 +79,9 @@ func (b *Broker) coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordina
 	found.Key, found.NodeID, found.Port = key, -1, -1
 	var broker *metadata.Broker
 	var at *metadata.Listener
-	var err error
-	if kind == coordinatorOfGroups {
-		err = c.session.authorize(acl.Describe, acl.Group, key)
-	}
+	topic, err := b.coordinatorTopic(c, kind, key)
 	if err == nil {
-		broker, err = b.findCoordinatorOf(c, kind, key)
+		broker, err = b.findCoordinatorOf(c, topic, key)
 	}
 	if err == nil {
 		if at = broker.Listener(c.listener()); at == nil {
@@ -97,16 +96,25 @@ func (b *Broker) coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordina
 	return found
 }
 
-func (b *Broker) findCoordinatorOf(c *call, kind int8, key string) (*metadata.Broker, error) {
+// coordinatorTopic returns the internal topic of a kind of coordinator, if the client may look up the key.
+func (b *Broker) coordinatorTopic(c *call, kind int8, key string) (string, error) {
 	switch kind {
 	case coordinatorOfGroups:
+		return group.Topic, c.session.authorize(acl.Describe, acl.Group, key)
 	case coordinatorOfTransactions:
-		return nil, errNoTransactions
-	default:
-		return nil, fmt.Errorf("%w: coordinator type %d is not supported; only group coordinators are available", errInvalidRequest, kind)
+		if err := b.requireTransactions(); err != nil {
+			b.refusedTransactional(c, key, err)
+			// This is one of two codes after which librdkafka does not retry forever. Java's producer shows its message.
+			return "", metadata.Errorf(codeClusterAuthorizationFailed, "%v", err)
+		}
+		return txn.Topic, c.session.authorize(acl.Describe, acl.TransactionalID, key)
 	}
+	return "", fmt.Errorf("%w: coordinator type %d is not supported; only group and transaction coordinators are available", errInvalidRequest, kind)
+}
+
+func (b *Broker) findCoordinatorOf(c *call, name, key string) (*metadata.Broker, error) {
 	began := time.Now()
-	topic, err := b.offsetsTopic(c.ctx)
+	topic, err := b.internalTopic(c.ctx, name)
 	c.awaited(began)
 	if err != nil {
 		return nil, err
@@ -114,44 +122,42 @@ func (b *Broker) findCoordinatorOf(c *call, kind int8, key string) (*metadata.Br
 	n := coordinator.PartitionFor(key, int32(len(topic.Partitions)))
 	p := topic.Partitions[n]
 	if p.Leader == metadata.NoLeader {
-		return nil, fmt.Errorf("%w: partition %d of %s has no leader; its replicas are on brokers %v", errNoCoordinator, n, group.Topic, p.Replicas)
+		return nil, fmt.Errorf("%w: partition %d of %s has no leader; its replicas are on brokers %v", errNoCoordinator, n, name, p.Replicas)
 	}
 	broker := b.ctl.Image().Broker(p.Leader)
 	if broker == nil || broker.Fenced {
-		return nil, fmt.Errorf("%w: broker %d, the leader of partition %d of %s, is unavailable", errNoCoordinator, p.Leader, n, group.Topic)
+		return nil, fmt.Errorf("%w: broker %d, the leader of partition %d of %s, is unavailable", errNoCoordinator, p.Leader, n, name)
 	}
 	return broker, nil
 }
 
-// refusedTransactional logs that a producer was refused because it has a transactional id.
-func (b *Broker) refusedTransactional(c *call, id string) {
-	b.warnLimited("rejected transactional producer; this version does not support transactions",
-		"client_id", c.clientID, "client", c.session.client.RemoteAddr(), "transactional_id", id)
+// refusedTransactional logs that a producer was rejected because transactions are not enabled.
+func (b *Broker) refusedTransactional(c *call, id string, why error) {
+	b.warnLimited("rejected transactional producer",
+		"client_id", c.clientID, "client", c.session.client.RemoteAddr(), "transactional_id", metadata.Clip(id), "error", why)
 }
 
-var (
-	// The code of errNoTransactions is one of the two after which librdkafka does not ask again for ever. With it Java's
-	// producer also passes on the text.
-	errNoTransactions = errors.New("transactions are not supported by this version of the broker; use an idempotent producer without a transactional id")
-	errNoCoordinator  = errors.New("the coordinator is not available")
-)
+var errNoCoordinator = errors.New("the coordinator is not available")
 
-// offsetsTopic returns __consumer_offsets, and creates it if it does not exist.
-func (b *Broker) offsetsTopic(ctx context.Context) (*metadata.Topic, error) {
-	if t := b.ctl.Image().TopicByName(group.Topic); t != nil {
+// internalTopic returns a coordinator's topic, and creates it if it does not exist.
+func (b *Broker) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if t := b.ctl.Image().TopicByName(name); t != nil {
 		return t, nil
 	}
-	created, err := b.createInternal(ctx, b.o.Groups.NewTopic())
+	created, err := b.createInternal(ctx, b.newInternalTopic(name))
 	if err != nil {
-		return nil, fmt.Errorf("%w: cannot create %s: %v", errNoCoordinator, group.Topic, err)
+		return nil, fmt.Errorf("%w: cannot create %s: %v", errNoCoordinator, name, err)
 	}
 	return created, nil
 }
 
 // newInternalTopic returns the request that creates an internal topic, or nil if no coordinator uses the topic.
 func (b *Broker) newInternalTopic(name string) *clusterv1.CreateTopics_Topic {
-	if name == metadata.OffsetsTopic {
+	switch {
+	case name == group.Topic:
 		return b.o.Groups.NewTopic()
+	case name == txn.Topic && b.requireTransactions() == nil:
+		return b.o.TxnCoordinator.NewTopic()
 	}
 	return nil
 }

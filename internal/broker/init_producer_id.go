@@ -7,20 +7,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// InitProducerId (22), versions 0 to 5: an id for an idempotent producer.
+// InitProducerId (22), versions 0 to 5: a producer id and epoch.
 //
 //	2  flexible
 //	3  the id and epoch that the producer has (KIP-360)
 //	4  PRODUCER_FENCED
 //	5  TRANSACTION_ABORTABLE
 //
-// Left out: transactions. A transactional id is INVALID_REQUEST; the response has no room for a
-// message, so the log has one. An id without an epoch, or an epoch without an id, is INVALID_REQUEST too. Every call gets a new id
-// with epoch 0, also one that names the id it had: an id is never used twice, so a new one fences nothing and loses nothing.
+// With a transactional id the request goes to its coordinator, which fences earlier producers and aborts their
+// transaction. Any broker serves an idempotent producer. That gets a new id with epoch 0, even if it names the id it had:
+// an id is never used twice, so a new one fences nothing and loses nothing.
 
 // producerIDs gives out ids of the block that the controller gave this broker. The mutex guards the
 // block; a new one is asked for by one request at a time, while the others wait on asking.
@@ -43,31 +45,47 @@ func (p *producerIDs) take() (int64, bool) {
 }
 
 func (b *Broker) initProducerID(c *call, req *kmsg.InitProducerIDRequest) kmsg.Response {
+	p, err := b.initProducer(c, req)
 	resp := kmsg.NewPtrInitProducerIDResponse()
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if err := c.session.authorizeProducer(); err != nil {
-		resp.ErrorCode = code(err)
-		return resp
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = c.fencedCode(err, 4), p.ID, p.Epoch
+	return resp
+}
+
+func (b *Broker) initProducer(c *call, req *kmsg.InitProducerIDRequest) (txn.Producer, error) {
+	had := txn.NoProducer
+	if c.version >= 3 {
+		had = txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	}
+	if err := b.admitProducer(c, req.TransactionalID); err != nil {
+		return txn.NoProducer, err
+	}
+	if (had.ID == -1) != (had.Epoch == -1) {
+		return txn.NoProducer, errInvalidRequest
 	}
 	if req.TransactionalID != nil {
-		b.refusedTransactional(c, *req.TransactionalID)
-		resp.ErrorCode = codeInvalidRequest
-		return resp
+		timeout := time.Duration(req.TransactionTimeoutMillis) * time.Millisecond
+		return b.coordinate(c, func(unusedID int64) txn.Request {
+			return txn.Init{ID: *req.TransactionalID, Timeout: timeout, Producer: had, UnusedID: unusedID}
+		})
 	}
-	if c.version >= 3 && (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
-		resp.ErrorCode = codeInvalidRequest
-		return resp
-	}
-	began := time.Now()
-	id, err := b.nextProducerID(c.ctx)
-	c.awaited(began)
+	defer c.awaited(time.Now())
+	id, err := b.allocateProducerID(c)
 	if err != nil {
-		b.warnLimited("cannot allocate producer id", "client_id", c.clientID, "error", err)
-		resp.ErrorCode = codeCoordinatorLoadInProgress // every client tries again
-		return resp
+		return txn.NoProducer, err
 	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
-	return resp
+	return txn.Producer{ID: id}, nil
+}
+
+// admitProducer returns an error if the client may not get a producer id.
+func (b *Broker) admitProducer(c *call, transactionalID *string) error {
+	if transactionalID == nil {
+		return c.session.authorizeProducer()
+	}
+	if err := b.requireTransactions(); err != nil {
+		b.refusedTransactional(c, *transactionalID, err) // the response has no room for the remedy
+		return errInvalidRequest
+	}
+	return c.admitTransactional(acl.Write, *transactionalID)
 }
 
 // nextProducerID takes an id from the block, or asks the controller for a new block.

@@ -121,9 +121,10 @@ func TestTrap47_InitProducerID(t *testing.T) {
 				seen[got.ProducerID] = true
 			}
 			txn := kmsg.NewPtrInitProducerIDRequest()
-			txn.TransactionalID = kmsg.StringPtr("txn")
+			txn.TransactionalID, txn.TransactionTimeoutMillis = kmsg.StringPtr("txn"), 1000
+			findCoordinator(c, coordinatorOfTransactions, "txn")
 			got := do[*kmsg.InitProducerIDResponse](c, txn, v)
-			wantEqual(t, "transactional", []any{got.ErrorCode, got.ProducerID, got.ProducerEpoch}, []any{codeInvalidRequest, -1, -1})
+			wantEqual(t, "transactional", []any{got.ErrorCode, seen[got.ProducerID], got.ProducerEpoch}, []any{0, false, v})
 		}
 		// A restart takes a new block: no id comes twice.
 		b.stop()

@@ -230,7 +230,7 @@ func TestRefusedRequests(t *testing.T) {
 		wantEqual(t, "acks", ask(9, produceOf(topic, 2, batch())).ErrorCode, codeInvalidRequiredAcks)
 		txn := produceOf(topic, acksAll, batchOf(t, func(r *record.Builder) { producer(7, 0, 0)(r); r.Transactional = true }, "x"))
 		txn.TransactionID = kmsg.StringPtr("txn")
-		wantEqual(t, "transactional id", ask(9, txn).ErrorCode, codeInvalidRequest)
+		wantEqual(t, "no transaction coordinator", ask(9, txn).ErrorCode, codeNotEnoughReplicas)
 		wantEqual(t, "unknown topic", ask(9, produceOf(topicRef{name: "nobody"}, acksAll, batch())).ErrorCode, codeUnknownTopicOrPartition)
 		wantEqual(t, "unknown id", ask(13, produceOf(topicRef{id: metadata.ID{9}}, acksAll, batch())).ErrorCode, codeUnknownTopicID)
 		two := produceOf(topic, acksAll, batch(), batch())

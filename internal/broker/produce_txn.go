@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -40,13 +41,7 @@ type Transactions interface {
 }
 
 // Transaction identifies the transaction of a batch.
-type Transaction struct {
-	ID            string
-	ProducerID    int64
-	ProducerEpoch int16
-	// Version2 makes the coordinator add the partitions to the transaction instead of only verifying them.
-	Version2 bool
-}
+type Transaction = txn.Transaction
 
 var (
 	errTransactions      = errors.New("transactions are not enabled on this broker; use an idempotent producer without a transactional id")

@@ -18,13 +18,14 @@ type question struct {
 	about string // what sets it apart from the API's other questions
 	from  int16  // the first version that is answered
 	need  int    // the first rights of the row that the question is about; 0: all
+	skip  int    // the first rights of the row that the question is not about
 	of    string // the resource that the rights name; "": seen
 	ask   func(w *rightsWorld, version int16) kmsg.Request
 }
 
 // questions has at least one for each API, by key.
 var questions = map[int16][]question{
-	0: {{from: minProduce, ask: func(w *rightsWorld, _ int16) kmsg.Request {
+	0: {{from: minProduce, need: 1, ask: func(w *rightsWorld, _ int16) kmsg.Request {
 		req := &kmsg.ProduceRequest{Acks: acksAll, TimeoutMillis: 10_000}
 		w.nameTopics(req, seen, hidden, gone)
 		for i := range req.Topics {
@@ -124,11 +125,11 @@ var questions = map[int16][]question{
 			return req
 		}},
 	},
-	10: {{ask: func(*rightsWorld, int16) kmsg.Request {
+	10: {{need: 1, ask: func(*rightsWorld, int16) kmsg.Request {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKey, req.CoordinatorKeys = seen, []string{seen, hidden, gone}
 		return req
-	}}},
+	}}, {about: "a transactional id", from: 1, ask: askForTransactionCoordinator}},
 	11: {{ask: func(*rightsWorld, int16) kmsg.Request {
 		req := kmsg.NewPtrJoinGroupRequest()
 		req.Group, req.SessionTimeoutMillis, req.ProtocolType = seen, 1, "consumer" // the time is too short
@@ -194,12 +195,20 @@ var questions = map[int16][]question{
 		w.nameTopics(req, seen, hidden, gone)
 		return req
 	}}},
-	22: {{ask: func(*rightsWorld, int16) kmsg.Request { return kmsg.NewPtrInitProducerIDRequest() }}},
+	22: {
+		{need: 2, ask: func(*rightsWorld, int16) kmsg.Request { return kmsg.NewPtrInitProducerIDRequest() }},
+		{about: "a transactional id", skip: 2, ask: askForTransactionalProducer},
+	},
 	23: {{ask: func(w *rightsWorld, _ int16) kmsg.Request {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		w.nameTopics(req, seen, hidden, gone)
 		return req
 	}}},
+	24: {{ask: askToAddPartitions}},
+	25: {{ask: askToAddOffsets}},
+	26: {{ask: askToEndTransaction}},
+	27: {{ask: askToWriteMarkers}},
+	28: {{ask: askToCommitInTransaction}},
 	29: {{ask: func(*rightsWorld, int16) kmsg.Request {
 		req := kmsg.NewPtrDescribeACLsRequest()
 		req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
@@ -332,6 +341,8 @@ var questions = map[int16][]question{
 		return req
 	}}},
 	64: {{ask: func(*rightsWorld, int16) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: 99} }}},
+	65: {{ask: askToDescribeTransactions}},
+	66: {{ask: askToListTransactions}},
 	74: {{ask: func(_ *rightsWorld, version int16) kmsg.Request {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		if version > 0 {

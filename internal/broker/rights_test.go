@@ -56,6 +56,7 @@ func TestRights(t *testing.T) {
 			}
 			return &rawConn{t: t, conn: conn, id: "raw"}
 		})
+		w.transactions()
 		told := w.tell(w.served())
 		if *update {
 			err = os.WriteFile(rightsFile, []byte(told), 0o644)
@@ -72,6 +73,7 @@ func TestRights(t *testing.T) {
 			}
 			return b.dialOutside()
 		})
+		w.transactions()
 		want := blocks(string(recorded))
 		for _, r := range apis() {
 			versions := map[int16][2]int16{}
@@ -209,6 +211,7 @@ func (q *question) holders(r *row) []holder {
 	if q.need > 0 {
 		rights = rights[:q.need]
 	}
+	rights = rights[q.skip:]
 	named := false
 	bind := func(n right, pattern acl.PatternType, name string, permission acl.Permission) acl.Binding {
 		if n.on == acl.Cluster {
@@ -415,7 +418,7 @@ func summary(v reflect.Value) string {
 			f = f.Elem()
 		}
 		switch name {
-		case "Topic", "Group", "ResourceName", "Name", "User", "Key", "Feature":
+		case "Topic", "Group", "ResourceName", "Name", "User", "Key", "Feature", "TransactionalID":
 			if f.Kind() == reflect.String && f.String() != "" {
 				all = append(all, f.String())
 			}
@@ -445,7 +448,8 @@ func summary(v reflect.Value) string {
 			if f.Len() > 0 {
 				all = append(all, "settings")
 			}
-		case "Topics", "Partitions", "Groups", "Resources", "Results", "Coordinators", "Dirs", "ConfigResources", "Entries", "MatchingACLs":
+		case "Topics", "Partitions", "Groups", "Resources", "Results", "Coordinators", "Dirs", "ConfigResources", "Entries", "MatchingACLs",
+			"Transactions", "TransactionStates", "Markers":
 			if f.Len() == 0 {
 				continue
 			}

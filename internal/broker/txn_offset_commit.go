@@ -10,7 +10,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -33,7 +32,7 @@ func (b *Broker) txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) kmsg
 		rejected = c.session.authorize(acl.Read, acl.Group, req.Group)
 	}
 	if rejected == nil {
-		rejected = b.ctl.Image().RequireFeature("transactions", metadata.TransactionVersion, 1)
+		rejected = b.requireTransactions()
 	}
 	p := b.planCommit(c, plainTopics(req.Topics), c.version >= 6, rejected)
 	if len(p.offsets) > 0 {

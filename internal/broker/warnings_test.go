@@ -9,13 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 )
 
 // A producer that asks again and again with its transactional id does not fill the log.
 func TestTransactionalProducersAreLoggedSeldom(t *testing.T) {
 	var out bytes.Buffer
-	b := &Broker{log: slog.New(slog.NewTextHandler(&out, nil))}
+	level0 := &boxController{}
+	level0.img.Store(metadata.Empty())
+	b := &Broker{log: slog.New(slog.NewTextHandler(&out, nil)), ctl: level0}
 	id := "payments"
 	for range 100 {
 		req := kmsg.NewPtrInitProducerIDRequest()

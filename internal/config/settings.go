@@ -150,6 +150,15 @@ type Settings struct {
 	LeaderThrottledRate          int64         // leader.replication.throttled.rate, bytes a second
 	FollowerThrottledRate        int64         // follower.replication.throttled.rate, bytes a second
 
+	TransactionMaxTimeout             time.Duration // transaction.max.timeout.ms
+	TransactionalIDExpiration         time.Duration // transactional.id.expiration.ms
+	TransactionalIDExpirationCheck    time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
+	TransactionVerification           bool          // transaction.partition.verification.enable
+	TransactionTopicReplicationFactor int16         // transaction.state.log.replication.factor; 0 when not set
+	TransactionTopicMinISR            int32         // transaction.state.log.min.isr; 0 when not set
+	TransactionTopicPartitions        int32         // transaction.state.log.num.partitions
+	TransactionTopicSegmentBytes      int32         // transaction.state.log.segment.bytes
+
 	OffsetsTopicReplicationFactor int16         // offsets.topic.replication.factor; 0 when not set
 	OffsetsTopicPartitions        int32         // offsets.topic.num.partitions
 	OffsetsTopicSegmentBytes      int32         // offsets.topic.segment.bytes

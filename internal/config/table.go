@@ -41,6 +41,7 @@ var sections = []struct {
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", coordinatorProperties},
+	{"Transactions", transactionProperties},
 	{"Segments and flushes", segmentProperties},
 	{"Compaction", cleanerProperties},
 	{"Replicas", concat(replicaProperties, replicationProperties)},

@@ -11,7 +11,7 @@ const shownOnly = "; the value is stored but has no effect."
 
 // Reasons why properties have no effect. Other tables have more.
 const (
-	noTransactions = "Transactions are not implemented" + shownOnly
+	noTransactions = "The transaction coordinator has no equivalent setting" + shownOnly
 	noPlugins      = "Java classes are not loaded" + shownOnly
 	noProviders    = "The file, directory and env providers are always available, and Java classes are not loaded" + shownOnly
 	noThreads      = "The broker uses goroutines instead of thread pools" + shownOnly
@@ -37,16 +37,8 @@ var ignoredGroups = []struct {
 		{Name: "add.partitions.to.txn.retry.backoff.max.ms", Type: Int, Default: "100", Limit: atLeast(0), Doc: "The maximum backoff before a transaction verification is retried."},
 		{Name: "add.partitions.to.txn.retry.backoff.ms", Type: Int, Default: "20", Limit: atLeast(1), Doc: "The initial backoff before a transaction verification is retried."},
 		{Name: "transaction.abort.timed.out.transaction.cleanup.interval.ms", Type: Int, Default: "10000", Limit: atLeast(1), Doc: "The interval between checks for timed-out transactions."},
-		{Name: "transaction.max.timeout.ms", Type: Int, Default: "900000", Limit: atLeast(1), Doc: "The maximum timeout that a transaction may request."},
-		{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", Change: ClusterWide, Doc: "Whether a partition verifies that a transaction is open before it appends the transaction's records."},
-		{Name: "transaction.remove.expired.transaction.cleanup.interval.ms", Type: Int, Default: "3600000", Limit: atLeast(1), Doc: "The interval between checks for expired transactional ids."},
 		{Name: "transaction.state.log.load.buffer.size", Type: Int, Default: "5242880", Limit: atLeast(1), Doc: "The read buffer size for loading the transaction log, in bytes."},
-		{Name: "transaction.state.log.min.isr", Type: Int, Default: "2", Limit: atLeast(1), Doc: "The min.insync.replicas of the transaction log."},
-		{Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Limit: atLeast(1), Doc: "The number of partitions of the transaction log."},
-		{Name: "transaction.state.log.replication.factor", Type: Short, Default: "3", Limit: atLeast(1), Doc: "The replication factor of the transaction log."},
-		{Name: "transaction.state.log.segment.bytes", Type: Int, Default: "104857600", Limit: atLeast(1), Doc: "The segment size of the transaction log."},
 		{Name: "transaction.two.phase.commit.enable", Type: Boolean, Default: "false", Doc: "Whether transactions may take part in a two-phase commit."},
-		{Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Limit: atLeast(1), Doc: "How long a transactional id may be idle before it expires."},
 	}},
 	{noPlugins, []Property{
 		{Name: "alter.config.policy.class.name", Type: Class, Unset: true, Doc: "The policy class that validates configuration changes."},

@@ -131,7 +131,7 @@ func TestRandomFailures(t *testing.T) {
 			for range steps {
 				cmd := c.command()
 				next := c.carryOut(cmd, 1<<20)
-				if parts := c.carryOut(cmd, 180); describe(parts) != describe(next) {
+				if parts := c.carryOut(cmd, 205); describe(parts) != describe(next) {
 					t.Fatalf("%v: in parts:\n%s\nat once:\n%s", cmd, describe(parts), describe(next))
 				}
 				checkPartitions(t, cmd, c.img, next)

@@ -114,6 +114,8 @@ type Now struct {
 	Time time.Time
 	// Millis is the wall clock in milliseconds since the Unix epoch, for timestamps in records.
 	Millis int64
+	// Epoch is the leader epoch of the shard's partition, which is Kafka's coordinator epoch.
+	Epoch int32
 }
 
 // Reply sends a response. err is nil when all records that the response depends on are below the high watermark. Otherwise it

@@ -558,7 +558,7 @@ func (s *shard[M]) fail(err, closed error) {
 }
 
 func (s *shard[M]) now() Now {
-	return Now{Time: time.Now(), Millis: s.r.o.Clock.NowMillis()}
+	return Now{Time: time.Now(), Millis: s.r.o.Clock.NowMillis(), Epoch: s.epoch}
 }
 
 func release(replies []Reply, err error) {

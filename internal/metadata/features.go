@@ -52,6 +52,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
+		{Name: TransactionVersion, Max: 2},
 	}
 }
 

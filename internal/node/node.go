@@ -92,6 +92,7 @@ type Node struct {
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
 	groups   *binding.Groups
+	txns     *binding.Transactions
 	broker   *broker.Broker
 	exporter *exporter.Exporter
 	listener *listener.Listener
@@ -199,6 +200,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	}
 	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
 	n.groups = n.newGroups()
+	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
 		return err
 	}
@@ -224,6 +226,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.replicas)
 	n.cluster.Subscribe(n.fetchers)
 	n.cluster.Subscribe(n.groups)
+	n.cluster.Subscribe(n.txns)
 	n.cluster.Subscribe(n.unclean)
 	n.cluster.Subscribe(&addressWatch{log: n.log})
 	return nil
@@ -332,6 +335,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("replication", n.fetchers.Run)
 	n.parts.start("replicas", n.replicas.Run)
 	n.parts.start("groups", n.groups.Run)
+	n.parts.start("transactions", n.txns.Run)
 
 	n.setPhase("the controller accepts the broker's registration")
 	if err := n.notes.registering(); err != nil {

@@ -78,6 +78,9 @@ func (n *Node) clusterOptions() cluster.Options {
 	if c.OffsetsTopicReplicationFactor != 0 {
 		o.FixedReplication = append(o.FixedReplication, metadata.OffsetsTopic)
 	}
+	if c.TransactionTopicReplicationFactor != 0 {
+		o.FixedReplication = append(o.FixedReplication, metadata.TransactionStateTopic)
+	}
 	if !c.AutoLeaderRebalance {
 		o.Timing.LeaderCheck = -1
 	}
@@ -162,6 +165,8 @@ func (n *Node) replicaOptions() replica.Options {
 		MaxLag:      n.cfg.ReplicaLagTimeMax,
 		Logger:      n.loggers.Logger("replica"),
 		Registerer:  n.env.Registry,
+
+		MaxTransactionTimeout: n.cfg.TransactionMaxTimeout,
 	}
 }
 
@@ -243,6 +248,10 @@ func (n *Node) brokerOptions() broker.Options {
 		Loggers:    n.loggers,
 		Audit:      n.audit,
 		Unclean:    n.unclean.texts,
+
+		TxnCoordinator: n.txns,
+		Transactions:   n.txns,
+
 		Settings: broker.Settings{
 			AutoCreateTopics:         c.AutoCreateTopics,
 			DeleteTopics:             c.DeleteTopic,

@@ -225,6 +225,8 @@ controller.listener.names=CONTROLLER
 controller.quorum.bootstrap.servers=127.0.0.1:%d
 log.dirs=%s
 offsets.topic.replication.factor=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
 `, ports[0], ports[1], ports[1], filepath.Join(k.dir, "data"))
 	for _, c := range change {
 		properties += c(ports)
@@ -358,6 +360,7 @@ listener.name.controller.plain.sasl.jaas.config=%s
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:super
 offsets.topic.num.partitions=5
+transaction.state.log.num.partitions=5
 `, ports[0], ports[1], ports[2], login, login)
 	})
 	k.start(t)

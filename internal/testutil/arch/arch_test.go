@@ -20,15 +20,17 @@ const module = "github.com/chronik-stream/chronik/"
 
 // levels holds the import level of every package: a package imports only packages of lower levels.
 var levels = map[string]int{
-	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0,
+	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/txn/v1": 0,
 	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
 
 	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1, "internal/storage/txnindex": 1,
 
 	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2,
-	"internal/raftrpc": 2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
+	"internal/coordinator/txnrpc": 2,
+	"internal/raftrpc":            2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
 
 	"internal/cluster/voters": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
+	"internal/coordinator/txn": 3,
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
 
@@ -63,10 +65,10 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
 	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
-	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster"}},
-	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/cli/"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
+	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/txn", "internal/cli/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/"}},

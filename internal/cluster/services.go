@@ -1,0 +1,13 @@
+package cluster
+
+import "google.golang.org/grpc"
+
+// RegisterService serves another package's gRPC service on the Raft port. It does nothing on a node without that port.
+func (c *Cluster) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	if c.server != nil {
+		c.server.RegisterService(desc, impl)
+	}
+}
+
+// Conn returns the connection to another node, for calls to such a service.
+func (c *Cluster) Conn(node int32) grpc.ClientConnInterface { return c.conn(node) }

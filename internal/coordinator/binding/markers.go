@@ -1,0 +1,173 @@
+package binding
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
+)
+
+const (
+	// These bound the pause between attempts to write a marker.
+	shortestPause, longestPause = 5 * time.Millisecond, time.Second
+	// overdue is how long markers may fail before a warning is logged.
+	overdue = 30 * time.Second
+)
+
+// startMarkers is txn.Options.WriteMarkers.
+func (t *Transactions) startMarkers(m *txn.Markers) (cancel func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	t.writers.Go(func() {
+		left := []txn.Partition(m.Partitions)
+		for began := time.Now(); ; {
+			var err error
+			if left, err = t.sendMarkers(ctx, m, left); len(left) == 0 {
+				if err = t.complete(ctx, m); err == nil {
+					return
+				}
+			}
+			failing := time.Since(began)
+			if clock.Sleep(ctx, clock.Backoff(failing, shortestPause, longestPause)) != nil {
+				return
+			}
+			if failing > overdue {
+				const msg = "cannot write transaction markers, retrying"
+				t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", m.ID, "partitions", len(left), "error", err)
+			}
+		}
+	})
+	return cancel
+}
+
+// complete tells the machine that the markers are written.
+func (t *Transactions) complete(ctx context.Context, m *txn.Markers) error {
+	_, err := await(ctx, t.Submit, m.ID, func(machine *txn.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
+		done(struct{}{}, nil)
+		return machine.MarkersWritten(now, m)
+	})
+	return err
+}
+
+// sendMarkers makes one attempt, with one request per leader. It returns the partitions that still need a marker, and
+// the error of one of them.
+func (t *Transactions) sendMarkers(ctx context.Context, m *txn.Markers, partitions []txn.Partition) (left []txn.Partition, cause error) {
+	var mu sync.Mutex
+	retry := func(p txn.Partition, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		left, cause = append(left, p), fmt.Errorf("%s-%d: %w", p.Topic, p.Index, err)
+	}
+	img := t.Image()
+	byLeader := map[int32][]txn.Partition{}
+	for _, p := range partitions {
+		switch topic := img.TopicByName(p.Topic); {
+		case topic == nil || img.Partition(topic.ID, p.Index) == nil: // deleted
+		case topic.Partitions[p.Index].Leader == metadata.NoLeader:
+			retry(p, unavailable("the partition has no leader"))
+		default:
+			leader := topic.Partitions[p.Index].Leader
+			byLeader[leader] = append(byLeader[leader], p)
+		}
+	}
+	var wg sync.WaitGroup
+	for leader, led := range byLeader {
+		send := func() {
+			for i, err := range t.call(ctx, leader, markerRequest(img, m, led)) {
+				if err != nil {
+					retry(led[i], err)
+				}
+			}
+		}
+		if len(byLeader) == 1 {
+			send()
+		} else {
+			wg.Go(send)
+		}
+	}
+	wg.Wait()
+	return left, cause
+}
+
+func markerRequest(img *metadata.Image, m *txn.Markers, partitions []txn.Partition) *txnv1.Request {
+	req := &txnv1.Request{
+		ProducerId: m.Producer.ID, ProducerEpoch: int32(m.Producer.Epoch), Version2: m.Version2,
+		Kind: &txnv1.Request_WriteMarkers{WriteMarkers: &txnv1.WriteMarkers{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}},
+	}
+	for _, p := range partitions {
+		topic := img.TopicByName(p.Topic)
+		req.Partitions = append(req.Partitions, &txnv1.Partition{TopicId: topic.ID[:], Index: p.Index, LeaderEpoch: topic.Partitions[p.Index].LeaderEpoch})
+	}
+	return req
+}
+
+// serveMarkers writes the markers of a request and sets the error of each partition.
+func (t *Transactions) serveMarkers(ctx context.Context, req *txnv1.Request, errs []error) {
+	marker := replica.Marker{
+		ProducerID: req.GetProducerId(), ProducerEpoch: int16(req.GetProducerEpoch()), Version2: req.GetVersion2(),
+		Commit: req.GetWriteMarkers().GetCommit(), CoordinatorEpoch: req.GetWriteMarkers().GetCoordinatorEpoch(),
+	}
+	var writes []replica.MarkerWrite
+	var positions []int // of writes in errs
+	for i, at := range req.GetPartitions() {
+		p, err := t.o.Replicas.ByID(topicID(at), at.GetIndex())
+		if err == nil {
+			// A request that the network has delayed past an election may have been repeated at another leader. In
+			// version 1 it would now end the producer's next transaction.
+			err = p.CheckLeader(at.GetLeaderEpoch())
+		}
+		if errs[i] = err; err == nil {
+			writes, positions = append(writes, replica.MarkerWrite{Partition: p, Marker: marker}), append(positions, i)
+		}
+	}
+	t.WriteMarkers(ctx, writes)
+	for i, w := range writes {
+		// A partition that knows a later producer epoch has ended this transaction already. A fenced coordinator keeps
+		// retrying instead, until it learns of its successor.
+		if !errors.Is(w.Err, storage.ErrInvalidProducerEpoch) {
+			errs[positions[i]] = w.Err
+		}
+	}
+}
+
+// WriteMarkers writes markers to partitions that this broker leads, waits until they are committed, and sets their
+// errors. The markers of __consumer_offsets go through the group coordinator, whose state depends on them.
+func (t *Transactions) WriteMarkers(ctx context.Context, writes []replica.MarkerWrite) {
+	var direct []replica.MarkerWrite
+	offsets := make([]chan error, len(writes))
+	for i, w := range writes {
+		switch {
+		case ctx.Err() != nil: // the coordinator may have repeated the request and moved on
+			writes[i].Err = replica.ErrTimedOut
+		case w.Partition.Topic == group.Topic:
+			done := make(chan error, 1)
+			offsets[i] = done
+			t.groups.WriteMarker(w.Partition.Index, w.Marker, func(err error) { done <- err })
+		default:
+			direct = append(direct, w)
+		}
+	}
+	replica.WriteMarkers(ctx, t.o.Clock.NowMillis(), direct)
+	for i := range writes {
+		switch w := &writes[i]; {
+		case w.Err != nil:
+		case offsets[i] == nil:
+			w.Err, direct = direct[0].Err, direct[1:]
+		default:
+			select {
+			case w.Err = <-offsets[i]:
+			case <-ctx.Done():
+				w.Err = replica.ErrTimedOut
+			}
+		}
+	}
+}
