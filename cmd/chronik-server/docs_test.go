@@ -41,7 +41,7 @@ func isProperty(name string) bool {
 			return true
 		}
 	}
-	ofClients := []string{"fetch.min.bytes", "retry.backoff.ms"}
+	ofClients := []string{"fetch.min.bytes", "retry.backoff.ms", "transaction.timeout.ms"}
 	return slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
 }
 

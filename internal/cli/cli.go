@@ -32,6 +32,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/demo"
 	"github.com/chronik-stream/chronik/internal/cli/offline"
 	"github.com/chronik-stream/chronik/internal/cli/records"
+	"github.com/chronik-stream/chronik/internal/cli/txn"
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
@@ -103,7 +104,7 @@ func (p *Program) root() *cobra.Command {
 	}
 	for _, cmd := range []*cobra.Command{
 		admin.TopicCommand(shared), admin.PartitionCommand(shared), records.ProduceCommand(shared), records.ConsumeCommand(shared), admin.GroupCommand(shared),
-		admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared), bench.Command(shared),
+		txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared), bench.Command(shared),
 	} {
 		cmd.GroupID = "use"
 		root.AddCommand(cmd)

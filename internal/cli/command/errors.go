@@ -75,8 +75,8 @@ func Cause(err error) error {
 
 // remedies say how to mend errors of the broker whose texts do not say that.
 var remedies = map[*kerr.Error]string{
-	kerr.CoordinatorNotAvailable:   "; the group's coordinator is down; check 'chronik-server cluster status'",
-	kerr.CoordinatorLoadInProgress: "; the group's coordinator is still loading; try again",
+	kerr.CoordinatorNotAvailable:   "; the coordinator is down; check 'chronik-server cluster status'",
+	kerr.CoordinatorLoadInProgress: "; the coordinator is still loading; try again",
 	kerr.KafkaStorageError:         "; the leader's disk is failing or full; check its log and 'chronik-server cluster disk'",
 	kerr.InvalidRecord:             "; a compacted topic requires a key; set one with -k or -K",
 	kerr.InvalidTimestamp:          "; the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms limit how far a timestamp may be from now",

@@ -22,6 +22,11 @@ const (
 // refuses, so the topic's max.message.bytes has to be known before. Where it cannot be learned the library's own limit stands, and
 // whatever is wrong shows when records are written.
 func BatchLimit(ctx context.Context, c *command.Client, topic string) int {
+	return min(topicLimit(ctx, c, topic), batchBytes)
+}
+
+// topicLimit returns the largest batch that a topic accepts, or batchBytes if that is unknown.
+func topicLimit(ctx context.Context, c *command.Client, topic string) int {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	// Asking without the right would be a refused request in the broker's audit log.
@@ -35,7 +40,7 @@ func BatchLimit(ctx context.Context, c *command.Client, topic string) int {
 	}
 	for _, config := range described[0].Configs {
 		if limit, err := strconv.Atoi(config.MaybeValue()); err == nil && config.Key == "max.message.bytes" {
-			return min(max(limit, minBatchBytes), batchBytes)
+			return min(max(limit, minBatchBytes), requestBytes-requestRest)
 		}
 	}
 	return batchBytes

@@ -38,6 +38,7 @@ type consuming struct {
 	encoding   string
 	follow     bool
 	exit       bool // kcat's word for not to follow
+	committed  bool // isolation level read_committed
 
 	from      command.OffsetSpec
 	to        command.OffsetSpec
@@ -85,6 +86,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 	nullVar(flags, &s.null, "NULL", "print this text for a null key or value; -Z alone prints NULL, and the default is nothing")
 	command.ChoiceVar(flags, &s.encoding, "encoding", "", "output encoding of keys and values", encodings...)
 	flags.BoolVar(&s.follow, "follow", false, "wait for new records instead of stopping at the end")
+	flags.BoolVar(&s.committed, "read-committed", false, "skip aborted transactions, and end before the first open one")
 	s.kcatVars(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
 	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
@@ -147,7 +149,7 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	s.show = recordPrinter(s.out, c.Format, form)
-	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond)}
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond), kgo.FetchIsolationLevel(isolation(s.committed))}
 	if s.group == "" {
 		return opts, nil
 	}
@@ -236,7 +238,7 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 	if err != nil {
 		return err
 	}
-	ends, err := c.Admin.ListEndOffsets(lookup, s.topics...)
+	ends, err := c.endOffsets(lookup, s)
 	if err = c.AllowPartial(err, "report its end offsets"); err != nil {
 		return fmt.Errorf("cannot list the end offsets of %s: %s", strings.Join(s.topics, ", "), c.KafkaErrorText(err, ""))
 	}
@@ -252,6 +254,7 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 		return err
 	}
 	s.progress = NewProgress(ends)
+	s.progress.committed = s.committed
 	if s.group != "" {
 		c.Kafka.AddConsumeTopics(s.topics...)
 		return c.poll(ctx, s)
@@ -267,6 +270,21 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 	s.progress.Assign(nil)
 	c.Kafka.AddConsumePartitions(offsets)
 	return c.poll(ctx, s)
+}
+
+func isolation(committed bool) kgo.IsolationLevel {
+	if committed {
+		return kgo.ReadCommitted()
+	}
+	return kgo.ReadUncommitted()
+}
+
+// endOffsets returns the high watermarks, or with --read-committed the last stable offsets.
+func (c *client) endOffsets(ctx context.Context, s *consuming) (kadm.ListedOffsets, error) {
+	if s.committed {
+		return c.Admin.ListCommittedOffsets(ctx, s.topics...)
+	}
+	return c.Admin.ListEndOffsets(ctx, s.topics...)
 }
 
 // bounds returns where each partition is to be read to, which --until puts before its end, or with --follow behind it.

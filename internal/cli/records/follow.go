@@ -29,7 +29,7 @@ func (c *client) joinPartitions(ctx context.Context, s *consuming) {
 		return
 	}
 	starts, _ := c.Admin.ListStartOffsets(ctx, s.topics...)
-	ends, _ := c.Admin.ListEndOffsets(ctx, s.topics...)
+	ends, _ := c.endOffsets(ctx, s)
 	since := s.began.UnixMilli() // where the end was then
 	if s.from.Kind == command.AtTime {
 		since = s.from.N

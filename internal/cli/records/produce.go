@@ -32,6 +32,7 @@ type producing struct {
 	codec     string
 	acks      string
 	quiet     bool
+	txn       transaction
 }
 
 // partitionVerb matches the verb of a layout for the partition.
@@ -62,6 +63,57 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
 	c := &client{command.NewClient(g, cmd)}
+	p.addFlags(cmd)
+	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		p.hasKey = cmd.Flags().Changed("key")
+		if cmd.Flags().Changed("null") {
+			if p.null == noText {
+				p.null = ""
+			}
+			p.shape.null = &p.null
+		}
+		opts, err := p.options(c.Timeout)
+		if err != nil {
+			return err
+		}
+		transactional, err := p.txn.options(cmd, p.acks)
+		if err != nil {
+			return err
+		}
+		headers, err := p.recordHeaders()
+		if err != nil {
+			return err
+		}
+		next, err := p.source(cmd, g.Env, args[1:])
+		if err != nil {
+			return err
+		}
+		c.Needs = "--producer --topic " + args[0]
+		s, batchLimit := &sender{c: c, opts: opts}, BatchLimit
+		if p.txn.id != "" {
+			c.Needs += " --transactional-id " + p.txn.id
+			s.txn, batchLimit = &p.txn, topicLimit
+		}
+		// The library asks for the limit when the first record is written.
+		limit := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(cmp.Or(s.batch, batchBytes)) })
+		return c.Run(cmd, true, func(ctx context.Context) error {
+			if err := c.hasPartition(ctx, args[0], p.partition); err != nil {
+				return err
+			}
+			s.batch = batchLimit(ctx, c.Client, args[0])
+			if s.txn != nil {
+				if err := s.txn.begin(ctx, c); err != nil {
+					return err
+				}
+			}
+			return c.produceAll(ctx, args[0], p.quiet, s, p.completed(next, args[0], headers))
+		}, slices.Concat(opts, transactional, []kgo.Opt{limit})...)
+	}
+	return cmd
+}
+
+func (p *producing) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	command.TextVar(flags, &p.key, "key", "k", "key", "key for records that have none")
 	p.delimiter = `\n`
@@ -79,39 +131,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 	command.ChoiceVar(flags, &p.codec, "compression", "z", "compression codec", "none", "gzip", "snappy", "lz4", "zstd")
 	command.ChoiceVar(flags, &p.acks, "acks", "", "acknowledgments to wait for", "all", "1", "0")
 	flags.BoolVarP(&p.quiet, "quiet", "q", false, "do not print the offsets")
-	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		p.hasKey = cmd.Flags().Changed("key")
-		if cmd.Flags().Changed("null") {
-			if p.null == noText {
-				p.null = ""
-			}
-			p.shape.null = &p.null
-		}
-		opts, err := p.options(c.Timeout)
-		if err != nil {
-			return err
-		}
-		headers, err := p.recordHeaders()
-		if err != nil {
-			return err
-		}
-		next, err := p.source(cmd, g.Env, args[1:])
-		if err != nil {
-			return err
-		}
-		c.Needs = "--producer --topic " + args[0]
-		var batch int // the library asks for it when the first record is written
-		limit := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(cmp.Or(batch, batchBytes)) })
-		return c.Run(cmd, true, func(ctx context.Context) error {
-			if err := c.hasPartition(ctx, args[0], p.partition); err != nil {
-				return err
-			}
-			batch = BatchLimit(ctx, c.Client, args[0])
-			return c.produceAll(ctx, args[0], p.quiet, &sender{c: c, opts: opts, batch: batch}, p.completed(next, args[0], headers))
-		}, append(opts, limit)...)
-	}
-	return cmd
+	p.txn.addFlags(cmd)
 }
 
 // completed gives the records of the input what the command line says of all.
@@ -349,6 +369,12 @@ func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *se
 		done.Partitions = append(done.Partitions, *p)
 	}
 	slices.SortFunc(done.Partitions, func(a, b produced) int { return int(a.Partition - b.Partition) })
+	failure := cmp.Or(c.produceError(d, topic, failed, size), inputErr)
+	if s.txn != nil {
+		if err := s.txn.end(ctx, c, failure); err != nil {
+			return err
+		}
+	}
 	if !quiet && (done.Records > 0 || failed == nil && inputErr == nil) {
 		if err := c.Print(done.result()); err != nil {
 			return err
@@ -357,16 +383,18 @@ func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *se
 	if doubts > 0 {
 		c.Notef("chronik-server: %s after the acknowledged ones may or may not have been written", command.Plural(doubts, "record"))
 	}
+	return failure
+}
+
+// produceError returns why not all records were written, or nil. failed is the error of a record of the given size.
+func (c *client) produceError(d *Delivery, topic string, failed error, size int) error {
 	switch {
 	case c.Context().Err() != nil:
 		return errors.New("interrupted; the acknowledged records were written")
 	case errors.Is(failed, kerr.UnknownTopicOrPartition):
 		return command.NotFoundf("topic %q does not exist, and the cluster does not create it automatically; run 'chronik-server topic create %s'", topic, topic)
 	}
-	if err := d.Failure(c.Client, topic, failed, size); err != nil {
-		return err
-	}
-	return inputErr
+	return d.Failure(c.Client, topic, failed, size)
 }
 
 // writeError says why records were refused, and how to mend it. size is that of one of them.

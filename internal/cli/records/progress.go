@@ -23,6 +23,7 @@ type Progress struct {
 	assigned        bool      // even with nothing
 	unassignedSince time.Time // while nothing is
 	next            map[string]map[int32]int64
+	committed       bool // the records of aborted transactions are gaps too
 }
 
 // unknown is the position of a partition from its assignment until its committed offset is known.
@@ -180,7 +181,7 @@ func (t *Progress) SkipGaps(ctx context.Context, c *command.Client) map[string]m
 			end, _ := t.ends.Lookup(topic, p)
 			to := max(from, start.Offset)
 			for next := to; next < end.Offset; to = next {
-				if next = skipEmpty(ctx, c, topics[topic], p, to); next == to {
+				if next = t.skipEmpty(ctx, c, topics[topic], p, to); next == to {
 					break
 				}
 			}
@@ -198,20 +199,23 @@ func (t *Progress) SkipGaps(ctx context.Context, c *command.Client) map[string]m
 
 // skipEmpty returns the offset behind the batches without a record that begin at the given one, as compaction leaves
 // them; the given one if there is a record, or no answer.
-func skipEmpty(ctx context.Context, c *command.Client, topic kadm.TopicDetail, p int32, at int64) int64 {
+func (t *Progress) skipEmpty(ctx context.Context, c *command.Client, topic kadm.TopicDetail, p int32, at int64) int64 {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes = 64 << 10
-	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	t.Topic, t.TopicID = topic.Topic, topic.ID
+	if t.committed {
+		req.IsolationLevel = 1
+	}
+	asked, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
+	asked.Topic, asked.TopicID = topic.Topic, topic.ID
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p, at, req.MaxBytes
-	t.Partitions = append(t.Partitions, part)
-	req.Topics = append(req.Topics, t)
+	asked.Partitions = append(asked.Partitions, part)
+	req.Topics = append(req.Topics, asked)
 	resp, err := req.RequestWith(ctx, c.Kafka.Broker(int(topic.Partitions[p].Leader)))
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return at
 	}
 	// Control records are records here: the client is given them as well.
-	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: at, Topic: topic.Topic, Partition: p}
+	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, IsolationLevel: isolation(t.committed), Offset: at, Topic: topic.Topic, Partition: p}
 	got, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 	if got.Err != nil || len(got.Records) > 0 {
 		return at

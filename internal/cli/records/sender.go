@@ -30,6 +30,8 @@ type sender struct {
 	c     *client
 	opts  []kgo.Opt // of a producer
 	batch int       // the limit of the client's batches
+	// txn, if set, is the client's transaction. A second client cannot join it, so the limit is then the topic's own.
+	txn   *transaction
 	sent  func()
 	acked func(*kgo.Record, error)
 	large atomic.Pointer[kgo.Client] // nil: there was no such record yet
@@ -51,7 +53,7 @@ func (s *sender) abandon() {
 
 func (s *sender) send(ctx context.Context, r *kgo.Record) error {
 	s.sent()
-	if recordSize(r) <= s.batch-requestRest {
+	if s.txn != nil || recordSize(r) <= s.batch-requestRest {
 		s.c.Kafka.Produce(ctx, r, s.acked)
 		return nil
 	}
