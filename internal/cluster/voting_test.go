@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cluster/voters"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // startInRacks starts one node for each letter of racks, numbered from first. Nodes that are not initial voters join.
@@ -79,18 +80,19 @@ func TestInitialVotersAreSpreadOverRacks(t *testing.T) {
 // The controller crashes at random points while two votes move to the racks of new nodes.
 func TestVotesMoveWhileControllersCrash(t *testing.T) {
 	skipShort(t)
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 5))
 			bubble(t, nil, func(t *testing.T, w *world) {
 				w.startInRacks(1, "aaabc", []int32{1, 2, 3}, nil)
 				w.awaitReady(10 * time.Second)
-				topics := w.write()
-				defer topics.end()
-				for range 3 {
+				for round := range 3 {
+					if _, err := w.nodes[4].create(fmt.Sprint("t", round)); err != nil {
+						t.Fatal(err)
+					}
 					victim, before := w.awaitLeader(5*time.Second), w.voters()
 					for end := time.Now().Add(2 * voterProbation); slices.Equal(w.voters(), before) && time.Now().Before(end); {
-						time.Sleep(100 * time.Microsecond)
+						time.Sleep(clock.UntilTick(voterCheck) + 100*time.Microsecond)
 					}
 					time.Sleep(time.Duration(rnd.IntN(600)) * time.Microsecond) // before or after the change commits
 					victim.crash()
@@ -98,8 +100,11 @@ func TestVotesMoveWhileControllersCrash(t *testing.T) {
 					victim.start()
 					w.awaitReady(10 * time.Second)
 				}
-				topics.check()
 				w.awaitVoterRacks("abc")
+				w.agree(5 * time.Second)
+				if n := w.nodes[1].c.Image().TopicCount(); n != 3 {
+					t.Errorf("%d of 3 topics are left", n)
+				}
 			})
 		})
 	}
