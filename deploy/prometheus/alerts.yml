@@ -83,6 +83,11 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations: {summary: "An fsync takes {{ $value | humanizeDuration }} on {{ $labels.instance }}, which delays every producer"}
+      - alert: ChronikQuorumRackRisk
+        expr: chronik_raft_quorum_rack_risk > 0 and chronik_controller_active > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations: {summary: "The loss of one rack would take the metadata quorum; 'chronik-server cluster status' names the rack"}
       - alert: ChronikManyElections
         expr: increase(chronik_raft_elections_won_total[1h]) > 3
         labels: {severity: ticket}

@@ -96,6 +96,7 @@ tests:
       - {series: 'chronik_log_volume_sync_seconds_sum{job="chronik", instance="a1"}', values: 0x30}
       - {series: 'chronik_log_volume_sync_seconds_count{job="chronik", instance="a1"}', values: 0x30}
       - {series: 'chronik_raft_elections_won_total{job="chronik", instance="a1"}', values: 0+1x30}
+      - {series: 'chronik_raft_quorum_rack_risk{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_client_memory_waiting{job="chronik", instance="a1"}', values: 4x30}
       - {series: 'chronik_tls_trusted_expiry_timestamp_seconds{job="chronik", instance="a1", listener="SSL"}', values: 86400x30}
       - {series: 'chronik_tls_renewal_failed{job="chronik", instance="a1", listener="SSL"}', values: 1x30}
@@ -115,6 +116,7 @@ tests:
           - {labels: '{alertname="ChronikTransactionOverdue"}', value: 1}
           - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
           - {labels: '{alertname="ChronikSlowFlushes"}', value: 1}
+          - {labels: '{alertname="ChronikQuorumRackRisk"}', value: 1}
           - {labels: '{alertname="ChronikManyElections"}', value: 1}
           - {labels: '{alertname="ChronikRequestsWaitForMemory"}', value: 1}
           - {labels: '{alertname="ChronikCertificateEnds"}', value: 1}
