@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/replica"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
 )
@@ -160,6 +161,54 @@ func TestMarkerOfAnotherLeaderEpochIsRejected(t *testing.T) {
 			Kind: &txnv1.Request_WriteMarkers{WriteMarkers: &txnv1.WriteMarkers{Commit: true}},
 		})
 		wantEqual(t, "result", []any{results[0].GetStatus(), b.stable(topic)}, []any{txnv1.Status_STATUS_UNAVAILABLE, "[0 1]"})
+	})
+}
+
+// An operator's marker may have fenced the producer or the coordinator on a partition.
+func TestMarkersThatAPartitionRejects(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		for want, m := range map[string]replica.Marker{
+			"CompleteAbort": {ProducerEpoch: 5},
+			"PrepareAbort":  {CoordinatorEpoch: 1000}, // only the successor may complete it
+		} {
+			topic, p := topicRef{want, b.topic(want, 1)}, newTxnClient(b.dial(), want)
+			wantEqual(t, "produce", p.produce(12, topic, 0), codeNone)
+			m.ProducerID = p.ID
+			b.broker.o.TxnCoordinator.WriteMarkers(t.Context(), []replica.MarkerWrite{{Partition: b.firstPartition(topic), Marker: m}})
+			wantEqual(t, "abort", p.end(5, false), codeNone)
+			time.Sleep(time.Second)
+			md, err := b.broker.o.TxnCoordinator.Describe(t.Context(), p.name)
+			wantEqual(t, "state", []any{md.State, err, b.stable(topic)}, []any{want, nil, "[2 2]"})
+		}
+	})
+}
+
+func TestTransactionMetrics(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		metrics := func() (values []float64) {
+			synctest.Wait()
+			families, err := b.reg.Gather()
+			b.must(err)
+			for _, name := range []string{"ids", "open_transactions", "oldest_open_seconds", "timeouts_total"} {
+				for _, f := range families {
+					if m := f.GetMetric()[0]; f.GetName() == "chronik_txn_"+name {
+						values = append(values, m.GetGauge().GetValue()+m.GetCounter().GetValue())
+					}
+				}
+			}
+			return values
+		}
+		topic := topicRef{"t", b.topic("t", 1)}
+		newTxnClient(b.dial(), "idle")
+		for _, id := range []string{"first", "second"} {
+			wantEqual(t, "produce", newTxnClient(b.dial(), id).produce(12, topic, 0), codeNone)
+			time.Sleep(25 * time.Second)
+		}
+		wantEqual(t, "two open transactions", metrics(), "[3 2 50 0]")
+		time.Sleep(25 * time.Second)
+		wantEqual(t, "after a timeout", metrics(), "[3 1 50 1]")
+		time.Sleep(25 * time.Second)
+		wantEqual(t, "after both", metrics(), "[3 0 0 2]")
 	})
 }
 

@@ -128,4 +128,153 @@ var coordinatorMutants = []mutant{
 				return m.Apply(rec)`,
 		}},
 	},
+	{
+		Name:  "txn-answer-before-decision",
+		Bug:   "EndTxn is answered before its decision is replicated",
+		Tests: tests{"internal/coordinator/txn": "TestDecisionCommitsBeforeAnswerAndMarkers", "test/sim": "TestCommitWaitsForTheReplicatedDecision"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/change.go",
+			Old: `
+				c.record()
+				return c.res`,
+			New: `
+				c.record()
+				c.res.NoWait = MUTATED && c.md != nil && c.md.State.preparing()
+				return c.res`,
+		}},
+	},
+	{
+		Name:  "txn-markers-before-decision",
+		Bug:   "markers are sent before their decision is replicated",
+		Tests: tests{"internal/coordinator/txn": "TestDecisionCommitsBeforeAnswerAndMarkers"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/machine.go",
+			Old:  `m.decided[n].position <= upTo;`,
+			New:  `(m.decided[n].position <= upTo || MUTATED);`,
+		}},
+	},
+	{
+		Name:  "txn-markers-of-inherited-decision",
+		Bug:   "a new coordinator sends markers for a decision that may still be truncated",
+		Tests: tests{"internal/coordinator/txn": "TestTakeoverResumesMarkers"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/machine.go",
+			Old:  `if m.inherited {`,
+			New:  `if m.inherited && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-markers-not-resumed",
+		Bug:   "a new coordinator does not resume pending markers",
+		Tests: tests{"internal/coordinator/txn": "TestTakeoverResumesMarkers", "test/sim": "TestSuccessorWritesPendingMarkers"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/machine.go",
+			Old:  `case e.md.State.preparing():`,
+			New:  `case e.md.State.preparing() && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "txn-markers-not-retried",
+		Bug:   "a marker that failed counts as written",
+		Tests: tests{"internal/broker": "TestMarkersAreRetriedUntilWritten"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/markers.go",
+			Old:  `len(left) == 0 {`,
+			New:  `len(left) == 0 || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-marker-in-any-leader-epoch",
+		Bug:   "a marker that was delayed past an election ends the next transaction",
+		Tests: tests{"internal/broker": "TestMarkerOfAnotherLeaderEpochIsRejected"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/markers.go",
+			Old: `
+				if err == nil {
+					// A request`,
+			New: `
+				if err == nil && !MUTATED {
+					// A request`,
+		}},
+	},
+	{
+		Name:  "txn-no-epoch-bump",
+		Bug:   "EndTxn of version 2 does not bump the epoch",
+		Tests: tests{"internal/coordinator/txn": "TestLateRequestsMissTheNextTransaction"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/rules.go",
+			Old:  `if r.Version2 {`,
+			New:  `if r.Version2 && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-zombie-recovers",
+		Bug:   "a fenced producer gets the next epoch",
+		Tests: tests{"internal/coordinator/txn": "TestInitFences"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/metadata.go",
+			Old:  `case md.Bump == BumpFinal:`,
+			New:  `case md.Bump == BumpFinal && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "txn-commit-after-timeout",
+		Bug:   "a commit succeeds after the transaction timed out",
+		Tests: tests{"internal/coordinator/txn": "TestCommitAfterTimeoutIsFenced"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/rules.go",
+			Old:  `case r.Commit || !r.Version2:`,
+			New:  `case r.Commit && !MUTATED || !r.Version2:`,
+		}},
+	},
+	{
+		Name:  "txn-epoch-overflows",
+		Bug:   "an exhausted epoch does not lead to a new producer id",
+		Tests: tests{"internal/coordinator/txn": "TestNextIdentity"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/rules.go",
+			Old:  `if md.Producer.Epoch == lastEpoch {`,
+			New:  `if md.Producer.Epoch == lastEpoch && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-clock-jump-times-out",
+		Bug:   "after a takeover, a jump of the wall clock ends a transaction early",
+		Tests: tests{"internal/coordinator/txn": "TestTimeoutSurvivesTakeover"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/clock.go",
+			Old:  `< jumpTolerance.Milliseconds() {`,
+			New:  `< jumpTolerance.Milliseconds() || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-verifies-any-partition",
+		Bug:   "verification accepts a partition that was not added",
+		Tests: tests{"internal/broker": "TestAnswersOfTransactions"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/verify.go",
+			Old:  `!added.Contains(p) {`,
+			New:  `!added.Contains(p) && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-ids-unbounded",
+		Bug:   "invented transactional ids exceed the memory limit",
+		Tests: tests{"internal/coordinator/txn": "TestMemoryLimit"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/usage.go",
+			Old:  `+bytes > limit {`,
+			New:  `+bytes > limit && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "txn-without-permission",
+		Bug:   "a client uses a transactional id without permission",
+		Tests: tests{"internal/broker": "TestRights"},
+		Edits: []edit{{
+			File: "internal/broker/transactions.go",
+			Old:  `acl.TransactionalID, id); err != nil {`,
+			New:  `acl.TransactionalID, id); err != nil && !MUTATED {`,
+		}},
+	},
 }

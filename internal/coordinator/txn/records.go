@@ -74,8 +74,8 @@ func parseValue(b []byte) (md Metadata, err error) {
 		StartMillis: v.StartTimestamp, UpdateMillis: v.LastUpdateTimestamp, TimeoutMillis: v.TimeoutMillis,
 		State: State(v.State), Version2: v.ClientTransactionVersion >= 2,
 	}
-	if md.State < Empty || md.State > CompleteAbort || v.ProducerID < 0 || v.ProducerEpoch < 0 {
-		return md, fmt.Errorf("invalid state %d, producer id %d or epoch %d", v.State, v.ProducerID, v.ProducerEpoch)
+	if md.State < Empty || md.State > CompleteAbort || v.ProducerID < 0 || v.ProducerEpoch < 0 || md.NextID < NoProducerID {
+		return md, fmt.Errorf("invalid state %d, producer %v or next producer id %d", v.State, md.Producer, md.NextID)
 	}
 	var partitions []Partition
 	for _, t := range v.Topics {
