@@ -117,6 +117,7 @@ func (p *Program) root() *cobra.Command {
 		root.AddCommand(cmd)
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	addNameFlags(root)
 	completeValues(root)
 	for _, path := range [][]string{{"dump-log"}, {"config", "validate"}, {"cert", "show"}} {
 		if cmd, _, err := root.Find(path); err == nil {

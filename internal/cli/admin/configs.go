@@ -130,7 +130,8 @@ func parseSet(text string) (configChange, error) {
 	if !ok || change.name == "" {
 		return change, command.Usagef("%s: expected name=value, such as retention.ms=3600000", text)
 	}
-	return change, nil
+	value, err := command.WithoutUnit(change.name, value)
+	return change, err
 }
 
 // parseSets reads several texts with parseSet.

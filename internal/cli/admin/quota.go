@@ -174,6 +174,9 @@ func (c *client) quotaSet() *cobra.Command {
 		Args: command.RangeArgs(1, 0, "name=value"),
 	}, "set", func(arg string) (op kadm.AlterClientQuotaOp, err error) {
 		name, text, ok := strings.Cut(arg, "=")
+		if text, err = command.WithoutUnit(name, text); err != nil {
+			return op, err
+		}
 		value, err := strconv.ParseFloat(text, 64)
 		if !ok || name == "" || err != nil {
 			return op, command.Usagef("%s: expected name=number, such as producer_byte_rate=1048576", arg)

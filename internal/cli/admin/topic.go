@@ -44,7 +44,7 @@ func (c *client) topicCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create NAME...",
 		Short:   "Create topics",
-		Example: "  chronik-server topic create orders -p 6 -c retention.ms=3600000",
+		Example: "  chronik-server topic create orders -p 6 -c retention.ms=7d -c segment.bytes=256MiB",
 		Args:    command.RangeArgs(1, 0, "a topic name"),
 	}
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "`number` of partitions; -1 uses the cluster's num.partitions")
@@ -57,6 +57,10 @@ func (c *client) topicCreate() *cobra.Command {
 			key, value, ok := strings.Cut(pair, "=")
 			if !ok {
 				return command.Usagef("-c %s: expected key=value, such as -c retention.ms=3600000", pair)
+			}
+			value, err := command.WithoutUnit(key, value)
+			if err != nil {
+				return err
 			}
 			set[key] = &value
 		}
