@@ -66,13 +66,15 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		"raft.snapshot.threshold":      strconv.Itoa(20 + rng.IntN(500)),
 		"raft.trailing.logs":           strconv.Itoa(10 + rng.IntN(100)),
 		"raft.snapshot.interval.ms":    "1000",
+
+		"transaction.state.log.num.partitions": "4",
 	}
 	m := newMachines(t, fmt.Sprintf("seed-%d", seed), settings)
 	events := &timeline{t: t, began: time.Now()}
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
 		Kinds: []history.Kind{{Replicas: 3, MinISR: 2}, {Replicas: 3, MinISR: 2, Caching: true}}, FlushWithin: flushWithin,
-		Tails: 1, Members: 2, PollOffsets: true, Clients: m.client,
+		Tails: 1, Members: 2, PollOffsets: true, Transactions: true, Clients: m.client,
 	}
 	m.load = w
 	events.add("a write every %v; %v", w.Pace, settings)
@@ -90,6 +92,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		}
 	}
 	m.writable(t, w, events, "the last fault")
+	m.commits(t, w)
 	stopLoad()
 	load.Wait()
 	m.inSync(t, events)
@@ -265,6 +268,16 @@ func (m *machines) writable(t *testing.T, w *history.Workload, events *timeline,
 		t.FailNow()
 	}
 	events.add("written to after %s: %v", after, longest)
+}
+
+// commits waits until a new transaction has committed.
+func (m *machines) commits(t *testing.T, w *history.Workload) {
+	t.Helper()
+	for began := time.Now(); !w.CommittedSince(began); time.Sleep(50 * time.Millisecond) {
+		if m.supervise(t); time.Since(began) > settleTime {
+			t.Fatalf("no transaction has committed %v after the last fault\n%s", settleTime, m.state())
+		}
+	}
 }
 
 // inSync waits until every replica is in sync.

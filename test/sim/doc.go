@@ -6,12 +6,14 @@
 // Before the faults, one link of the healthy cluster is cut, and writes must resume within three seconds.
 // Clones of one node or of all nodes start beside their originals, and may not change them.
 // Partitions get other replicas and other leaders. Meanwhile clients produce, consume, commit as a group, and
-// create and delete topics, which have one to three replicas.
+// create and delete topics, which have one to three replicas. Transactional producers copy records with their offsets,
+// abort, time out and fence each other, and some of their requests arrive during the next transaction.
 //
 // At every step, the images of all nodes are compared with each other and with earlier ones, and so are the
 // logs and the high watermarks of all replicas. At the end all faults are healed. Then every broker must be back in service,
 // every partition must take records, the group must reach the end of the logs, every record must be there that was acknowledged or read
-// and may not be lost, and the replicas of each partition must be equal, byte for byte.
+// and may not be lost, and the replicas of each partition must be equal, byte for byte. A read_committed consumer
+// must find each copied record once, no record of an aborted transaction, and no transaction that stays open.
 //
 // A schedule follows from its seed; the interleaving of goroutines does not, so a
 // red seed is run again several times:

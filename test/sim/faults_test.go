@@ -319,7 +319,7 @@ type olderDisk struct {
 func (p *plan) goBack(*testcluster.Node) event {
 	o := p.older
 	switch {
-	case o == nil || !o.node.Ready() || o.disk != nil && p.hasLast(o.node, p.w.DataTopics()...):
+	case o == nil || !o.node.Ready() || o.disk != nil && p.hasLast(o.node, slices.Concat(p.w.DataTopics(), p.w.TxnTopics(), coordinatorTopics)...):
 		return event{"nothing", func() {}}
 	case o.disk == nil:
 		return event{"copy the data directory of " + o.node.Name, func() { o.process, o.disk = o.node.Node(), o.node.Snapshot() }}

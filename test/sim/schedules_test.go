@@ -54,6 +54,7 @@ func TestSchedules(t *testing.T) {
 		}
 		fmt.Printf("%d seeds, %.1f CPU-seconds each\n", all, (cputime.Used()-before).Seconds()/float64(max(1, all)))
 		checkReached(t, len(runs))
+		txnTotals.check(t, len(runs))
 		for _, seed := range slices.Sorted(maps.Keys(red)) {
 			fmt.Printf("seed %d was red %d of %d times; to run it again: TEST_SEED=%d TEST_TIMES=%d make sim\n", seed, red[seed], runs[seed], seed, timesOfRed)
 		}
@@ -151,6 +152,8 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"offsets.topic.num.partitions": "4",
 			"log.cleaner.backoff.ms":       "500",
 
+			"transaction.state.log.num.partitions": "2",
+
 			"replica.lag.time.max.ms":                 []string{"500", "2000", "10000"}[rng.IntN(3)],
 			"replica.fetch.max.bytes":                 []string{"1000", "20000", "1048576"}[rng.IntN(3)],
 			"leader.imbalance.check.interval.seconds": strconv.Itoa(1 + rng.IntN(10)),
@@ -175,7 +178,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
-		PollOffsets: true,
+		PollOffsets: true, Transactions: true,
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
 				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
@@ -244,6 +247,9 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	}
 	events.add("every partition takes records")
+	if !awaitCommit(t, w, healed, look) {
+		return
+	}
 	load.end()
 	deleted.end()
 	mover.end()
@@ -253,6 +259,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	defer cancel()
 	s, err := w.Check(ctx, c.Bootstrap())
 	events.add(s.String())
+	txnTotals.add(s.Transactions)
 	if err != nil {
 		t.Errorf("reading back: %v", err)
 	}
