@@ -11,7 +11,7 @@ SYSTEMS  := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 # One for each kind of system that is not the usual one.
 OTHERS   := linux/arm64 darwin/arm64 windows/amd64
 
-.PHONY: help build check demo test sim race clients suites java mutants fuzz bench growth bench-cluster versus microbench accept attack endure power chaos failover upgrade grow lint generate build-all clean
+.PHONY: help build check demo test sim race clients suites java eos mutants fuzz bench growth bench-cluster bench-txn versus microbench accept attack endure power chaos failover upgrade grow lint generate build-all clean
 
 ##@ Everyday
 
@@ -38,11 +38,11 @@ demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster und
 
 lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compilation
 	@out=$$($(TOOL) gofumpt -l cmd internal test tools); if [ -n "$$out" ]; then echo "gofumpt: $$out"; exit 1; fi
-	$(GO) vet -tags $(TAGS) ./...
+	$(GO) vet -tags $(TAGS),eos ./...
 	cd test/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
 	cd test/suites && $(GO) vet ./...
 	cd test/bench && $(GO) vet ./...
-	$(TOOL) staticcheck -tags $(TAGS) ./...
+	$(TOOL) staticcheck -tags $(TAGS),eos ./...
 	cd tools && $(GO) vet ./... && $(GO) build -o ../bin/typecheck ./typecheck
 	bin/typecheck -tags $(TAGS) $(OTHERS)
 
@@ -70,6 +70,9 @@ clients: ## 5 min | cc, kcat, npm | test seven Kafka clients; after make java al
 
 java: ## 1 min | JDK, Maven | download the dependencies in test/clients/java/pom.xml
 	cd test/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .
+
+eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags eos -v ./test/eos
 
 suites: java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama
 	cd test/suites && $(GO) test -count=1 -timeout 40m -v ./...
@@ -118,6 +121,9 @@ bench: build ## 20 min | - | measure throughput and latency against a minimal br
 
 bench-cluster: build ## 10 min | - | measure the cost of replication
 	cd test/bench && $(GO) run ./cluster -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+
+bench-txn: build java ## 7 min | JDK, Maven | measure transactions beside Apache Kafka, on three nodes
+	cd test/bench && $(GO) run ./txn -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
 growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
 	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
