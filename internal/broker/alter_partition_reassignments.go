@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -22,6 +23,15 @@ func (b *Broker) alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAs
 	}
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
+	if _, found := wire.Tag(&req.UnknownTags, wire.TagBalanceChange); found {
+		err := b.changeBalance(ctx, c, &req.UnknownTags, &resp.UnknownTags)
+		resp.ErrorCode, resp.ErrorMessage = submitCode(err), message(err)
+		return resp
+	}
+	origin := clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR
+	if _, placed := wire.Tag(&req.UnknownTags, wire.TagPlaced); placed {
+		origin = clusterv1.AlterPartitionReassignments_ORIGIN_PLACEMENT
+	}
 	var all []place
 	for i, t := range req.Topics {
 		for j := range t.Partitions {
@@ -33,7 +43,7 @@ func (b *Broker) alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAs
 		return &resp.Topics[at.topic].Partitions[at.partition]
 	}
 	err := inParts(all, func(part []place) error {
-		cmd := &clusterv1.AlterPartitionReassignments{KeepReplicationFactor: c.version >= 1 && !req.AllowReplicationFactorChange}
+		cmd := &clusterv1.AlterPartitionReassignments{KeepReplicationFactor: c.version >= 1 && !req.AllowReplicationFactorChange, Origin: origin}
 		for i, at := range part {
 			t := &req.Topics[at.topic]
 			if i == 0 || part[i-1].topic != at.topic {

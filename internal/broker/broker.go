@@ -91,6 +91,7 @@ type QuorumReplica struct {
 type Options struct {
 	NodeID     int32
 	Controller Controller
+	Balancer   Balancer
 	Groups     *binding.Groups
 	Replicas   *replica.Manager
 	CutOff     func() bool // other brokers may lead this one's partitions without it knowing; nil: never

@@ -89,6 +89,10 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 				add(p.GetCode(), acl.Alter, acl.Cluster, fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), "move partition", "replicas", to)
 			}
 		}
+	case *clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:
+		if answer.GetCode() == int32(codeNone) {
+			list = balanceChanges(cmd)
+		}
 	case *clusterv1.Command_ElectLeaders:
 		for _, t := range answer.GetElectLeaders().GetTopics() {
 			for _, p := range t.GetPartitions() {

@@ -60,6 +60,12 @@ func (b *Broker) describeCluster(c *call, req *kmsg.DescribeClusterRequest) kmsg
 		if tag == wire.TagSharedAddresses {
 			resp.UnknownTags.Set(tag, []byte(strings.Join(img.SharedAddresses(), "\n")))
 		}
+		if tag == wire.TagRackRisks {
+			resp.UnknownTags.Set(tag, []byte(strings.Join(c.session.rackRisks(img), "\n")))
+		}
+		if tag == wire.TagClosedNodes {
+			resp.UnknownTags.Set(tag, wire.AppendNodeIDs(nil, img.ClosedNodes()))
+		}
 		if tag == wire.TagDisks {
 			resp.UnknownTags.Set(tag, []byte(strings.Join(img.DiskProblems(), "\n")))
 		}

@@ -21,8 +21,8 @@ import (
 //   - 4: total and usable bytes of the volume (KIP-827).
 //   - 5: whether the directory is cordoned (KIP-1066).
 //
-// Topics null: all. A partition that is asked for and not here is left out. Left out: cordoning of a
-// directory, and moving a replica to another one, so no replica is a future one.
+// Topics null: all. A partition that is asked for and not here is left out. Left out: moving a replica
+// to another directory, so no replica is a future one.
 func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {
@@ -30,7 +30,7 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 		return resp
 	}
 	d := kmsg.NewDescribeLogDirsResponseDir()
-	d.Dir = b.logDir()
+	d.Dir, d.IsCordoned = b.logDir(), !b.ctl.Image().NodeState(b.o.NodeID).AcceptsReplicas()
 	total, free, err := b.o.Replicas.Directory().Usage()
 	switch {
 	case err != nil:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // ListPartitionReassignments (46), version 0, at any broker (KIP-455): the partitions that are on their way to other replicas. Others, and those that
@@ -25,6 +26,11 @@ func (b *Broker) listPartitionReassignments(c *call, req *kmsg.ListPartitionReas
 			}
 			resp.Topics = append(resp.Topics, rt)
 		}
+		return resp
+	}
+	if _, found := wire.Tag(&req.UnknownTags, wire.TagBalanceStatus); found {
+		err := b.balanceStatus(c, req.TimeoutMillis, &resp.UnknownTags)
+		resp.ErrorCode, resp.ErrorMessage = submitCode(err), message(err)
 		return resp
 	}
 	img := b.ctl.Image()

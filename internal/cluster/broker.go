@@ -17,6 +17,8 @@ type Broker struct {
 	// Listeners are the endpoints of the Kafka protocol; the first is the one that Metadata shows.
 	Listeners []metadata.Listener
 	Rack      string
+	// Cordoned is whether the static cordoned.log.dirs is set.
+	Cordoned bool
 	// PreviousEpoch is the broker epoch in the clean-shutdown file; -1 without one.
 	PreviousEpoch int64
 	// DirectoryEpochs are the broker epochs that Directories have noted (Options.NoteEpoch), 0 where none was. Interrupted are the incarnations of the
@@ -78,7 +80,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 	id := c.identity()
 	req := &clusterv1.RegisterRequest{
 		NodeId: c.o.NodeID, Incarnation: c.o.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
-		Rack: b.Rack, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.o.RaftAddr, BootId: b.BootID,
+		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.o.RaftAddr, BootId: b.BootID,
 		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.o.Roles),
 	}
 	for i, incarnation := range b.Interrupted {

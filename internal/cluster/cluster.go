@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/controller/balancer"
 	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -47,6 +48,7 @@ type Cluster struct {
 
 	images    *images
 	ctl       *loop.Loop
+	balancer  *balancer.Balancer
 	member    *member
 	leader    *leaderView
 	lifecycle *lifecycle
@@ -106,6 +108,7 @@ func New(o Options) (*Cluster, error) {
 	c.callMetrics = rpc.NewMetrics(o.Registerer)
 	c.peers = rpc.NewPeers(rpc.PeersOptions{Network: o.Network, Book: c.book, Logger: o.Logger, Metrics: c.callMetrics, Security: o.Security, OnGone: c.onGone})
 	c.ctl = c.newLoop()
+	c.balancer = c.newBalancer()
 	c.lifecycle = newLifecycle(c)
 	c.member = &member{
 		o: &c.o, log: c.log, m: c.m, ctl: c.ctl, leader: c.leader, images: c.images, checkImage: c.checkClusterID, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignAtOnce: c.campaignAtOnce,
@@ -134,6 +137,7 @@ func (c *Cluster) Listen(ctx context.Context) error {
 	c.server = s
 	clusterv1.RegisterClusterServer(s, service{c: c})
 	clusterv1.RegisterObserveServer(s, service{c: c})
+	clusterv1.RegisterBalanceServer(s, balanceService{c: c})
 	return nil
 }
 
@@ -335,6 +339,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	parts.Go(func() { c.keepNotes(ctx) })
 	parts.Go(func() { c.watchOwnDivergence(ctx) })
 	parts.Go(func() { c.watchPeers(ctx) })
+	parts.Go(func() { c.balancer.Run(ctx) })
 	parts.Go(func() { c.watchVoters(ctx) })
 
 	<-ctx.Done()

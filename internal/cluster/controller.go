@@ -17,7 +17,7 @@ func (c *Cluster) newLoop() *loop.Loop {
 		NodeID: o.NodeID, Host: host{c}, Nodes: nodes{c.peers, c},
 		Env: controller.Env{
 			NewID: o.NewID, Intn: o.Intn, Partitions: o.Limits.DefaultPartitions, ReplicationFactor: o.ReplicationFactor,
-			UncleanElection: o.UncleanElection, MinInsyncReplicas: o.MinInsyncReplicas,
+			UncleanElection: o.UncleanElection, MinInsyncReplicas: o.MinInsyncReplicas, AutoBalance: o.AutoBalance,
 			Limits: controller.Limits{EntryBytes: o.Limits.EntryBytes},
 		},
 		FixedReplication: o.FixedReplication, Imbalance: max(o.Limits.Imbalance, 0),

@@ -129,6 +129,13 @@ type Options struct {
 	// the others as the cluster grows.
 	FixedReplication []string
 
+	// AutoBalance is the static cluster.balance.auto; nil if it is not set.
+	AutoBalance *bool
+	// CopyRate returns the current replica.copy.rate. Default: 0.
+	CopyRate func() int64
+	// DiskUsage reports this node's volume and logs to the balancer. Default: neither is known.
+	DiskUsage func(*clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse
+
 	// LogEnd returns how far the log of a partition reaches here. Default: no log can be used.
 	LogEnd func(topic metadata.ID, partition int32) LogEnd
 
@@ -244,6 +251,12 @@ func (o *Options) setDefaults() {
 	}
 	if o.LogEnd == nil {
 		o.LogEnd = func(metadata.ID, int32) LogEnd { return LogEnd{Failed: true} }
+	}
+	if o.CopyRate == nil {
+		o.CopyRate = func() int64 { return 0 }
+	}
+	if o.DiskUsage == nil {
+		o.DiskUsage = func(*clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse { return &clusterv1.DiskUsageResponse{} }
 	}
 	if o.HighWatermark == nil {
 		o.HighWatermark = func(metadata.ID, int32) int64 { return -1 }

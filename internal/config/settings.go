@@ -149,6 +149,9 @@ type Settings struct {
 	WatermarkCheckpoint          time.Duration // replica.high.watermark.checkpoint.interval.ms
 	LeaderThrottledRate          int64         // leader.replication.throttled.rate, bytes a second
 	FollowerThrottledRate        int64         // follower.replication.throttled.rate, bytes a second
+	ReplicaCopyRate              int64         // replica.copy.rate, bytes a second
+	AutoBalance                  bool          // cluster.balance.auto, if it is given
+	CordonedLogDirs              []string      // cordoned.log.dirs
 
 	TransactionMaxTimeout             time.Duration // transaction.max.timeout.ms
 	TransactionalIDExpiration         time.Duration // transactional.id.expiration.ms

@@ -57,7 +57,6 @@ var ignoredGroups = []struct {
 	{noPauses, []Property{
 		{Name: "alter.log.dirs.replication.quota.window.num", NoEffect: noOtherDir, Type: Int, Default: "11", Limit: atLeast(1), Doc: "The number of windows of the quota for moves between data directories."},
 		{Name: "alter.log.dirs.replication.quota.window.size.seconds", NoEffect: noOtherDir, Type: Int, Default: "1", Limit: atLeast(1), Doc: "The length of each window of the quota for moves between data directories."},
-		{Name: "cordoned.log.dirs", NoEffect: noOtherDir, Type: List, Unset: true, Empty: true, Change: PerBroker, Doc: "The data directories that receive no new partitions."},
 		{Name: "follower.fetch.last.tiered.offset.enable", NoEffect: noTiering, Type: Boolean, Default: "false", Change: ClusterWide, Doc: "Whether a new replica starts at the last tiered offset."},
 		{Name: "num.replica.alter.log.dirs.threads", NoEffect: noOtherDir, Type: Int, Unset: true, Doc: "The number of threads that move replicas between data directories."},
 		{Name: "num.replica.fetchers", NoEffect: noFetchWait, Type: Int, Default: "1", Limit: atLeast(1), Change: ClusterWide, Doc: "The number of fetcher threads per source broker."},

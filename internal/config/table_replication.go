@@ -57,5 +57,24 @@ func replicationProperties() []Property {
 				"follower.replication.throttled.replicas.",
 			field: func(s *Settings) any { return &s.FollowerThrottledRate },
 		},
+		{
+			Name: "replica.copy.rate", Type: Long, Default: "0", Own: true, Limit: checkedLevel(0, 1<<20, 1<<40), Change: ClusterWide,
+			Doc: "The maximum bytes per second that this node copies for the replicas that reassignments, drains and rebalances add to it. " +
+				"With 0 the rate adapts to the disk: copies use about a fifth of its time while clients write, and all of it otherwise. " +
+				"A replica never catches up if its producers write faster than a fixed rate.",
+			field: func(s *Settings) any { return &s.ReplicaCopyRate },
+		},
+		{
+			Name: "cluster.balance.auto", Type: Boolean, Unset: true, Own: true, Change: ClusterWide,
+			Doc: "Whether the controller rebalances the cluster after a node joins and when a disk is more than 85 % full. " +
+				"The default is true for clusters that were created by 0.3.0 or later, and false for upgraded clusters.",
+			field: func(s *Settings) any { return &s.AutoBalance },
+		},
+		{
+			Name: "cordoned.log.dirs", Type: List, Unset: true, Empty: true, Change: PerBroker,
+			Doc: "The data directories that receive no new replicas, or * for all. A node has one data directory, so any value " +
+				"cordons the node, as 'node cordon' does.",
+			field: func(s *Settings) any { return &s.CordonedLogDirs },
+		},
 	}
 }

@@ -24,6 +24,7 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 		return nil, metadata.Errorf(metadata.CodeDuplicateBrokerRegistration,
 			"node id %d is in use by another running process; stop that process, or give this node another --node-id", req.GetNodeId())
 	case old == nil:
+		d.setNodeState(req.GetNodeId(), metadata.NodeActive) // the id of a removed node may be reused
 		return d.ok(), nil
 	case slices.Contains(old.Directories, dir):
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,

@@ -114,6 +114,10 @@ func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadat
 	e := d.election(t, n)
 	n.ELR = e.eligible(n, p.ISR, p.ELR)
 	n.Durable = n.Durable && len(n.Replicas) > 1 && (p.Durable || len(n.ELR) == 0)
+	if n.Balancing && !reassigned(n) { // the balancer's move ends with the leader that it has planned
+		preferred := d.img.Broker(n.Replicas[0])
+		n.Balancing, e.preferred = false, preferred != nil && preferred.Sound()
+	}
 	elected, _ := e.next(n)
 	if len(inOrder(elected.Replicas, p.Replicas)) < len(p.Replicas) && elected.LeaderEpoch == p.LeaderEpoch {
 		elected.LeaderEpoch++ // the replicas that are removed must not fetch any more
@@ -128,7 +132,8 @@ func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadat
 func sameState(a, b *metadata.Partition) bool {
 	return a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch && a.Recovering == b.Recovering && a.Durable == b.Durable &&
 		slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.ISR, b.ISR) && slices.Equal(a.ELR, b.ELR) &&
-		slices.Equal(a.Adding, b.Adding) && slices.Equal(a.Removing, b.Removing)
+		slices.Equal(a.Adding, b.Adding) && slices.Equal(a.Removing, b.Removing) &&
+		a.Pinned == b.Pinned && a.Balancing == b.Balancing
 }
 
 // inOrder returns the members of list in the order of replicas.

@@ -54,6 +54,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}
 	if old == nil {
 		d.foundUsers(b.ID, req.GetInitialUsers())
+		d.rebalanceForNewNode(b)
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_RegisterBroker{
 		RegisterBroker: &clusterv1.RegisterBrokerAnswer{Clean: clean, LostReplicas: lost},
@@ -125,7 +126,7 @@ func (d *decision) amendRegistration(old, b *metadata.Broker) (*clusterv1.Answer
 
 func sameRegistration(a, b *metadata.Broker) bool {
 	return slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Listeners, b.Listeners) &&
-		slices.Equal(a.Features, b.Features) && a.RaftAddr == b.RaftAddr && a.Rack == b.Rack && a.BootID == b.BootID
+		slices.Equal(a.Features, b.Features) && a.RaftAddr == b.RaftAddr && a.Rack == b.Rack && a.BootID == b.BootID && a.Cordoned == b.Cordoned
 }
 
 // registration checks a request and returns the fenced broker that it describes.
@@ -153,12 +154,16 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 				"empty data directory",
 			req.GetNodeId(), req.GetGeneration(), g)
 	}
+	if d.img.NodeState(req.GetNodeId()) == metadata.NodeRemoved {
+		return nil, metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "node %d was removed from the cluster", req.GetNodeId())
+	}
 	if !validTexts(req) {
 		return invalid("an address, a name or the rack is not valid UTF-8")
 	}
 	b := &metadata.Broker{
 		ID: req.GetNodeId(), Incarnation: incarnation, BootID: req.GetBootId(),
 		RaftAddr: req.GetRaftAddress(), Rack: req.GetRack(), Fenced: true, Roles: metadata.Roles(req.GetRoles()),
+		Cordoned: req.GetCordoned() && d.img.HasMembership(),
 	}
 	if err := d.checkRoles(b.ID, b.Roles); err != nil {
 		return nil, err
@@ -283,7 +288,7 @@ func (d *decision) shutdownBroker(c *clusterv1.ShutdownBroker) (*clusterv1.Answe
 	return d.ok(), nil
 }
 
-// unregisterBroker removes a broker that is dead and has no replicas.
+// unregisterBroker removes a broker that has no replicas, and is dead or has been decommissioned.
 func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.Answer, *metadata.Error) {
 	id := c.GetBrokerId()
 	b := d.img.Broker(id)
@@ -295,7 +300,9 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	case b == nil && !founder:
 		return nil, metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "broker %d is not registered", id)
-	case b != nil && !b.Fenced:
+	case c.GetDecommissioned() && !d.img.Departing(id):
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the removal of node %d was canceled", id)
+	case b != nil && !b.Fenced && !c.GetDecommissioned():
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "broker %d is still running; stop it first", id)
 	}
 	if n := d.img.BrokerPartitionCount(id, metadata.RoleReplica); n > 0 {
@@ -304,6 +311,9 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 	}
 	if !c.GetValidateOnly() {
 		d.emit(&metadatav1.Record{Kind: &metadatav1.Record_BrokerRemoved{BrokerRemoved: &metadatav1.BrokerRemoved{Id: id}}})
+		if d.img.HasMembership() {
+			d.emit(metadata.NodeStateRecord(id, metadata.NodeRemoved))
+		}
 	}
 	return d.ok(), nil
 }

@@ -34,6 +34,9 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 	for _, f := range d.supportedFeatures() { // an initial voter of an older release cannot register, and exits
 		d.setLevel(f.Name, f.Max)
 	}
+	if d.img.HasMembership() {
+		d.emit(metadata.Balancer{AutoByDefault: true}.Record())
+	}
 	return d.ok(), nil
 }
 

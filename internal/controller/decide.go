@@ -23,6 +23,8 @@ type Env struct {
 	// if it is not set. From metadata.LevelReplication on, they are taken from the image, where the change to that level has recorded them.
 	UncleanElection   bool
 	MinInsyncReplicas int32
+	// AutoBalance is the controller's static cluster.balance.auto; nil if it is not set.
+	AutoBalance *bool
 	// LogEnds returns how far the logs of a partition's replicas reach, by broker, for an election in which nobody is known to have kept all records. It
 	// returns false while replicas have yet to report, and there is no such election then. Nil: the first available replica is elected.
 	LogEnds func(Inquiry) (map[int32]LogEnd, bool)
@@ -156,6 +158,10 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.electLeaders(k.ElectLeaders)
 	case *clusterv1.Command_AlterPartitionReassignments:
 		return d.alterPartitionReassignments(k.AlterPartitionReassignments)
+	case *clusterv1.Command_SetNodeStates:
+		return d.setNodeStates(k.SetNodeStates)
+	case *clusterv1.Command_SetRebalancing:
+		return d.setRebalancing(k.SetRebalancing)
 	case *clusterv1.Command_RegisterBroker:
 		return d.registerBroker(k.RegisterBroker)
 	case *clusterv1.Command_FenceBroker:
@@ -258,7 +264,8 @@ func onceOnly(cmd *clusterv1.Command) bool {
 	case *clusterv1.Command_CreateTopics, *clusterv1.Command_DeleteTopics,
 		*clusterv1.Command_CreatePartitions, *clusterv1.Command_AllocateProducerIds, *clusterv1.Command_AlterConfigs,
 		*clusterv1.Command_AlterPartitionReassignments, *clusterv1.Command_AlterScramCredentials,
-		*clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls:
+		*clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls,
+		*clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:
 		return true
 	}
 	return false

@@ -38,10 +38,12 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 	of := &clusterv1.AlterPartitionReassignments_Topic{Name: topic}
 	for _, p := range short {
 		of.Partitions = append(of.Partitions, &clusterv1.AlterPartitionReassignments_Partition{
-			Index: p.Index, Replicas: plan.Change(p.Replicas, p.ISR, wantedFactor(img, p)), PartitionEpoch: &p.PartitionEpoch,
+			Index: p.Index, Replicas: plan.Change(topic, p.Replicas, p.ISR, wantedFactor(img, p)), PartitionEpoch: &p.PartitionEpoch,
 		})
 	}
-	return &clusterv1.AlterPartitionReassignments{Topics: []*clusterv1.AlterPartitionReassignments_Topic{of}}
+	return &clusterv1.AlterPartitionReassignments{
+		Topics: []*clusterv1.AlterPartitionReassignments_Topic{of}, Origin: clusterv1.AlterPartitionReassignments_ORIGIN_PLACEMENT,
+	}
 }
 
 // wantedFactor returns how many replicas p can have at present, up to usualFactor: only a node that is up gets one. A replica on a founder that has not registered
@@ -49,23 +51,23 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
 	n := 0
 	for _, b := range img.Brokers() {
-		if b.Active() || slices.Contains(p.Replicas, b.ID) {
+		if b.Active() && img.AcceptsReplicas(b) || slices.Contains(p.Replicas, b.ID) {
 			n++
 		}
 	}
 	return min(n, max(usualFactor, len(p.Replicas)))
 }
 
-// planFor returns a plan that has counted the partitions of img.
+// planFor returns a plan that has counted the partitions of img. It adds no replica on a node that is down.
 func planFor(img *metadata.Image) *FactorPlan {
 	var nodes []Node
 	for _, b := range img.Brokers() {
-		nodes = append(nodes, Node{ID: b.ID, Rack: b.Rack, Down: !b.Active()})
+		nodes = append(nodes, Node{ID: b.ID, Rack: b.Rack, Down: !b.Active(), Closed: !b.Active() || !img.AcceptsReplicas(b)})
 	}
 	plan := NewFactorPlan(nodes)
 	for t := range img.Topics() {
 		for _, p := range t.Partitions {
-			plan.Count(p.Replicas)
+			plan.Count(t.Name, p.Replicas)
 		}
 	}
 	return plan

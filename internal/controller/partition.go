@@ -354,5 +354,11 @@ func changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition
 	if n.Durable != p.Durable {
 		c.Durable = &n.Durable
 	}
+	if n.Pinned != p.Pinned {
+		c.Pinned = &n.Pinned
+	}
+	if n.Balancing != p.Balancing {
+		c.Balancing = &n.Balancing
+	}
 	return &metadatav1.Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: c}}
 }

@@ -52,6 +52,9 @@ func (d *decision) defaultFactor(internal bool) int32 {
 		return 1
 	case d.env.ReplicationFactor > 0 && !internal:
 		return d.env.ReplicationFactor
+	case internal: // it cannot wait for a cordoned node, and gets its missing replicas later
+		up, down := d.nodes()
+		return int32(min(usualFactor, max(1, len(up)+len(down))))
 	}
 	return int32(min(usualFactor, d.img.Nodes()))
 }
@@ -69,7 +72,7 @@ func (d *decision) assignedReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32,
 			return nil, metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
 				"the assignment must list each partition from 0 to %d exactly once; partition %d is out of range or repeated", len(replicas)-1, n)
 		}
-		if err := d.checkAssignment(n, a.GetBrokerIds()); err != nil {
+		if err := d.checkAssignment(n, a.GetBrokerIds(), nil); err != nil {
 			return nil, err
 		}
 		replicas[n] = slices.Clone(a.GetBrokerIds())
@@ -88,8 +91,8 @@ func sameFactor(replicas [][]int32, factor int) *metadata.Error {
 	return nil
 }
 
-// checkAssignment checks the brokers assigned to one partition.
-func (d *decision) checkAssignment(partition int32, brokers []int32) *metadata.Error {
+// checkAssignment checks the brokers assigned to one partition. current are those that already have a replica of it.
+func (d *decision) checkAssignment(partition int32, brokers, current []int32) *metadata.Error {
 	if len(brokers) == 0 {
 		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is not assigned to any broker", partition)
 	}
@@ -99,6 +102,9 @@ func (d *decision) checkAssignment(partition int32, brokers []int32) *metadata.E
 		}
 		if d.img.Broker(b) == nil {
 			return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is assigned to broker %d, which is not registered", partition, b)
+		}
+		if err := d.checkAccepting(partition, b); err != nil && !slices.Contains(current, b) {
+			return err
 		}
 	}
 	return d.checkFactor(len(brokers))
@@ -180,6 +186,7 @@ func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOn
 		if err != nil {
 			return err
 		}
+		p.Pinned = len(t.GetAssignments()) > 0 && d.img.HasMembership()
 		recs = append(recs, metadata.PartitionRecord(topic.ID, p))
 	}
 	if err := d.countMutations(added); err != nil {
@@ -205,7 +212,7 @@ func (d *decision) addedReplicas(t *clusterv1.CreatePartitions_Topic, topic *met
 	}
 	replicas := make([][]int32, added)
 	for i, a := range assigned {
-		if err := d.checkAssignment(int32(have+i), a.GetBrokerIds()); err != nil {
+		if err := d.checkAssignment(int32(have+i), a.GetBrokerIds(), nil); err != nil {
 			return nil, err
 		}
 		replicas[i] = slices.Clone(a.GetBrokerIds())

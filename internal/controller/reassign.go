@@ -16,18 +16,45 @@ func (d *decision) alterPartitionReassignments(c *clusterv1.AlterPartitionReassi
 		return nil, &metadata.Error{Code: metadata.CodeUnsupportedVersion, Message: NoReassignments()}
 	}
 	answer := &clusterv1.AlterPartitionReassignmentsAnswer{}
+	losing, gaining := map[int32]bool{}, map[int32]bool{}
 	for _, t := range c.GetTopics() {
 		result := &clusterv1.AlterPartitionReassignmentsAnswer_Topic{Name: validUTF8(t.GetName())}
 		for _, a := range t.GetPartitions() {
 			r := &clusterv1.AlterPartitionReassignmentsAnswer_Partition{Index: a.GetIndex()}
-			if err := d.reassign(t.GetName(), a, c.GetKeepReplicationFactor()); err != nil {
+			before := d.target(t.GetName(), a.GetIndex())
+			if err := d.reassign(t.GetName(), a, c); err != nil {
 				r.Code, r.Message = int32(err.Code), err.Message
+			}
+			after := d.target(t.GetName(), a.GetIndex())
+			addMissing(gaining, after, before)
+			if !a.GetCancel() {
+				addMissing(losing, before, after)
 			}
 			result.Partitions = append(result.Partitions, r)
 		}
 		answer.Topics = append(answer.Topics, result)
 	}
+	if c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR {
+		d.noteEmptied(losing, gaining)
+	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartitionReassignments{AlterPartitionReassignments: answer}}, nil
+}
+
+// target returns the replicas that a partition has or is being reassigned to; nil if it does not exist.
+func (d *decision) target(topic string, index int32) []int32 {
+	if t := d.img.TopicByName(topic); t != nil && index >= 0 && int(index) < len(t.Partitions) {
+		return t.Partitions[index].Target()
+	}
+	return nil
+}
+
+// addMissing adds to a set the nodes of list that others lacks.
+func addMissing(set map[int32]bool, list, others []int32) {
+	for _, id := range list {
+		if !slices.Contains(others, id) {
+			set[id] = true
+		}
+	}
 }
 
 // NoReassignments says why a cluster below metadata.LevelReplication cannot change replicas, and what to do.
@@ -37,7 +64,7 @@ func NoReassignments() string {
 }
 
 // reassign changes the replicas of one partition, as far as that is possible at once.
-func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignments_Partition, keepFactor bool) *metadata.Error {
+func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignments_Partition, c *clusterv1.AlterPartitionReassignments) *metadata.Error {
 	t := d.img.TopicByName(topic)
 	if t == nil || a.GetIndex() < 0 || int(a.GetIndex()) >= len(t.Partitions) {
 		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "partition %d of topic %q does not exist", a.GetIndex(), topic)
@@ -52,9 +79,9 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 			return metadata.Errorf(metadata.CodeNoReassignmentInProgress, "no reassignment of %s-%d is in progress", t.Name, p.Index)
 		}
 		target = replicasBefore(p)
-	} else if err := d.checkAssignment(p.Index, target); err != nil {
+	} else if err := d.checkAssignment(p.Index, target, p.Replicas); err != nil {
 		return err
-	} else if factor := len(p.Replicas) - len(p.Removing); keepFactor && len(target) != factor {
+	} else if factor := len(p.Replicas) - len(p.Removing); c.GetKeepReplicationFactor() && len(target) != factor {
 		return metadata.Errorf(metadata.CodeInvalidReplicationFactor,
 			"the replication factor of %s-%d is %d, but %d replicas were requested, and the request does not allow changing the replication factor", t.Name, p.Index, factor, len(target))
 	}
@@ -65,6 +92,12 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
 			"cannot remove the replicas that the current reassignment added to %s-%d, because too few others are in sync: the ISR is %v of replicas %v",
 			t.Name, p.Index, p.ISR, p.Replicas)
+	}
+	if d.img.HasMembership() && !slices.Equal(target, p.Target()) {
+		// An operator who cancels a move of the balancer pins the partition too, or the move would start again.
+		byOperator := c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR
+		n.Pinned = p.Pinned || byOperator
+		n.Balancing = c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER && !a.GetCancel()
 	}
 	d.endReassignment(t, n)
 	if n = d.settled(t, p, n); n.PartitionEpoch != p.PartitionEpoch {

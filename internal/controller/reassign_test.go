@@ -69,15 +69,15 @@ func (c *replicatedCluster) remove(next *metadata.Image) {
 
 // A partition that gets replicas keeps those that it has, and all nodes lead alike, also where one node had everything.
 func TestFactorPlan(t *testing.T) {
-	nodes := []Node{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "b"}, {ID: 5, Rack: "c", Down: true}}
+	nodes := []Node{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "b"}, {ID: 5, Rack: "b", Down: true}}
 	const partitions = 40
 	p := NewFactorPlan(nodes)
 	for range partitions {
-		p.Count([]int32{1})
+		p.Count("t", []int32{1})
 	}
 	leads, replicas := map[int32]int{}, map[int32]int{}
 	for range partitions {
-		list := p.Change([]int32{1}, []int32{1}, 3)
+		list := p.Change("t", []int32{1}, []int32{1}, 3)
 		if len(list) != 3 || !slices.Contains(list, 1) || slices.Contains(list, 5) || !slices.Contains(list, 3) && !slices.Contains(list, 4) {
 			t.Fatalf("a partition on %v", list)
 		}
@@ -106,8 +106,8 @@ func TestFactorPlan(t *testing.T) {
 		{nil, nil, 1, "[1]"},
 	} {
 		p := NewFactorPlan(nodes)
-		p.Count(x.replicas)
-		if got := fmt.Sprint(p.Change(x.replicas, x.isr, x.factor)); got != x.want {
+		p.Count("t", x.replicas)
+		if got := fmt.Sprint(p.Change("t", x.replicas, x.isr, x.factor)); got != x.want {
 			t.Errorf("%v, of which %v are in sync, with %d replicas: %s, want %s", x.replicas, x.isr, x.factor, got, x.want)
 		}
 	}

@@ -71,7 +71,7 @@ func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resou
 		return nil
 	}
 	for _, c := range r.GetChanges() {
-		if decidesLeaders(c.GetName()) && c.GetOp() != clusterv1.ConfigOp_CONFIG_OP_DELETE {
+		if (decidesLeaders(c.GetName()) || c.GetName() == autoBalanceConfig) && c.GetOp() != clusterv1.ConfigOp_CONFIG_OP_DELETE {
 			return metadata.Errorf(metadata.CodeInvalidConfig, "%s must be the same on all brokers; set it on the topic or as the cluster-wide default", c.GetName())
 		}
 	}

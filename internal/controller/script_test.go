@@ -294,7 +294,7 @@ func (s *script) command(img *metadata.Image, w words) *clusterv1.Command {
 	case "register":
 		c.Kind = &clusterv1.Command_RegisterBroker{RegisterBroker: &clusterv1.RegisterBroker{Request: registration(w), SessionAlive: w.has("alive")}}
 	case "unregister":
-		c.Kind = &clusterv1.Command_UnregisterBroker{UnregisterBroker: &clusterv1.UnregisterBroker{BrokerId: w.int("1", 0), ValidateOnly: w.has("validate")}}
+		c.Kind = &clusterv1.Command_UnregisterBroker{UnregisterBroker: &clusterv1.UnregisterBroker{BrokerId: w.int("1", 0), ValidateOnly: w.has("validate"), Decommissioned: w.has("decommissioned")}}
 	case "join":
 		r := &clusterv1.JoinRequest{NodeId: w.int("1", 0), DirectoryId: wordBytes(w.get("dir", "")), ReplaceDisk: w.has("replace"), Roles: roles(w)}
 		if !w.has("old") {
@@ -352,6 +352,12 @@ func (s *script) command(img *metadata.Image, w words) *clusterv1.Command {
 		c.Kind = &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: moves}
 	case "reassign":
 		c.Kind = &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: reassignments(w)}
+	case "nodes":
+		state := clusterv1.AdminState(clusterv1.AdminState_value["ADMIN_STATE_"+strings.ToUpper(w.get("state", ""))])
+		c.Kind = &clusterv1.Command_SetNodeStates{SetNodeStates: &clusterv1.SetNodeStates{NodeIds: []int32{w.int("1", 0)}, State: state}}
+	case "rebalance":
+		action := clusterv1.SetRebalancing_Action(clusterv1.SetRebalancing_Action_value["ACTION_"+strings.ToUpper(w.get("1", ""))])
+		c.Kind = &clusterv1.Command_SetRebalancing{SetRebalancing: &clusterv1.SetRebalancing{Action: action, Unpin: w.list("unpin")}}
 	case "unknown":
 	default:
 		s.t.Fatalf("no command %q", w.verb)

@@ -12,15 +12,17 @@ type node struct {
 	id       int32
 	rack     string
 	down     bool
+	closed   bool          // it keeps its replicas and gets no more
 	replicas int           // that it has, of the partitions that are placed together
 	second   map[int32]int // of how many of them it has the second replica, by their leader
 }
 
 // nodes returns the nodes that can lead now, and those that cannot: they are fenced or shutting down, their disks are slow or nearly full and others are not,
-// or they are founders that have not registered yet. Both are in the order of their ids.
+// or they are founders that have not registered yet. Both are in the order of their ids, and leave out the nodes that accept no replicas.
 func (d *decision) nodes() (up, down []node) {
-	sound := slices.ContainsFunc(d.img.Brokers(), func(b *metadata.Broker) bool { return b.Active() && b.Sound() })
-	for _, b := range d.img.Brokers() {
+	brokers := slices.DeleteFunc(slices.Clone(d.img.Brokers()), func(b *metadata.Broker) bool { return !d.img.AcceptsReplicas(b) })
+	sound := slices.ContainsFunc(brokers, func(b *metadata.Broker) bool { return b.Active() && b.Sound() })
+	for _, b := range brokers {
 		if b.Active() && (b.Sound() || !sound) {
 			up = append(up, node{id: b.ID, rack: b.Rack})
 		} else {
@@ -39,7 +41,11 @@ func (d *decision) nodes() (up, down []node) {
 // random one, so that small topics are spread too.
 func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	up, down := d.nodes()
+	closed := d.img.ClosedNodes()
 	switch {
+	case len(closed) > 0 && (len(up) == 0 || factor > len(up)+len(down)):
+		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor, "too few nodes are available for a replication factor of %d, "+
+			"because nodes %v are cordoned or draining; run 'chronik-server node uncordon', or add a node", factor, closed)
 	case len(up) == 0:
 		return nil, metadata.Errorf(metadata.CodeInvalidReplicationFactor,
 			"cannot place partitions: all %d registered brokers are fenced or shutting down", len(d.img.Brokers()))
@@ -61,8 +67,8 @@ func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	return replicas, nil
 }
 
-// extend adds replicas to a partition that the given node leads, until there are as many as factor says. Each is on an available node if there is any
-// left, then in a rack with the fewest replicas of the partition. The second replica takes over first: among equals it is on the node that has followed
+// extend adds replicas to a partition that the given node leads, until there are as many as factor says. Each is in a rack with the fewest replicas of the
+// partition, because an outage ends and a bad spread stays, and then on an available node. The second replica takes over first: among equals it is on the node that has followed
 // this leader least, so that the partitions of a node that fails get different leaders. Then the node with the fewest replicas is taken, and the next
 // one after the leader, in each round another.
 func extend(nodes []node, replicas []int32, leader, round, factor int) []int32 {
@@ -78,12 +84,15 @@ func extend(nodes []node, replicas []int32, leader, round, factor int) []int32 {
 		var best *node
 		for i := range others {
 			n := &nodes[(leader+1+(round+i)%others)%len(nodes)]
-			if slices.Contains(replicas, n.id) {
+			if n.closed || slices.Contains(replicas, n.id) {
 				continue
 			}
 			if best == nil || n.before(best, racks, second, nodes[leader].id) {
 				best = n
 			}
+		}
+		if best == nil {
+			break
 		}
 		replicas = append(replicas, best.id)
 		racks[best.rack]++
@@ -112,10 +121,10 @@ func count(nodes []node, replicas []int32, by int) {
 // before reports whether n is a better place than other for a further replica of a partition of leader that has replicas in racks.
 func (n *node) before(other *node, racks map[string]int, second bool, leader int32) bool {
 	switch {
-	case n.down != other.down:
-		return other.down
 	case racks[n.rack] != racks[other.rack]:
 		return racks[n.rack] < racks[other.rack]
+	case n.down != other.down:
+		return other.down
 	case second && n.second[leader] != other.second[leader]:
 		return n.second[leader] < other.second[leader]
 	}

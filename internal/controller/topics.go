@@ -108,6 +108,7 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 		if err != nil {
 			return err
 		}
+		p.Pinned = len(t.GetAssignments()) > 0 && d.img.HasMembership()
 		recs = append(recs, metadata.PartitionRecord(id, p))
 	}
 	if err := d.countMutations(len(replicas)); err != nil {

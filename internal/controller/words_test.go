@@ -173,6 +173,10 @@ func recordText(r *metadatav1.Record) string {
 		return s
 	case *metadatav1.Record_BrokerRemoved:
 		return fmt.Sprintf("BrokerRemoved %d", k.BrokerRemoved.GetId())
+	case *metadatav1.Record_NodeState:
+		return fmt.Sprintf("NodeState %d %s", k.NodeState.GetId(), metadata.NodeState(k.NodeState.GetState()))
+	case *metadatav1.Record_Balancer:
+		return fmt.Sprintf("Balancer auto=%t rebalancing=%t", k.Balancer.GetAutoByDefault(), k.Balancer.GetRebalancing())
 	case *metadatav1.Record_Topic:
 		return fmt.Sprintf("Topic %s id=%s", k.Topic.GetName(), idText(k.Topic.GetId()))
 	case *metadatav1.Record_TopicRemoved:
@@ -271,6 +275,9 @@ func changeText(c *metadatav1.PartitionChange) string {
 	}
 	if c.Removing != nil {
 		s += fmt.Sprintf(" removing=%v", c.GetRemoving().GetIds())
+	}
+	if c.Pinned != nil {
+		s += fmt.Sprintf(" pinned=%t", c.GetPinned())
 	}
 	if c.Durable != nil {
 		s += fmt.Sprintf(" durable=%t", c.GetDurable())

@@ -64,6 +64,21 @@ func (i *Image) AcceptsReplicas(b *Broker) bool {
 	return !b.ControllerOnly() && i.NodeState(b.ID).AcceptsReplicas()
 }
 
+// ClosedNodes returns the sorted ids of the registered brokers that are cordoned or draining.
+func (i *Image) ClosedNodes() (ids []int32) {
+	for _, b := range i.DataBrokers() {
+		if !i.NodeState(b.ID).AcceptsReplicas() {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// Drains reports whether any of the nodes is draining or being decommissioned.
+func (i *Image) Drains(nodes []int32) bool {
+	return slices.ContainsFunc(nodes, func(id int32) bool { return i.nodeStates[id].Drains() })
+}
+
 // Departing reports whether a node is being decommissioned and has no replicas left. It is removed as soon as it is
 // no voter.
 func (i *Image) Departing(id int32) bool {
@@ -116,4 +131,12 @@ func (i *Image) nodeStateRecords(yield func(*Record) bool) bool {
 		}
 	}
 	return i.balancer == Balancer{} || yield(i.balancer.Record())
+}
+
+// BalanceCommand returns the controller command that applies an operator's change.
+func BalanceCommand(change *clusterv1.BalanceChange) *clusterv1.Command {
+	if nodes := change.GetNodes(); nodes != nil {
+		return &clusterv1.Command{Kind: &clusterv1.Command_SetNodeStates{SetNodeStates: nodes}}
+	}
+	return &clusterv1.Command{Kind: &clusterv1.Command_SetRebalancing{SetRebalancing: change.GetRebalancing()}}
 }

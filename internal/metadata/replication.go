@@ -33,6 +33,14 @@ func (i *Image) MinISR(t *Topic, p *Partition) int {
 	return min(n, replicas)
 }
 
+// Target returns the replicas that p has once its reassignment, if any, has finished. The caller must not modify them.
+func (p *Partition) Target() []int32 {
+	if len(p.Removing) == 0 {
+		return p.Replicas
+	}
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
+}
+
 // Nodes returns how many nodes can have replicas: the registered brokers, and founders that are about to register.
 func (i *Image) Nodes() int {
 	n := len(i.DataBrokers())

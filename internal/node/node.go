@@ -425,6 +425,7 @@ func (n *Node) registration() cluster.Broker {
 		Directories:   [][16]byte{n.dir.id},
 		Listeners:     n.registeredListeners(),
 		Rack:          n.cfg.Rack,
+		Cordoned:      len(n.cfg.CordonedLogDirs) > 0,
 		PreviousEpoch: n.dir.previousEpoch,
 		BootID:        n.dir.bootID,
 

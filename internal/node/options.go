@@ -53,7 +53,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Health:       n.health,
 
 		UncleanElection: c.UncleanLeaderElection, MinInsyncReplicas: c.MinInsyncReplicas, ReplicationFactor: int32(c.DefaultReplicationFactor),
-		LogEnd: n.logEnd, HighWatermark: n.highWatermark, Backlogs: n.answerBacklogs,
+		LogEnd: n.logEnd, HighWatermark: n.highWatermark, Backlogs: n.answerBacklogs, DiskUsage: n.diskUsage, CopyRate: n.copyRate,
 		Timing: cluster.Timing{
 			Heartbeat:        c.RaftHeartbeatTimeout,
 			Election:         c.RaftElectionTimeout,
@@ -80,6 +80,9 @@ func (n *Node) clusterOptions() cluster.Options {
 	}
 	if c.TransactionTopicReplicationFactor != 0 {
 		o.FixedReplication = append(o.FixedReplication, metadata.TransactionStateTopic)
+	}
+	if c.Given("cluster.balance.auto") {
+		o.AutoBalance = &c.AutoBalance
 	}
 	if !c.AutoLeaderRebalance {
 		o.Timing.LeaderCheck = -1
@@ -234,6 +237,7 @@ func (n *Node) brokerOptions() broker.Options {
 	return broker.Options{
 		NodeID:     c.NodeID,
 		Controller: controller{n.cluster},
+		Balancer:   n.cluster,
 		Groups:     n.groups,
 		Replicas:   n.replicas,
 		CutOff:     n.cluster.CutOff,

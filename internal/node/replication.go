@@ -24,7 +24,7 @@ func (n *Node) replicate() {
 		MaxBytes: int(n.cfg.ReplicaFetchResponseMaxBytes), MaxPartitionBytes: int(n.cfg.ReplicaFetchMaxBytes),
 		Memory: n.cfg.ReplicaFetchMemory, Backoff: n.cfg.ReplicaFetchBackoff,
 		Throttle: quota.NewThrottle(func() int64 { return n.live.Config().FollowerThrottledRate }),
-		Logger:   logger, Registerer: n.env.Registry,
+		CopyRate: n.copyRate, Logger: logger, Registerer: n.env.Registry,
 	})
 	leader := replication.NewLeader(replication.LeaderOptions{
 		NodeID: n.cfg.NodeID, Replicas: n.replicas,
@@ -33,6 +33,9 @@ func (n *Node) replicate() {
 	})
 	n.cluster.HandleStreams(leader.Serve)
 }
+
+// copyRate returns the current replica.copy.rate.
+func (n *Node) copyRate() int64 { return n.live.Config().ReplicaCopyRate }
 
 // logEnd returns how far the log of a partition reaches, for an election.
 func (n *Node) logEnd(topic metadata.ID, partition int32) cluster.LogEnd {

@@ -240,7 +240,11 @@ func (f *fetcher) stream(ctx context.Context) error {
 		r.release(a)
 		rest := time.Duration(0)
 		if bytes > 0 && f.catchUp && f.joining() {
-			rest = f.all.joining.took(bytes, now.Sub(began), f.all.written(), now)
+			if rate := f.o.CopyRate(); rate > 0 {
+				rest = f.all.joining.atRate(bytes, rate, now)
+			} else {
+				rest = f.all.joining.took(bytes, now.Sub(began), f.all.written(), now)
+			}
 		}
 		f.pace.most = f.o.MaxBytes
 		if rest > 0 {

@@ -30,7 +30,9 @@ type Options struct {
 	// Backoff is the longest pause after a partition or a stream that has failed.
 	Backoff time.Duration
 	// Throttle is the quota of what replicas fetch that are not in sync, where their topics name them as throttled.
-	Throttle   *quota.Throttle
+	Throttle *quota.Throttle
+	// CopyRate returns the bytes per second at which new replicas are copied, or 0 for a rate that adapts to the disk.
+	CopyRate   func() int64
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

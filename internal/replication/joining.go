@@ -10,7 +10,8 @@ import (
 const (
 	// joiningBytes is how much is asked for at a time.
 	joiningBytes = 1 << 20
-	// joiningRate is how much a second is copied, of all new replicas of a broker.
+	// joiningRate is the least that a broker copies per second, of all its new replicas. A faster disk copies as much as it
+	// can in its share of the time.
 	joiningRate = 30 << 20
 	// joiningRest is how many times as long as the disk was occupied it is left to others. Writing and flushing joiningBytes takes 5 to 10 ms on a
 	// virtual disk that is in use, and at that speed the rate is to be the limit, not the rests.
@@ -51,10 +52,23 @@ func (j *joining) took(bytes int, d time.Duration, written uint64, now time.Time
 		return 0
 	}
 	faster := max(1, float64(now.Sub(j.began))/float64(joiningPatience))
+	seconds := min(float64(bytes)/joiningRate, (1+joiningRest)*d.Seconds())
+	rest := time.Duration(joiningRest * float64(d) / faster)
+	return min(max(rest, j.spendLocked(seconds/faster, now)), longestRest)
+}
+
+// atRate is took for a fixed rate in bytes per second, which applies whatever the disk and the clients do.
+func (j *joining) atRate(bytes int, rate int64, now time.Time) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.spendLocked(float64(bytes)/float64(rate), now)
+}
+
+// spendLocked charges a copy to the budget that all streams share, and returns how long the next one must wait.
+func (j *joining) spendLocked(seconds float64, now time.Time) time.Duration {
 	if earliest := now.Add(-joiningAhead); j.due.Before(earliest) {
 		j.due = earliest
 	}
-	j.due = j.due.Add(time.Duration(float64(bytes) / joiningRate / faster * float64(time.Second)))
-	rest := time.Duration(joiningRest * float64(d) / faster)
-	return min(max(rest, j.due.Sub(now), time.Nanosecond), longestRest)
+	j.due = j.due.Add(time.Duration(seconds * float64(time.Second)))
+	return max(j.due.Sub(now), time.Nanosecond)
 }

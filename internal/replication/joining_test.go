@@ -37,7 +37,7 @@ func copied(j *joining, began, until time.Time, streams int, took time.Duration,
 func TestNewReplicasLeaveTheDiskToClients(t *testing.T) {
 	const rate = joiningRate >> 20
 	for _, clients := range []float64{0.01, 30} {
-		for _, streams := range []int{1, 2, 7} {
+		for _, streams := range []int{2, 7} {
 			var j joining
 			began, before := time.Now(), time.Duration(0)
 			for _, c := range []struct {
@@ -48,7 +48,7 @@ func TestNewReplicasLeaveTheDiskToClients(t *testing.T) {
 				{joiningPatience, rate},
 				{2 * joiningPatience, rate * 1.5},
 			} {
-				got := copied(&j, began, began.Add(c.until), streams, time.Millisecond, clients) / (c.until - before).Seconds()
+				got := copied(&j, began, began.Add(c.until), streams, 7*time.Millisecond, clients) / (c.until - before).Seconds()
 				if got < 0.9*c.rate || got > 1.1*c.rate {
 					t.Errorf("%d streams, clients write %v MiB/s: %.1f MiB/s until %v, want %.1f", streams, clients, got, c.until, c.rate)
 				}
@@ -65,6 +65,33 @@ func TestNewReplicasOnAnOrdinaryDisk(t *testing.T) {
 	began := time.Now()
 	if got := copied(&j, began, began.Add(joiningPatience), 2, 10*time.Millisecond, 10) / joiningPatience.Seconds(); got < 0.9*rate {
 		t.Errorf("%.1f MiB/s, want %d", got, rate)
+	}
+}
+
+// A disk that writes and flushes a MiB in half a millisecond copies a terabyte in less than an hour from the start,
+// and still leaves most of its time to clients.
+func TestNewReplicasOnAFastDisk(t *testing.T) {
+	for _, streams := range []int{1, 7} {
+		var j joining
+		began := time.Now()
+		if got := copied(&j, began, began.Add(10*time.Second), streams, 500*time.Microsecond, 10) / 10; got < 380 || got > 420 {
+			t.Errorf("%d streams: %.1f MiB/s, want 400", streams, got)
+		}
+	}
+}
+
+// A configured rate is shared by all streams, and does not grow.
+func TestNewReplicasAtAFixedRate(t *testing.T) {
+	var j joining
+	now := time.Now()
+	j.atRate(0, 2<<20, now.Add(joiningAhead))
+	for i, want := range []time.Duration{500 * time.Millisecond, time.Second, 1500 * time.Millisecond} {
+		if got := j.atRate(1<<20, 2<<20, now); got != want {
+			t.Errorf("stream %d waits for %v, want %v", i, got, want)
+		}
+	}
+	if got := j.atRate(1<<20, 2<<20, now.Add(time.Hour)); got != 500*time.Millisecond-joiningAhead {
+		t.Errorf("an hour later, a stream waits for %v", got)
 	}
 }
 

@@ -175,6 +175,7 @@ func (b *brokers) start(id int32, fsys *vfs.Mem) {
 	throttle := func(rate *int64) *quota.Throttle { return quota.NewThrottle(func() int64 { return *rate }) }
 	n.leader = NewLeader(LeaderOptions{NodeID: id, Replicas: n.replicas, Throttle: throttle(&b.leaderRate), Logger: logger, Registerer: n.registry})
 	n.fetchers = NewFetchers(Options{
+		CopyRate: func() int64 { return 0 },
 		MaxBytes: 4 << 20, MaxPartitionBytes: 1 << 20, Memory: b.memory, Backoff: time.Second, Throttle: throttle(&b.followerRate), Registerer: n.registry,
 		NodeID: id, Replicas: n.replicas, Logger: logger, BrokerEpoch: func() int64 { return b.image().Broker(id).Epoch },
 		Open: func(ctx context.Context, to int32) (net.Conn, error) { return b.open(ctx, id, to) },

@@ -35,6 +35,12 @@ type machines struct {
 // newMachines starts a cluster with these settings. Its logs go to TEST_LOGS, if that is set, and stay there.
 func newMachines(t *testing.T, name string, settings map[string]string) *machines {
 	t.Helper()
+	return startMachines(t, name, nodes, settings)
+}
+
+// startMachines is newMachines for any number of nodes.
+func startMachines(t *testing.T, name string, size int, settings map[string]string) *machines {
+	t.Helper()
 	bin, err := proctest.Binary()
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +53,7 @@ func newMachines(t *testing.T, name string, settings map[string]string) *machine
 	for name, value := range settings {
 		args = append(args, "-o", name+"="+value)
 	}
-	m, err := hosts.New(proctest.Config{Bin: bin, Dir: logs, Nodes: nodes, Args: args}, diskSize)
+	m, err := hosts.New(proctest.Config{Bin: bin, Dir: logs, Nodes: size, Args: args}, diskSize)
 	if err != nil {
 		t.Fatal(err)
 	}

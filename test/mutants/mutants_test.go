@@ -29,6 +29,7 @@ var all = slices.Concat(
 	brokerMutants,
 	clusterMutants,
 	controllerMutants,
+	balancerMutants,
 	coordinatorMutants,
 	metadataMutants,
 	raftMutants,

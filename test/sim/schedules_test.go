@@ -63,6 +63,9 @@ func TestSchedules(t *testing.T) {
 	run := func(t *testing.T, seed int) (again bool) {
 		green := t.Run("run", func(t *testing.T) {
 			bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
+			if changesNodes(seed) {
+				bubble(t, func(t *testing.T) { nodeSchedule(t, uint64(seed), duration) })
+			}
 		})
 		mu.Lock()
 		defer mu.Unlock()

@@ -22,9 +22,9 @@ import (
 
 // ClusterCommand makes the command for the cluster itself.
 func ClusterCommand(g *command.Globals) *cobra.Command {
-	cmd := &cobra.Command{Use: "cluster", Short: "Inspect and upgrade a cluster, and unregister nodes"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Inspect, balance and upgrade a cluster, and unregister nodes"}
 	c := &client{command.NewClient(g, cmd)}
-	return command.WithSubcommands(cmd, c.clusterStatus(), c.clusterAPIVersions(), c.clusterDisk(), c.clusterUpgrade(), c.clusterUnregister())
+	return command.WithSubcommands(cmd, c.clusterStatus(), c.clusterAPIVersions(), c.clusterDisk(), c.clusterBalance(), c.clusterUpgrade(), c.clusterUnregister())
 }
 
 // clusterState is the output of cluster status.
@@ -51,6 +51,8 @@ type clusterState struct {
 	BelowMinISR     []string `json:"belowMinIsr"`     // those of them that take no writes with acks=all
 	Moving          []string `json:"moving"`          // partitions whose replicas are being changed
 
+	AtRackRisk []string `json:"atRackRisk"` // partitions that would not survive the loss of one rack, although the racks allow it
+
 	BrokenLinks [][2]int32 `json:"brokenLinks"` // pairs of running nodes that cannot reach each other
 
 	Overdue []overdueTransaction `json:"overdueTransactions"`
@@ -63,6 +65,7 @@ type clusterState struct {
 	disks       []string // that are slow or nearly full
 	shared      []string // addresses that two nodes advertise
 	waiting     []leaderless
+	closed      []int32 // nodes that are cordoned or draining
 }
 
 type nodeState struct {
@@ -160,6 +163,8 @@ func (s *clusterState) brokers(ctx context.Context, b *kgo.Broker) error {
 	req.IncludeFencedBrokers = true
 	req.UnknownTags.Set(wire.TagUncleanElections, []byte{})
 	req.UnknownTags.Set(wire.TagDisks, []byte{})
+	req.UnknownTags.Set(wire.TagRackRisks, []byte{})
+	req.UnknownTags.Set(wire.TagClosedNodes, []byte{})
 	req.UnknownTags.Set(wire.TagSharedAddresses, []byte{})
 	resp, err := b.RetriableRequest(ctx, req)
 	if err != nil {
@@ -180,6 +185,9 @@ func (s *clusterState) brokers(ctx context.Context, b *kgo.Broker) error {
 			s.disks = strings.Split(string(lines), "\n")
 		}
 	})
+	risks, _ := wire.Tag(&described.UnknownTags, wire.TagRackRisks)
+	closed, _ := wire.Tag(&described.UnknownTags, wire.TagClosedNodes)
+	s.AtRackRisk, s.closed = strings.Fields(string(risks)), wire.NodeIDs(closed)
 	s.ClusterID, s.Nodes = described.ClusterID, []nodeState{}
 	for _, b := range described.Brokers {
 		n := nodeState{ID: b.NodeID, Addr: net.JoinHostPort(b.Host, fmt.Sprint(b.Port)), Fenced: b.IsFenced, LogEnd: -1}
@@ -371,6 +379,10 @@ func (s *clusterState) judge() {
 	}
 	if len(s.Overdue) > 0 {
 		s.Problems = append(s.Problems, s.overdueProblem())
+	}
+	if len(s.AtRackRisk) > 0 {
+		s.Warnings = append(s.Warnings, command.Plural(len(s.AtRackRisk), "partition")+
+			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: "+some(s.AtRackRisk))
 	}
 	s.Healthy = len(s.Problems) == 0
 }

@@ -29,6 +29,7 @@ const partitionScope = "[TOPIC[:PARTITION,...]...]"
 // replicaMap is where the replicas of a cluster are.
 type replicaMap struct {
 	nodes  []nodeState
+	closed []int32 // the nodes that are cordoned or draining
 	topics kadm.TopicDetails
 	moving map[string]map[int32]kmsg.ListPartitionReassignmentsResponseTopicPartition
 }
@@ -46,7 +47,7 @@ func (c *client) replicaMap(ctx context.Context) (*replicaMap, error) {
 		return nil, err
 	}
 	slices.SortFunc(s.Nodes, func(a, b nodeState) int { return cmp.Compare(a.ID, b.ID) })
-	m.nodes = s.Nodes
+	m.nodes, m.closed = s.Nodes, s.closed
 	if m.topics, err = c.Admin.ListTopicsWithInternal(ctx); err != nil {
 		return nil, err
 	}

@@ -10,9 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // reassignment is a change of a partition's replicas.
@@ -23,6 +25,7 @@ type reassignment struct {
 	To        []int32 `json:"to"`       // the preferred leader first
 
 	cancel bool
+	placed bool // the placement rules have chosen To, so the partition is not pinned
 }
 
 func (c *client) partitionMove() *cobra.Command {
@@ -36,7 +39,7 @@ func (c *client) partitionMove() *cobra.Command {
 		Long: "Reassigns partitions to other nodes while they stay available. The new replicas copy all records, and the old\n" +
 			"replicas are deleted once the new ones are in sync. 'chronik-server partition list' shows the progress.\n\n" +
 			"--to is the complete list of replicas. If it lowers the replication factor, the command asks on a terminal and\n" +
-			"warns without one.",
+			"warns without one. Moved partitions are pinned: the balancer leaves them alone.",
 		Example: "  chronik-server partition move orders:0,2 --to 3,1,2\n" +
 			"  chronik-server partition move --all --from 3 --dry-run",
 		Args:              cobra.ArbitraryArgs,
@@ -102,17 +105,17 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 		}
 		rest := without(before, []int32{node})
 		switch {
-		case len(m.nodes) == 0:
+		case len(m.open()) == 0:
 			return nil, fmt.Errorf("node %d is the only node; add another node first", node)
-		case len(rest) < len(m.nodes):
-			plan = m.add(plan, p, places.Change(rest, p.ISR, len(before)))
+		case len(without(m.open(), rest)) > 0:
+			plan = m.add(plan, p, places.Change(p.Topic, rest, p.ISR, len(before)))
 		case !slices.Contains(full, p.Topic):
 			full = append(full, p.Topic)
 		}
 	}
 	if len(full) > 0 {
 		return nil, fmt.Errorf("partitions of %s already have replicas on every other node; add a node, or lower the replication factor with 'chronik-server topic alter %s --replication-factor %d'",
-			command.Plural(len(full), "topic"), strings.Join(full, " "), len(m.nodes))
+			command.Plural(len(full), "topic"), strings.Join(full, " "), len(m.open()))
 	}
 	return plan, nil
 }
@@ -121,12 +124,12 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 func (m *replicaMap) places(ctx context.Context, c *client) (*controller.FactorPlan, error) {
 	var nodes []controller.Node
 	for _, n := range m.nodes {
-		nodes = append(nodes, controller.Node{ID: n.ID, Rack: n.Rack, Down: n.Fenced})
+		nodes = append(nodes, controller.Node{ID: n.ID, Rack: n.Rack, Down: n.Fenced, Closed: slices.Contains(m.closed, n.ID)})
 	}
 	places := controller.NewFactorPlan(nodes)
 	everything, err := m.expand(ctx, c, nil)
 	for _, p := range everything {
-		places.Count(slices.DeleteFunc(m.target(p), func(id int32) bool {
+		places.Count(p.Topic, slices.DeleteFunc(m.target(p), func(id int32) bool {
 			return !slices.ContainsFunc(m.nodes, func(n nodeState) bool { return n.ID == id })
 		}))
 	}
@@ -150,7 +153,9 @@ func (c *client) partitionCancel() *cobra.Command {
 			var plan []reassignment
 			for _, p := range partitions {
 				if moving, ok := m.moving[p.Topic][p.Partition]; ok {
-					plan = append(plan, reassignment{p.Topic, p.Partition, moving.Replicas, without(moving.Replicas, moving.AddingReplicas), true})
+					plan = append(plan, reassignment{
+						Topic: p.Topic, Partition: p.Partition, Replicas: moving.Replicas, To: without(moving.Replicas, moving.AddingReplicas), cancel: true,
+					})
 				}
 			}
 			return plan, nil
@@ -171,10 +176,25 @@ func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bo
 		}
 		var plan []reassignment
 		for _, p := range partitions {
-			plan = m.add(plan, p, places.Change(m.target(p), p.ISR, factor))
+			to := places.Change(p.Topic, m.target(p), p.ISR, factor)
+			if len(to) < factor {
+				return nil, fmt.Errorf("too few nodes accept replicas for a replication factor of %d: %s cordoned or draining", factor, nodesAre(m.closed))
+			}
+			plan = m.add(plan, p, to)
+		}
+		for i := range plan {
+			plan[i].placed = true
 		}
 		return plan, nil
 	})
+}
+
+// open returns the nodes that accept new replicas.
+func (m *replicaMap) open() (ids []int32) {
+	for _, n := range m.nodes {
+		ids = append(ids, n.ID)
+	}
+	return without(ids, m.closed)
 }
 
 // target returns the replicas that a partition has, or is on its way to.
@@ -250,28 +270,51 @@ const reassignAtOnce = 1000
 // reassign has the cluster carry out a plan, and returns what it has not refused.
 func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reassignment, failed error) {
 	for part := range slices.Chunk(plan, reassignAtOnce) {
-		var req kadm.AlterPartitionAssignmentsReq
-		for _, r := range part {
-			if req.Assign(r.Topic, r.Partition, r.To); r.cancel {
-				req.CancelAssign(r.Topic, r.Partition)
-			}
-		}
-		answers, err := c.Admin.AlterPartitionAssignments(ctx, req)
+		resp, err := reassignRequest(ctx, part).RequestWith(ctx, c.Kafka)
 		if command.Unserved(err) {
 			return nil, errors.New(controller.NoReassignments())
+		}
+		if err == nil {
+			err = command.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return done, err
 		}
+		rejected := map[string]error{}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				rejected[fmt.Sprintf("%s-%d", t.Topic, p.Partition)] = command.KafkaError(p.ErrorCode, p.ErrorMessage)
+			}
+		}
 		for _, r := range part {
-			if a := answers[r.Topic][r.Partition]; a.Err != nil {
-				failed = c.Failf("cannot change the replicas of %s-%d: %s", r.Topic, r.Partition, c.KafkaErrorText(a.Err, a.ErrMessage))
+			if name := fmt.Sprintf("%s-%d", r.Topic, r.Partition); rejected[name] != nil {
+				failed = c.Failf("cannot change the replicas of %s: %s", name, c.KafkaErrorText(rejected[name], ""))
 				continue
 			}
 			done = append(done, r)
 		}
 	}
 	return done, failed
+}
+
+func reassignRequest(ctx context.Context, plan []reassignment) *kmsg.AlterPartitionAssignmentsRequest {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.TimeoutMillis = millisLeft(ctx)
+	for _, r := range plan {
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != r.Topic {
+			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: r.Topic})
+		}
+		p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: r.Partition}
+		if !r.cancel {
+			p.Replicas = r.To
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, p)
+		if r.placed {
+			req.UnknownTags.Set(wire.TagPlaced, []byte{})
+		}
+	}
+	return req
 }
 
 func reassignedResult(list []reassignment, dryRun bool) command.Result {

@@ -46,9 +46,14 @@ func (e *Env) Warn(risks ...string) {
 // question would be invisible.
 func (e *Env) Caution(ctx context.Context, risks ...string) error {
 	e.Warn(risks...)
-	prompt, ok := e.Err.(*os.File)
-	if len(risks) == 0 || !e.AtTerminal() || !ok || !term.IsTerminal(int(prompt.Fd())) {
+	if len(risks) == 0 || !e.AtTerminal() || !e.ErrIsTerminal() {
 		return nil
 	}
 	return e.Confirm(ctx, "Continue?")
+}
+
+// ErrIsTerminal reports whether standard error is a terminal.
+func (e *Env) ErrIsTerminal() bool {
+	f, ok := e.Err.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }

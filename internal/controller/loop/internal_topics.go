@@ -25,8 +25,8 @@ func (l *Loop) watchInternal(ctx context.Context) {
 	enough := map[string]int{} // for how many nodes a topic has had all replicas
 	for clock.Sleep(ctx, internalCheck) == nil {
 		img := l.o.Host.Image()
-		nodes, all := len(img.Brokers()), true
-		for _, b := range img.Brokers() {
+		nodes, all := len(img.DataBrokers())-len(img.ClosedNodes()), true
+		for _, b := range img.DataBrokers() {
 			all = all && b.Active()
 		}
 		for _, t := range metadata.InternalTopics() {

@@ -29,7 +29,7 @@ var levels = map[string]int{
 	"internal/coordinator/txnrpc": 2,
 	"internal/raftrpc":            2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
 
-	"internal/cluster/voters": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
+	"internal/cluster/voters": 3, "internal/controller/balancer": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
 	"internal/coordinator/txn": 3,
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
@@ -67,7 +67,7 @@ var outside = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
 	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/txn", "internal/cli/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/"}},

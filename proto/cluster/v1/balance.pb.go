@@ -998,7 +998,9 @@ type BalanceStatus_Work struct {
 	InProgress int32 `protobuf:"varint,2,opt,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
 	Bytes      int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Why partitions or nodes are waiting.
-	Waiting       []string `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting []string `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	// There is no current plan, so the numbers only cover the moves in progress.
+	Planning      bool `protobuf:"varint,5,opt,name=planning,proto3" json:"planning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1059,6 +1061,13 @@ func (x *BalanceStatus_Work) GetWaiting() []string {
 		return x.Waiting
 	}
 	return nil
+}
+
+func (x *BalanceStatus_Work) GetPlanning() bool {
+	if x != nil {
+		return x.Planning
+	}
+	return false
 }
 
 type DiskUsageRequest_Partition struct {
@@ -1175,7 +1184,7 @@ func (x *DiskUsageResponse_Volume) GetLogBytes() int64 {
 	return 0
 }
 
-// The logs of one topic, as parallel lists. A log that is not open is left out.
+// The logs of one topic, as parallel lists that are sorted by index. A log that is not open is left out.
 type DiskUsageResponse_Topic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1285,7 +1294,7 @@ const file_cluster_v1_balance_proto_rawDesc = "" +
 	"\x02to\x18\x04 \x03(\x05R\x02to\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x16\n" +
-	"\x14BalanceStatusRequest\"\x86\x05\n" +
+	"\x14BalanceStatusRequest\"\xa3\x05\n" +
 	"\rBalanceStatus\x12<\n" +
 	"\x05nodes\x18\x01 \x03(\v2&.chronik.cluster.v1.BalanceStatus.NodeR\x05nodes\x12 \n" +
 	"\vrebalancing\x18\x02 \x01(\bR\vrebalancing\x12\x12\n" +
@@ -1300,7 +1309,7 @@ const file_cluster_v1_balance_proto_rawDesc = "" +
 	"\x04down\x18\x04 \x01(\bR\x04down\x12\x1a\n" +
 	"\breplicas\x18\x05 \x01(\x05R\breplicas\x12\x18\n" +
 	"\aleaders\x18\x06 \x01(\x05R\aleaders\x12D\n" +
-	"\x06volume\x18\a \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x1aw\n" +
+	"\x06volume\x18\a \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x1a\x93\x01\n" +
 	"\x04Work\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\x05R\n" +
@@ -1308,7 +1317,8 @@ const file_cluster_v1_balance_proto_rawDesc = "" +
 	"\vin_progress\x18\x02 \x01(\x05R\n" +
 	"inProgress\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x18\n" +
-	"\awaiting\x18\x04 \x03(\tR\awaiting\"\xb2\x01\n" +
+	"\awaiting\x18\x04 \x03(\tR\awaiting\x12\x1a\n" +
+	"\bplanning\x18\x05 \x01(\bR\bplanning\"\xb2\x01\n" +
 	"\x10DiskUsageRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12N\n" +
 	"\n" +

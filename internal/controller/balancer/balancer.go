@@ -1,0 +1,248 @@
+// Package balancer drains nodes and rebalances the cluster. It runs on the controller: it measures the disks, has
+// package planner compute the moves, and starts a few of them at a time as ordinary reassignments.
+//
+// What there is to do is in the metadata log: the states of the nodes, whether a rebalance was requested, and which
+// reassignments the balancer has started. The plan is only a cache, so a new controller plans again and continues.
+//
+// The goroutine of Run owns the balancer's state, and publishes each plan as an immutable value for Status.
+package balancer
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/controller/planner"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+const (
+	// idleStep and busyStep are the intervals between two steps without and with work.
+	idleStep = 500 * time.Millisecond
+	busyStep = 100 * time.Millisecond
+	// settleTime is how long the nodes must be unchanged before a rebalance moves anything. Nodes that are added
+	// together then share one plan.
+	settleTime = 5 * time.Second
+	// planLifetime bounds the age of the sizes that moves are based on.
+	planLifetime = 5 * time.Minute
+	// A plan is replaced after replanPause at the earliest, or after replanRest times as long as it took to make. That
+	// bounds the CPU time that a blocked drain costs in a large cluster.
+	replanPause = time.Second
+	replanRest  = 5
+	// diskCheck is the interval between checks for disks near their limit.
+	diskCheck = 30 * time.Second
+	// reclaimTime is how long the files of a removed replica may still occupy the disk. It is a little more than the
+	// default of file.delete.delay.ms.
+	reclaimTime = 75 * time.Second
+)
+
+// Controller is the controller on this node.
+type Controller interface {
+	// Image returns the newest metadata, or nil if this node is not the active controller.
+	Image() *metadata.Image
+	// Decide returns the response to a command once its records are applied.
+	Decide(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
+}
+
+// Nodes are the members of the cluster, including this node.
+type Nodes interface {
+	DiskUsage(ctx context.Context, node int32, req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error)
+	// RemoveDeparted removes the decommissioned nodes that have neither replicas nor a vote.
+	RemoveDeparted(ctx context.Context) error
+	// PendingVoterChange describes the change of the voters that is due, or returns "".
+	PendingVoterChange() string
+}
+
+// Options is what a Balancer is made from. Only Auto may be nil.
+type Options struct {
+	Controller Controller
+	Nodes      Nodes
+	// Auto is this node's static cluster.balance.auto, if it is set.
+	Auto *bool
+	// CopyRate returns the current replica.copy.rate.
+	CopyRate   func() int64
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Balancer runs drains and rebalances while this node is the controller.
+type Balancer struct {
+	o       Options
+	started *prometheus.CounterVec
+	plan    atomic.Pointer[plan] // nil without work
+
+	nodes       []nodeView // as of the last step
+	nodesSince  time.Time
+	replanAfter time.Time
+	checkedDisk time.Time
+	relieved    time.Time // when a move off a full disk was last planned or in progress
+}
+
+// plan is the work that remains.
+type plan struct {
+	moves       []planner.Move // not started yet
+	blocked     []planner.Blocked
+	nodes       []nodeView
+	rebalancing bool
+	relieves    bool // some moves are for the sake of free disk space
+	reclaiming  bool // more such moves may follow when the disks have released the space of the last ones
+	made        time.Time
+}
+
+// current reports whether the plan was made for these nodes and this goal.
+func (p *plan) current(img *metadata.Image) bool {
+	return p != nil && p.rebalancing == img.Balancer().Rebalancing && slices.Equal(p.nodes, viewNodes(img))
+}
+
+// New returns a balancer. It starts nothing.
+func New(o Options) *Balancer {
+	b := &Balancer{o: o}
+	b.registerMetrics()
+	return b
+}
+
+// Run works for all terms in which this node is the controller, until ctx ends.
+func (b *Balancer) Run(ctx context.Context) {
+	for interval := idleStep; clock.Sleep(ctx, clock.UntilTick(interval)) == nil; {
+		interval = idleStep
+		busy, err := b.step(ctx)
+		if err != nil { // the next step or the next controller tries again
+			b.o.Logger.Debug("balancer step failed", "error", err)
+		} else if busy {
+			interval = busyStep
+		}
+	}
+}
+
+// step does what can be done now, and reports whether moves are making progress.
+func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
+	img := b.o.Controller.Image()
+	if img == nil || !img.HasMembership() {
+		b.plan.Store(nil)
+		b.nodes = nil
+		return false, nil
+	}
+	if nodes := viewNodes(img); !slices.Equal(nodes, b.nodes) {
+		b.nodes, b.nodesSince = nodes, time.Now()
+	}
+	if err := b.o.Nodes.RemoveDeparted(ctx); err != nil {
+		b.o.Logger.Debug("cannot remove node yet", "error", err)
+	}
+	draining := replicasToDrain(img) > 0
+	if !draining && !img.Balancer().Rebalancing {
+		b.plan.Store(nil)
+		return false, b.checkDisks(ctx, img)
+	}
+	if !draining && time.Since(b.nodesSince) < settleTime {
+		return false, nil
+	}
+	now := survey(img)
+	p, err := b.replan(ctx, img, now)
+	if p == nil {
+		return false, err
+	}
+	if len(p.moves) == 0 && len(now.moving) == 0 {
+		if p.rebalancing && len(now.pauses) == 0 && p.current(b.imageOr(img)) {
+			return false, b.finish(ctx)
+		}
+		return false, nil
+	}
+	if p.relieves {
+		b.relieved = time.Now()
+	}
+	return len(now.pauses) == 0, b.startMoves(ctx, img, now, p)
+}
+
+// imageOr returns the newest image, or img if this node is no longer the controller.
+func (b *Balancer) imageOr(img *metadata.Image) *metadata.Image {
+	if newest := b.o.Controller.Image(); newest != nil {
+		return newest
+	}
+	return img
+}
+
+// replan returns the plan to follow, which it makes first if the last one is used up or outdated. It returns nil if
+// there is none yet.
+func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity) (*plan, error) {
+	old := b.plan.Load()
+	if old.current(img) && time.Since(old.made) < planLifetime {
+		if len(old.moves) > 0 || len(now.moving) > 0 {
+			return old, nil
+		}
+		// A plan that is used up is followed by another one, because topics may have been created since.
+		if time.Now().Before(b.replanAfter) {
+			return nil, nil
+		}
+	}
+	began := time.Now()
+	planned := planFor(img, b.measure(ctx, img, &clusterv1.DiskUsageRequest{All: true}))
+	b.replanAfter = time.Now().Add(max(replanPause, replanRest*time.Since(began)))
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	p := &plan{
+		moves: planned.Moves, blocked: planned.Blocked, nodes: viewNodes(img), rebalancing: img.Balancer().Rebalancing,
+		relieves: relieves(planned), made: time.Now(),
+	}
+	if p.relieves && time.Since(b.relieved) < reclaimTime && old.current(img) && len(old.moves) == 0 {
+		// The disks may only look full. Moving more now would empty them further than necessary.
+		waiting := *old
+		waiting.made, waiting.reclaiming = time.Now(), true
+		b.plan.Store(&waiting)
+		return nil, nil
+	}
+	b.plan.Store(p)
+	if len(p.moves) > 0 {
+		copies, bytes := copiesOf(p.moves)
+		b.o.Logger.Info("planned partition moves", "partitions", len(p.moves), "copies", copies, "bytes", bytes, "rebalance", p.rebalancing)
+	}
+	return p, nil
+}
+
+func relieves(p planner.Plan) bool {
+	return slices.ContainsFunc(p.Moves, func(m planner.Move) bool { return m.Reason == planner.ForDisk })
+}
+
+// checkDisks starts a rebalance if a disk is near its limit and other disks have room.
+func (b *Balancer) checkDisks(ctx context.Context, img *metadata.Image) error {
+	if time.Since(b.checkedDisk) < diskCheck || time.Since(b.relieved) < reclaimTime ||
+		len(img.Brokers()) < 2 || !controller.AutoBalance(img, b.o.Auto) {
+		return nil
+	}
+	b.checkedDisk = time.Now()
+	full := b.measure(ctx, img, &clusterv1.DiskUsageRequest{}).nearLimit()
+	if len(full) == 0 {
+		return nil
+	}
+	usage := b.measure(ctx, img, &clusterv1.DiskUsageRequest{All: true})
+	if !relieves(planner.Rebalance(clusterOf(img, usage))) {
+		return nil
+	}
+	b.o.Logger.Info("starting rebalance: disk is near its limit", "nodes", full)
+	return b.setRebalancing(ctx, clusterv1.SetRebalancing_ACTION_START)
+}
+
+func (b *Balancer) finish(ctx context.Context) error {
+	err := b.setRebalancing(ctx, clusterv1.SetRebalancing_ACTION_FINISH)
+	if err == nil {
+		b.o.Logger.Info("rebalance finished")
+	}
+	return err
+}
+
+func (b *Balancer) setRebalancing(ctx context.Context, action clusterv1.SetRebalancing_Action) error {
+	answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{
+		Kind: &clusterv1.Command_SetRebalancing{SetRebalancing: &clusterv1.SetRebalancing{Action: action}},
+	})
+	if err != nil {
+		return err
+	}
+	return metadata.AnswerError(answer)
+}

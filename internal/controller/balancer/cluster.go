@@ -1,0 +1,169 @@
+package balancer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/controller/planner"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// measureTimeout bounds the wait for a node's disk usage. The planner treats the disk of a silent node as unknown.
+const measureTimeout = 2 * time.Second
+
+// nodeView is what a plan depends on of a node, apart from its disk.
+type nodeView struct {
+	id   int32
+	rack string
+	mode planner.Mode
+	down bool
+}
+
+func viewNodes(img *metadata.Image) []nodeView {
+	nodes := make([]nodeView, len(img.Brokers()))
+	for i, b := range img.Brokers() {
+		nodes[i] = nodeView{id: b.ID, rack: b.Rack, mode: planner.Closed, down: !b.Active()}
+		switch state := img.NodeState(b.ID); {
+		case state.Drains():
+			nodes[i].mode = planner.Draining
+		case state == metadata.NodeActive && img.AcceptsReplicas(b):
+			nodes[i].mode = planner.Open
+		}
+	}
+	return nodes
+}
+
+// replicasToDrain counts the replicas on draining nodes.
+func replicasToDrain(img *metadata.Image) (replicas int) {
+	for _, b := range img.Brokers() {
+		if img.NodeState(b.ID).Drains() {
+			replicas += img.BrokerPartitionCount(b.ID, metadata.RoleReplica)
+		}
+	}
+	return replicas
+}
+
+// usage is the disk usage of the nodes that have responded.
+type usage map[int32]nodeUsage
+
+type nodeUsage struct {
+	volume *clusterv1.DiskUsageResponse_Volume
+	logs   map[metadata.ID]*clusterv1.DiskUsageResponse_Topic
+}
+
+// measure requests the disk usage of all live nodes concurrently.
+func (b *Balancer) measure(ctx context.Context, img *metadata.Image, req *clusterv1.DiskUsageRequest) usage {
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	brokers := img.Brokers()
+	responses := make([]*clusterv1.DiskUsageResponse, len(brokers))
+	var calls sync.WaitGroup
+	for i, broker := range brokers {
+		if !broker.Fenced {
+			calls.Go(func() { responses[i], _ = b.o.Nodes.DiskUsage(ctx, broker.ID, req) })
+		}
+	}
+	calls.Wait()
+	u := usage{}
+	for i, resp := range responses {
+		if resp == nil {
+			continue
+		}
+		n := nodeUsage{resp.GetVolume(), map[metadata.ID]*clusterv1.DiskUsageResponse_Topic{}}
+		for _, t := range resp.GetTopics() {
+			if len(t.GetId()) == len(metadata.ID{}) && len(t.GetIndexes()) == len(t.GetBytes()) {
+				n.logs[metadata.ID(t.GetId())] = t
+			}
+		}
+		u[brokers[i].ID] = n
+	}
+	return u
+}
+
+// log returns the size of one replica, or 0 if it is unknown.
+func (u usage) log(node int32, topic metadata.ID, partition int32) int64 {
+	t := u[node].logs[topic]
+	if at, found := slices.BinarySearch(t.GetIndexes(), partition); found {
+		return t.GetBytes()[at]
+	}
+	return 0
+}
+
+// size returns the size of the largest replica of a partition.
+func (u usage) size(t *metadata.Topic, p *metadata.Partition) (size int64) {
+	for _, node := range p.Replicas {
+		size = max(size, u.log(node, t.ID, p.Index))
+	}
+	return size
+}
+
+// nearLimit returns the sorted ids of the nodes whose disks are near their limit.
+func (u usage) nearLimit() (nodes []int32) {
+	for id, n := range u {
+		if capacity := n.volume.GetCapacity(); planner.NearLimit(capacity-n.volume.GetFree(), capacity) {
+			nodes = append(nodes, id)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// planFor plans what img calls for: a rebalance, which includes the drains, or only the drains.
+func planFor(img *metadata.Image, u usage) planner.Plan {
+	if img.Balancer().Rebalancing {
+		return planner.Rebalance(clusterOf(img, u))
+	}
+	return planner.Drain(clusterOf(img, u))
+}
+
+// clusterOf describes the cluster as it will be when the reassignments in progress have finished.
+func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
+	pending := map[int32]int64{} // by how much those reassignments change each node's usage
+	unregistered := map[int32]bool{}
+	for t := range img.Topics() {
+		topic := planner.Topic{Name: t.Name, Partitions: make([]planner.Partition, len(t.Partitions))}
+		for i, p := range t.Partitions {
+			size := u.size(t, p)
+			topic.Partitions[i] = planner.Partition{Replicas: p.Target(), Size: size, Pinned: p.Pinned}
+			for _, node := range p.Adding {
+				pending[node] += size - u.log(node, t.ID, p.Index)
+			}
+			for _, node := range p.Removing {
+				pending[node] -= u.log(node, t.ID, p.Index)
+			}
+			for _, node := range p.Replicas {
+				if img.Broker(node) == nil { // an initial voter that has not started yet
+					unregistered[node] = true
+				}
+			}
+		}
+		c.Topics = append(c.Topics, topic)
+	}
+	for _, n := range viewNodes(img) {
+		node := planner.Node{ID: n.id, Rack: n.rack, Mode: n.mode, Down: n.down}
+		if v := u[n.id].volume; v.GetCapacity() > 0 {
+			node.Used, node.Capacity = v.GetCapacity()-v.GetFree()+pending[n.id], v.GetCapacity()
+		}
+		c.Nodes = append(c.Nodes, node)
+	}
+	for id := range unregistered {
+		c.Nodes = append(c.Nodes, planner.Node{ID: id, Mode: planner.Closed, Down: true})
+	}
+	// A fixed order makes the plan that runs the same as the plan that was previewed.
+	slices.SortFunc(c.Nodes, func(a, b planner.Node) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(c.Topics, func(a, b planner.Topic) int { return cmp.Compare(a.Name, b.Name) })
+	return c
+}
+
+// copiesOf returns how many replicas the moves copy, and their size.
+func copiesOf(moves []planner.Move) (copies int, bytes int64) {
+	for _, m := range moves {
+		added := len(m.Added())
+		copies, bytes = copies+added, bytes+int64(added)*m.Size
+	}
+	return copies, bytes
+}

@@ -1,0 +1,126 @@
+package balancer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/controller/planner"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Status returns the states of the nodes, the remaining work, and why it is waiting.
+func (b *Balancer) Status(ctx context.Context) (*clusterv1.BalanceStatus, error) {
+	p := b.plan.Load() // before the image, so that a move that starts in between is in the image
+	img := b.o.Controller.Image()
+	if img == nil {
+		return nil, ErrNotController
+	}
+	now, req := survey(img), &clusterv1.DiskUsageRequest{}
+	for _, m := range now.moving {
+		req.Partitions = append(req.Partitions, &clusterv1.DiskUsageRequest_Partition{TopicId: m.topic.ID[:], Index: m.Index})
+	}
+	r := report{img, now, p, b.measure(ctx, img, req), b.o.Nodes.PendingVoterChange()}
+	s := &clusterv1.BalanceStatus{
+		Nodes: r.nodes(), Rebalancing: img.Balancer().Rebalancing, Auto: controller.AutoBalance(img, b.o.Auto), CopyRate: b.o.CopyRate(),
+	}
+	s.Drains = r.work(replicasToDrain(img) > 0, img.Drains)
+	s.All = r.work(replicasToDrain(img) > 0 || s.Rebalancing, func([]int32) bool { return true })
+	return s, nil
+}
+
+// report holds what a status is derived from.
+type report struct {
+	img         *metadata.Image
+	now         activity
+	plan        *plan
+	usage       usage
+	voterChange string
+}
+
+func (r report) nodes() (nodes []*clusterv1.BalanceStatus_Node) {
+	for _, b := range r.img.Brokers() {
+		nodes = append(nodes, &clusterv1.BalanceStatus_Node{
+			Id: b.ID, Rack: b.Rack, State: clusterv1.AdminState(r.img.NodeState(b.ID)), Down: b.Fenced, Volume: r.usage[b.ID].volume,
+			Replicas: int32(r.img.BrokerPartitionCount(b.ID, metadata.RoleReplica)),
+			Leaders:  int32(r.img.BrokerPartitionCount(b.ID, metadata.RoleLeader)),
+		})
+	}
+	for _, id := range r.img.RemovedNodes() {
+		nodes = append(nodes, &clusterv1.BalanceStatus_Node{Id: id, State: clusterv1.AdminState_ADMIN_STATE_REMOVED, Down: true})
+	}
+	slices.SortFunc(nodes, func(a, b *clusterv1.BalanceStatus_Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
+	return nodes
+}
+
+// work sums up the moves of the partitions whose replicas match. pending is whether any moves are called for.
+func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1.BalanceStatus_Work {
+	w, stalled := &clusterv1.BalanceStatus_Work{}, stalls{}
+	for _, p := range r.now.moving {
+		if !match(p.Replicas) {
+			continue
+		}
+		w.InProgress++
+		for _, node := range p.Adding {
+			if !slices.Contains(p.ISR, node) {
+				w.Bytes += r.usage.size(p.topic, p.Partition) - r.usage.log(node, p.topic.ID, p.Index)
+			}
+		}
+		stalled.add(r.img, p, slices.DeleteFunc(slices.Clone(p.Target()), func(node int32) bool { return slices.Contains(p.ISR, node) }))
+	}
+	w.Partitions = w.InProgress
+	if pending {
+		w.Waiting = slices.Clone(r.now.pauses)
+	}
+	if pending && r.plan.current(r.img) {
+		var queued []planner.Move
+		for _, m := range r.plan.moves {
+			if p, ok := partitionOf(r.img, m); ok && match(m.From) {
+				queued = append(queued, m)
+				stalled.add(r.img, p, m.Added())
+			}
+		}
+		_, bytes := copiesOf(queued)
+		w.Partitions, w.Bytes = w.Partitions+int32(len(queued)+len(r.plan.blocked)), w.Bytes+bytes
+		w.Waiting = append(w.Waiting, shortages(r.img, r.plan.blocked)...)
+		if r.plan.reclaiming {
+			w.Waiting = append(w.Waiting, "the files of moved replicas are not deleted yet, so the free disk space is unknown")
+		}
+	} else {
+		w.Planning = pending
+	}
+	w.Waiting = append(w.Waiting, stalled.lines()...)
+	for _, b := range r.img.Brokers() {
+		if r.img.Departing(b.ID) {
+			w.Waiting = append(w.Waiting, fmt.Sprintf("node %d is empty; %s", b.ID, cmp.Or(r.voterChange, "it is about to be unregistered")))
+		}
+	}
+	return w
+}
+
+// stalls has the partitions that cannot make progress, by cause.
+type stalls map[string][]string
+
+// add records why the nodes cannot copy a partition, if they cannot.
+func (s stalls) add(img *metadata.Image, p partition, nodes []int32) {
+	if p.Leader == metadata.NoLeader {
+		s["there is no leader"] = append(s["there is no leader"], p.String())
+		return
+	}
+	for _, node := range nodes {
+		if why := obstacle(img, node); why != "" {
+			s[why] = append(s[why], p.String())
+		}
+	}
+}
+
+func (s stalls) lines() (lines []string) {
+	for _, why := range slices.Sorted(maps.Keys(s)) {
+		lines = append(lines, fmt.Sprintf("%s, so these partitions cannot move: %s", why, some(s[why])))
+	}
+	return lines
+}

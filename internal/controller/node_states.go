@@ -1,0 +1,130 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// setNodeStates cordons, uncordons, drains or decommissions nodes: all of them, or none. Whether the other nodes can
+// take over the replicas depends on partition sizes, so package balancer checks that.
+func (d *decision) setNodeStates(c *clusterv1.SetNodeStates) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireMembership("node states"); err != nil {
+		return nil, err
+	}
+	state, ids := metadata.NodeState(c.GetState()), slices.Compact(slices.Sorted(slices.Values(c.GetNodeIds())))
+	if len(ids) == 0 || state != metadata.NodeActive && state != metadata.NodeCordoned && !state.Drains() {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot set the state of %d nodes to %s", len(ids), state)
+	}
+	for _, id := range ids {
+		if err := d.checkTransition(id, state); err != nil {
+			return nil, err
+		}
+		d.setNodeState(id, state)
+	}
+	if state != metadata.NodeActive && !slices.ContainsFunc(d.img.Brokers(), d.img.AcceptsReplicas) {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
+			"no node would be left to accept replicas; add a node or uncordon one first")
+	}
+	if state == metadata.NodeDecommissioning && !slices.ContainsFunc(d.img.Brokers(), d.mayKeepVote) {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
+			"no node with the controller role would be left for the metadata quorum; add one first")
+	}
+	if last := d.strandedPartitions(ids); len(last) > 0 {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
+			"the last complete copy of %s is on a node that is down; start the node, delete the topics, or run "+
+				"'chronik-server cluster status' to see how to accept the data loss", someOf(last))
+	}
+	named := func(id int32) bool { return slices.Contains(ids, id) }
+	d.cancelBalancing(func(p *metadata.Partition) bool {
+		if state == metadata.NodeActive {
+			return slices.ContainsFunc(p.Removing, named) && !d.img.Drains(p.Removing)
+		}
+		return slices.ContainsFunc(p.Adding, named)
+	})
+	return d.ok(), nil
+}
+
+func (d *decision) mayKeepVote(b *metadata.Broker) bool {
+	return b.Roles != metadata.BrokerOnly && d.img.NodeState(b.ID) != metadata.NodeDecommissioning
+}
+
+func (d *decision) checkTransition(id int32, to metadata.NodeState) *metadata.Error {
+	invalid := func(format string) *metadata.Error { return metadata.Errorf(metadata.CodeInvalidRequest, format, id) }
+	switch from := d.img.NodeState(id); {
+	case from == metadata.NodeRemoved:
+		return metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "node %d has already been removed", id)
+	case d.img.Broker(id) == nil:
+		return metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "node %d does not exist; 'chronik-server node list' lists the nodes", id)
+	case from == metadata.NodeCordoned && to == metadata.NodeActive && d.img.CordonedByConfig(id):
+		return invalid("node %d is cordoned by its " + metadata.CordonedLogDirs + "; unset that property instead")
+	case to == metadata.NodeActive:
+	case from == metadata.NodeDecommissioning:
+		return invalid("node %d is already being removed; 'chronik-server node list' shows the progress, and 'node uncordon' cancels it")
+	case from == metadata.NodeDraining && to != metadata.NodeDecommissioning:
+		return invalid("node %d is already draining or drained; 'chronik-server node list' shows the progress, and 'node uncordon' cancels it")
+	}
+	return nil
+}
+
+func (d *decision) setNodeState(id int32, state metadata.NodeState) {
+	if d.img.HasMembership() && (d.img.NodeState(id) != state || d.img.CordonedByConfig(id)) {
+		d.emitAndApply(metadata.NodeStateRecord(id, state))
+	}
+}
+
+// strandedPartitions lists the partitions of draining nodes that only a draining node that is down could lead.
+func (d *decision) strandedPartitions(nodes []int32) (names []string) {
+	mayReturn := func(id int32) bool {
+		b := d.img.Broker(id)
+		return b != nil && (!b.Fenced || !d.img.NodeState(id).Drains())
+	}
+	for _, id := range slices.DeleteFunc(slices.Clone(nodes), mayReturn) {
+		for t, p := range d.img.BrokerPartitions(id, metadata.RoleReplica) {
+			if p.Leader == metadata.NoLeader && !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), mayReturn) {
+				names = append(names, fmt.Sprintf("%s:%d", t.Name, p.Index))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// noteEmptied records which of the nodes an operator's reassignments leave without replicas, so that the balancer
+// does not refill them, and which nodes an operator has given replicas again.
+func (d *decision) noteEmptied(losing, gaining map[int32]bool) {
+	for _, b := range d.img.Brokers() {
+		switch state := d.img.NodeState(b.ID); {
+		case state == metadata.NodeEmptied && gaining[b.ID]:
+			d.setNodeState(b.ID, metadata.NodeActive)
+		case state == metadata.NodeActive && losing[b.ID] && !d.keepsReplicas(b.ID):
+			d.setNodeState(b.ID, metadata.NodeEmptied)
+		}
+	}
+}
+
+// keepsReplicas reports whether a node has any replica once the reassignments in progress have finished.
+func (d *decision) keepsReplicas(node int32) bool {
+	for _, p := range d.img.BrokerPartitions(node, metadata.RoleReplica) {
+		if !slices.Contains(p.Removing, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkAccepting rejects an assignment that adds a replica on a node that accepts none.
+func (d *decision) checkAccepting(partition, node int32) *metadata.Error {
+	switch state := d.img.NodeState(node); {
+	case d.img.AcceptsReplicas(d.img.Broker(node)):
+		return nil
+	case state.AcceptsReplicas():
+		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is assigned to node %d, which is not a broker", partition, node)
+	default:
+		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
+			"partition %d is assigned to broker %d, which is %s; choose another broker, or run 'chronik-server node uncordon %[2]d'", partition, node, state)
+	}
+}

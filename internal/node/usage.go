@@ -1,0 +1,51 @@
+package node
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/replica"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// diskUsage reports the data volume and the sizes of the requested logs to the balancer.
+func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse {
+	resp := &clusterv1.DiskUsageResponse{Volume: &clusterv1.DiskUsageResponse_Volume{}}
+	if total, free, err := n.env.FS.Usage(n.cfg.DataDir); err == nil {
+		resp.Volume.Capacity, resp.Volume.Free = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
+	}
+	type key struct {
+		topic string
+		index int32
+	}
+	wanted := map[key]bool{}
+	for _, p := range req.GetPartitions() {
+		wanted[key{string(p.GetTopicId()), p.GetIndex()}] = true
+	}
+	type log struct {
+		index int32
+		bytes int64
+	}
+	logs := map[metadata.ID][]log{}
+	n.replicas.Partitions(func(p *replica.Partition) bool {
+		if open := p.Replica(); open != nil {
+			size := open.Size()
+			resp.Volume.LogBytes += size
+			if req.GetAll() || wanted[key{string(p.TopicID[:]), p.Index}] {
+				logs[p.TopicID] = append(logs[p.TopicID], log{p.Index, size})
+			}
+		}
+		return true
+	})
+	for id, list := range logs {
+		slices.SortFunc(list, func(a, b log) int { return cmp.Compare(a.index, b.index) })
+		t := &clusterv1.DiskUsageResponse_Topic{Id: id[:]}
+		for _, l := range list {
+			t.Indexes, t.Bytes = append(t.Indexes, l.index), append(t.Bytes, l.bytes)
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	return resp
+}
