@@ -48,6 +48,8 @@ type session struct {
 	epoch       int64
 	incarnation metadata.ID
 
+	controllerOnly bool // the node has no broker role
+
 	heard    time.Time // the last heartbeat; zero if this controller heard none
 	ends     time.Time
 	extended bool           // given one more heartbeat because too many ended at once
@@ -163,7 +165,7 @@ func (s *sessions) beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 func (s *sessions) sessionOf(reg *metadata.Broker) *session {
 	x := s.byBroker[reg.ID]
 	if x == nil || x.epoch != reg.Epoch {
-		x = &session{broker: reg.ID, epoch: reg.Epoch, incarnation: reg.Incarnation}
+		x = &session{broker: reg.ID, epoch: reg.Epoch, incarnation: reg.Incarnation, controllerOnly: reg.ControllerOnly()}
 		s.byBroker[reg.ID] = x
 	}
 	return x

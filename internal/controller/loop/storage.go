@@ -101,7 +101,7 @@ func (s *sessions) storageOf(x *session, reg *metadata.Broker, said clusterv1.St
 // othersBetterOff reports whether another broker has had a much faster disk throughout the last seconds.
 func (s *sessions) othersBetterOff(x *session, now time.Time) bool {
 	for _, other := range s.byBroker {
-		if reg := s.lead.log.Image().Broker(other.broker); reg != nil && reg.ControllerOnly() {
+		if other.controllerOnly {
 			continue // its disk is idle, and it can take over no partition
 		}
 		if other != x && !other.heard.IsZero() && now.Before(other.ends) && betterOff*other.flushes.slowest(now) <= x.flush {
