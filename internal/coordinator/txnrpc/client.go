@@ -4,6 +4,9 @@
 // responses. Each request is served and answered independently: a verification may wait seconds for the markers of
 // the previous transaction, and must not delay other producers, or those very markers.
 //
+// A new stream fences the earlier ones. Their requests were repeated and may arrive late, and a late marker of
+// transaction version 1 would end the producer's next transaction.
+//
 // # Concurrency
 //
 // A Client has two goroutines per stream, which Close waits for. The server has two per stream and one per request in
@@ -33,13 +36,15 @@ type Client struct {
 
 	mu      sync.Mutex
 	streams map[int32]*stream // nil after Close
+	opened  map[int32]uint64  // how many streams each node has had
 }
 
 // stream is the connection to one node. It is not used again after a failure.
 type stream struct {
-	ctx   context.Context //nolint:containedctx // the stream's lifetime; its cause is the failure
-	fail  context.CancelCauseFunc
-	queue chan *txnv1.Request
+	number uint64
+	ctx    context.Context //nolint:containedctx // the stream's lifetime; its cause is the failure
+	fail   context.CancelCauseFunc
+	queue  chan *txnv1.Request
 
 	mu      sync.Mutex
 	lastID  uint64
@@ -48,7 +53,7 @@ type stream struct {
 
 // NewClient returns a client that gets its connections from conn.
 func NewClient(conn func(node int32) grpc.ClientConnInterface) *Client {
-	return &Client{conn: conn, streams: map[int32]*stream{}}
+	return &Client{conn: conn, streams: map[int32]*stream{}, opened: map[int32]uint64{}}
 }
 
 // Call sends a request, which it takes ownership of, and returns one result for each of its partitions. After an
@@ -99,7 +104,8 @@ func (c *Client) streamTo(node int32) (*stream, error) {
 	}
 	s := c.streams[node]
 	if s == nil || s.ctx.Err() != nil {
-		s = &stream{queue: make(chan *txnv1.Request, queueLength), waiting: map[uint64]chan<- *txnv1.Response{}}
+		c.opened[node]++
+		s = &stream{number: c.opened[node], queue: make(chan *txnv1.Request, queueLength), waiting: map[uint64]chan<- *txnv1.Response{}}
 		s.ctx, s.fail = context.WithCancelCause(context.Background())
 		c.streams[node] = s
 		c.wg.Go(func() { s.fail(c.run(node, s)) })
@@ -115,7 +121,7 @@ func (c *Client) run(node int32, s *stream) error {
 	}
 	c.wg.Go(func() {
 		s.fail(sendBatches(s.ctx, s.queue, func(batch []*txnv1.Request) error {
-			return exchange.Send(&txnv1.Requests{Requests: batch})
+			return exchange.Send(&txnv1.Requests{Requests: batch, Stream: s.number})
 		}))
 	})
 	for {

@@ -107,6 +107,26 @@ func TestRetainAndCloseFailCalls(t *testing.T) {
 	})
 }
 
+func TestALaterStreamFencesAnEarlierOne(t *testing.T) {
+	withClient(t, func(t *testing.T, c *Client) {
+		for range 2 {
+			c.Retain(func(int32) bool { return false })
+			if err := call(t.Context(), c, 1, 7); err != nil {
+				t.Fatal(err)
+			}
+		}
+		// The first stream of this client looks like the late arrival of the first one above.
+		late := NewClient(c.conn)
+		defer late.Close()
+		if err := call(t.Context(), late, 1, 7); !errors.Is(err, errFencedStream) {
+			t.Errorf("on the earlier stream: %v", err)
+		}
+		if err := call(t.Context(), c, 1, 7); err != nil {
+			t.Errorf("on the later stream: %v", err)
+		}
+	})
+}
+
 func TestMissingResultsAreAnError(t *testing.T) {
 	withClient(t, func(t *testing.T, c *Client) {
 		if err := call(t.Context(), c, 1, short); err == nil {

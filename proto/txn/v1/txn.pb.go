@@ -93,8 +93,10 @@ func (Status) EnumDescriptor() ([]byte, []int) {
 }
 
 type Requests struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Requests      []*Request             `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Requests []*Request             `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
+	// Counts the streams that the sending process has opened to this node. A later stream fences the earlier ones.
+	Stream        uint64 `protobuf:"varint,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -134,6 +136,13 @@ func (x *Requests) GetRequests() []*Request {
 		return x.Requests
 	}
 	return nil
+}
+
+func (x *Requests) GetStream() uint64 {
+	if x != nil {
+		return x.Stream
+	}
+	return 0
 }
 
 type Responses struct {
@@ -575,9 +584,10 @@ var File_txn_v1_txn_proto protoreflect.FileDescriptor
 
 const file_txn_v1_txn_proto_rawDesc = "" +
 	"\n" +
-	"\x10txn/v1/txn.proto\x12\x0echronik.txn.v1\"?\n" +
+	"\x10txn/v1/txn.proto\x12\x0echronik.txn.v1\"W\n" +
 	"\bRequests\x123\n" +
-	"\brequests\x18\x01 \x03(\v2\x17.chronik.txn.v1.RequestR\brequests\"C\n" +
+	"\brequests\x18\x01 \x03(\v2\x17.chronik.txn.v1.RequestR\brequests\x12\x16\n" +
+	"\x06stream\x18\x02 \x01(\x04R\x06stream\"C\n" +
 	"\tResponses\x126\n" +
 	"\tresponses\x18\x01 \x03(\v2\x18.chronik.txn.v1.ResponseR\tresponses\"\xb7\x02\n" +
 	"\aRequest\x12\x0e\n" +
