@@ -22,5 +22,5 @@ func main() {
 	p := cli.Process(version, func(ctx context.Context, cfg *config.Config, logger *slog.Logger, ready func()) error {
 		return node.Run(ctx, cfg, node.Env{Logger: logger, Version: version, Ready: func(*node.Node) { ready() }})
 	})
-	os.Exit(p.Main(context.Background(), os.Args[1:]))
+	os.Exit(p.MainAs(context.Background(), os.Args[0], os.Args[1:]))
 }

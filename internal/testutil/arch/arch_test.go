@@ -38,7 +38,7 @@ var levels = map[string]int{
 
 	"internal/node": 6, "internal/cli/command": 6,
 
-	"internal/testutil/testcluster": 7, "internal/cli/admin": 7, "internal/cli/cert": 7, "internal/cli/records": 7, "internal/cli/txn": 7, "internal/cli/offline": 7,
+	"internal/testutil/testcluster": 7, "internal/cli/admin": 7, "internal/cli/cert": 7, "internal/cli/kafkatools": 7, "internal/cli/records": 7, "internal/cli/txn": 7, "internal/cli/offline": 7,
 
 	"internal/cli/bench": 8, "internal/cli/demo": 8,
 

@@ -1,0 +1,95 @@
+package kafkatools
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func (t *topics) describeTopics(ctx context.Context, names []string) error {
+	described, err := t.partitionsOf(ctx, names)
+	if err != nil {
+		return err
+	}
+	configs, err := t.Admin.DescribeTopicConfigs(ctx, names...)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		topic := described[name]
+		config, err := configs.On(name, func(c *kadm.ResourceConfig) error { return c.Err })
+		if err != nil {
+			return fmt.Errorf("cannot describe topic %s: %w", name, err)
+		}
+		if len(topic.Partitions) == 0 {
+			continue // deleted meanwhile
+		}
+		fmt.Fprintf(t.Out, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
+			name, metadata.FormatID(topic.TopicID), len(topic.Partitions), len(topic.Partitions[0].Replicas), overrides(config))
+		for _, p := range topic.Partitions {
+			leader := "none"
+			if p.LeaderID >= 0 {
+				leader = strconv.Itoa(int(p.LeaderID))
+			}
+			fmt.Fprintf(t.Out, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: %s\tLastKnownElr: %s\n",
+				name, p.Partition, leader, ids(p.Replicas), ids(p.ISR), ids(p.EligibleLeaderReplicas), ids(p.LastKnownELR))
+		}
+	}
+	return nil
+}
+
+// partitionsOf returns the topics by name, each with the partitions of all pages of the response.
+func (t *topics) partitionsOf(ctx context.Context, names []string) (map[string]kmsg.DescribeTopicPartitionsResponseTopic, error) {
+	described := map[string]kmsg.DescribeTopicPartitionsResponseTopic{}
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
+	}
+	for {
+		resp, err := req.RequestWith(ctx, t.Kafka)
+		if err != nil {
+			return nil, err
+		}
+		for _, topic := range resp.Topics {
+			if err := command.KafkaError(topic.ErrorCode, nil); err != nil {
+				return nil, err
+			}
+			if topic.Topic != nil {
+				topic.Partitions = append(described[*topic.Topic].Partitions, topic.Partitions...)
+				described[*topic.Topic] = topic
+			}
+		}
+		if resp.NextCursor == nil {
+			return described, nil
+		}
+		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
+	}
+}
+
+// overrides lists the configurations that do not have their built-in default.
+func overrides(config kadm.ResourceConfig) string {
+	var pairs []string
+	for _, c := range config.Configs {
+		if c.Source != kmsg.ConfigSourceDefaultConfig {
+			pairs = append(pairs, c.Key+"="+c.MaybeValue())
+		}
+	}
+	slices.Sort(pairs)
+	return strings.Join(pairs, ",")
+}
+
+func ids(nodes []int32) string {
+	texts := make([]string, len(nodes))
+	for i, id := range nodes {
+		texts[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(texts, ",")
+}
