@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strconv"
 	"strings"
 
@@ -36,18 +37,28 @@ type mistake struct{ error }
 // Mistake marks the error for the exit status.
 func (mistake) Mistake() bool { return true }
 
+// unwritableHint returns the remedy for a data directory that cannot be written. In a container, the usual cause is a
+// volume of another user.
+func unwritableHint(err error) string {
+	const hint = "specify a writable --data-dir"
+	if uid := os.Getuid(); uid >= 0 && errors.Is(err, os.ErrPermission) {
+		return fmt.Sprintf("this process runs as user %d: change the owner of the directory or volume (chown -R %[1]d), run as its owner, or %s", uid, hint)
+	}
+	return hint
+}
+
 // claimDirectory locks the data directory and checks that it belongs to this node. A new directory gets its
 // directory id.
 func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err error) {
 	if err := fs.MkdirAll(path); err != nil {
-		return nil, fmt.Errorf("cannot create the data directory %s: %w; specify a writable --data-dir", path, err)
+		return nil, fmt.Errorf("cannot create the data directory %s: %w; %s", path, err, unwritableHint(err))
 	}
 	lock, err := datadir.Lock(fs, path)
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("cannot use the data directory %s: %w; specify a writable --data-dir", path, err)
+		return nil, fmt.Errorf("cannot use the data directory %s: %w; %s", path, err, unwritableHint(err))
 	}
 	defer func() {
 		if err != nil {
