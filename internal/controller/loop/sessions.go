@@ -86,7 +86,7 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 		if b.Fenced {
 			continue
 		}
-		x := &session{broker: b.ID, epoch: b.Epoch, incarnation: b.Incarnation}
+		x := &session{broker: b.ID, epoch: b.Epoch, incarnation: b.Incarnation, controllerOnly: b.ControllerOnly()}
 		x.late.Note(lead.log.Lateness(now), now)
 		full := x.late.Timeout(s.o.Session, now)
 		x.ends = now.Add(full / 2)
