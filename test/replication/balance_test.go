@@ -211,7 +211,7 @@ func TestDrainedNodesStayEmpty(t *testing.T) {
 }
 
 func TestANewNodeTakesItsShare(t *testing.T) {
-	withBalancer(t, testcluster.Options{Nodes: 4}, func(c *balancedCluster) {
+	withBalancer(t, testcluster.Options{Nodes: 4, Properties: map[string]string{"auto.leader.rebalance.enable": "false"}}, func(c *balancedCluster) {
 		c.create("orders", 12, 3, 1)
 		c.create("views", 8, 3, 1)
 		c.start(4)
@@ -226,7 +226,6 @@ func TestANewNodeTakesItsShare(t *testing.T) {
 		if plan := c.rebalance(); plan.GetPartitions() > 0 {
 			c.t.Errorf("a second rebalance moves %v", plan.GetMoves())
 		}
-		c.await("the preferred leaders", func() bool { return c.image().BrokerPartitionCount(old.ID, metadata.RoleLeader) == 5 })
 		c.wantEvenLeaders("orders", 4)
 		c.wantEvenLeaders("views", 4)
 	})

@@ -30,7 +30,7 @@ func TestNothingMovesAfterAnUpgrade(t *testing.T) {
 	defer r.Kill()
 	at := func(n *proctest.Node) string { return fmt.Sprintf("%s:%d", n.Host, n.RaftPort) }
 	first, second, added := r.Nodes[0], r.Nodes[1], r.Nodes[2]
-	first.As("raft-cluster", "--raft-addr", at(first))
+	first.As("standalone")
 	r.start(first)
 	k := r.client(nil)
 	defer k.Close()
@@ -38,6 +38,11 @@ func TestNothingMovesAfterAnUpgrade(t *testing.T) {
 	if _, err := r.adm.CreateTopic(r.ctx, probed, 1, nil, probes); err != nil {
 		t.Fatal(err)
 	}
+	if err := first.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	first.As("raft-cluster", "--raft-addr", at(first))
+	r.start(first)
 	second.As("raft-cluster", "--raft-addr", at(second), "--join", at(first))
 	r.start(second)
 	for _, n := range []*proctest.Node{second, first, nil} {

@@ -144,12 +144,19 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 		return false, nil
 	}
 	now := survey(img)
+	quiet := img.Balancer().Rebalancing && len(now.moving)+len(now.pauses) == 0
+	if p := b.plan.Load(); quiet && (!p.current(img) || len(p.moves) == 0) {
+		// Plans even out the preferred leaders, which helps only if those lead.
+		if elected, err := b.electPreferred(ctx, img); elected || err != nil {
+			return elected, err
+		}
+	}
 	p, err := b.replan(ctx, img, now)
 	if p == nil {
 		return false, err
 	}
-	if len(p.moves) == 0 && len(now.moving) == 0 {
-		if p.rebalancing && len(now.pauses) == 0 && p.current(b.imageOr(img)) {
+	if len(p.moves) == 0 && len(now.moving) == 0 { // so the plan is new
+		if quiet && p.current(b.imageOr(img)) {
 			return false, b.finish(ctx)
 		}
 		return false, nil
@@ -235,6 +242,26 @@ func (b *Balancer) finish(ctx context.Context) error {
 		b.o.Logger.Info("rebalance finished")
 	}
 	return err
+}
+
+// electPreferred elects some preferred leaders, and reports whether any partition has got a new leader.
+func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (elected bool, err error) {
+	cmd, left := &clusterv1.ElectLeaders{}, reordersPerStep
+	for _, t := range controller.Misplaced(img, 0) {
+		if t.Partitions = t.Partitions[:min(len(t.Partitions), left)]; len(t.Partitions) > 0 {
+			cmd.Topics, left = append(cmd.Topics, t), left-len(t.Partitions)
+		}
+	}
+	if len(cmd.Topics) == 0 {
+		return false, nil
+	}
+	answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
+	for _, t := range answer.GetElectLeaders().GetTopics() {
+		for _, p := range t.GetPartitions() {
+			elected = elected || p.GetCode() == 0
+		}
+	}
+	return elected, err
 }
 
 func (b *Balancer) setRebalancing(ctx context.Context, action clusterv1.SetRebalancing_Action) error {
