@@ -1,12 +1,15 @@
 package broker
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DescribeProducers (key 61), version 0, at the leader of each partition: the producer ids that the
+// DescribeProducers (key 61), version 0, at any replica of each partition: the producer ids that the
 // log knows, in order, each with its epoch, its last sequence and the open transaction. An id that
 // has been silent for producer.id.expiration.ms is not among them. If a request names a partition again, the repeated one is
 // answered if it has few producers, else it is INVALID_REQUEST.
@@ -42,13 +45,14 @@ const fewProducers = answerBytes / 80
 
 func (b *Broker) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
 	p, err := b.o.Replicas.ByName([]byte(topic), index)
-	if err == nil {
-		err = p.CheckLeader(-1)
-	}
 	if err != nil {
 		return noProducers(index, err)
 	}
 	log, err := p.Log()
+	// kafka-transactions find-hanging --broker-id also asks about the partitions that the broker follows.
+	if follower := p.Replica(); errors.Is(err, replica.ErrNotLeader) && follower != nil && follower.Err() == nil {
+		log, err = follower, nil
+	}
 	if err != nil {
 		return noProducers(index, err)
 	}
