@@ -12,8 +12,6 @@ import (
 	"time"
 
 	rdkafka "github.com/confluentinc/confluent-kafka-go/v2/kafka"
-
-	"github.com/chronik-stream/chronik/test/proctest"
 )
 
 // rdkafkaClient is librdkafka inside a Go program: the library of Python, .NET, Node, PHP and
@@ -239,20 +237,5 @@ func (m *rdkafkaMember) leave() error {
 		if time.Now().After(deadline) {
 			return errors.Join(fmt.Errorf("commit: %w", err), m.c.Close())
 		}
-	}
-}
-
-// TestRdkafkaGivesUpTransactions: librdkafka asks for the coordinator of transactions again and again at most errors, and is to give up.
-func TestRdkafkaGivesUpTransactions(t *testing.T) {
-	cl := proctest.Run(t, proctest.Config{Nodes: 1})
-	p, err := rdkafka.NewProducer(&rdkafka.ConfigMap{"bootstrap.servers": cl.Bootstrap()[0], "transactional.id": "till", "log_level": 0})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close()
-	err = p.InitTransactions(patient(t))
-	var e rdkafka.Error
-	if !errors.As(err, &e) || !e.IsFatal() || !strings.Contains(e.Error(), "transactions are not supported") {
-		t.Errorf("InitTransactions: %v", err)
 	}
 }

@@ -127,7 +127,7 @@ func installKafkaJS(ctx context.Context, t *testing.T) string {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"package.json", "package-lock.json", "write.js"} {
+	for _, name := range []string{"package.json", "package-lock.json", "write.js", "transactions.js"} {
 		p, err := os.ReadFile(filepath.Join("kafkajs", name))
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), p, 0o644)
@@ -136,7 +136,7 @@ func installKafkaJS(ctx context.Context, t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(dir, "node_modules", "kafkajs")); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, "node_modules", "typescript")); err == nil {
 		return dir
 	}
 	install := exec.CommandContext(ctx, "npm", "ci", "--no-audit", "--no-fund")

@@ -37,6 +37,7 @@ var toolClasses = map[string]string{
 	"kafka-features":            "org.apache.kafka.tools.FeatureCommand",
 	"kafka-leader-election":     "org.apache.kafka.tools.LeaderElectionCommand",
 	"kafka-reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+	"kafka-transactions":        "org.apache.kafka.tools.TransactionsCommand",
 	"kafka-acls":                "org.apache.kafka.tools.AclCommand",
 	"kafka-producer-perf-test":  "org.apache.kafka.tools.ProducerPerformance",
 	"kafka-consumer-perf-test":  "org.apache.kafka.tools.ConsumerPerformance",

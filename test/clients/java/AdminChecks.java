@@ -599,7 +599,6 @@ final class AdminChecks extends Checks {
 
     /** What is not advertised is told of by the client itself, and costs it no connection. */
     private void notServed() throws Exception {
-        fails(UnsupportedVersionException.class, () -> get(admin.listTransactions().all()));
         fails(UnsupportedVersionException.class, () -> get(admin.describeShareGroups(List.of("g")).all()));
     }
 

@@ -21,7 +21,6 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.InvalidRecordException;
-import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.PartitionInfo;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.FencedInstanceIdException;
@@ -60,7 +59,6 @@ final class ClientChecks extends Checks {
         check("static members", c::staticMembers);
         check("members that stay and members that leave", c::closeOptions);
         check("what is not served", c::notServed);
-        check("transactions", c::transactions);
     }
 
     private void create(String topic, int partitions, Map<String, String> configs) throws Exception {
@@ -409,17 +407,6 @@ final class ClientChecks extends Checks {
                 equal(leaves ? 0 : 1, get(admin.describeConsumerGroups(List.of(group)).all()).get(group).members().size());
             }
         }
-    }
-
-    /** A transactional producer gives up at once, and says why. */
-    private void transactions() throws Exception {
-        try (KafkaProducer<String, String> producer = new KafkaProducer<>(properties("transactional.id", prefix + "till"))) {
-            producer.initTransactions();
-        } catch (KafkaException e) {
-            that(e.getMessage().contains("transactions are not supported"), e);
-            return;
-        }
-        throw new AssertionError("initTransactions went well");
     }
 
     /** Clients that ask for what is not served are told so instead of hanging. */
