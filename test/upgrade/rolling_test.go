@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/test/history"
 	"github.com/chronik-stream/chronik/test/proctest"
@@ -53,7 +54,8 @@ func upgradeFrom010(r *rolling) {
 }
 
 // TestRollingUpgradeFrom020 upgrades a replicated cluster with users, rolls all of it back, and upgrades it again. In
-// a cluster of mixed versions each node dies once, so that both versions lead and follow.
+// a cluster of mixed versions each node dies once, so that both versions lead and follow. Once the features are
+// raised, transactions work and 0.2.0 no longer starts.
 func TestRollingUpgradeFrom020(t *testing.T) {
 	underLoad(t, v020, history.Kind{Replicas: 3}, func(r *rolling) {
 		roll := func(bin string, nodes ...*proctest.Node) {
@@ -71,13 +73,50 @@ func TestRollingUpgradeFrom020(t *testing.T) {
 		r.killInTurn()
 		roll(r.latest, r.Nodes[2])
 		r.done("user", "create", "bob")
+		r.rejectsTransactions()
 		roll(r.earlier, r.Nodes...)
 		r.done("user", "passwd", "bob")
 		roll(r.latest, r.Nodes...)
 		r.done("cluster", "upgrade")
 		r.done("user", "passwd", "alice")
-		r.killInTurn()
+		r.startEarlier(r.Nodes[0])
+		w := &history.Workload{Run: "txn", Pace: 20 * time.Millisecond, TopicPace: time.Minute, Kinds: []history.Kind{{Replicas: 3}}, Transactions: true}
+		r.load(w, func() {
+			r.awaitCommit(w)
+			r.killInTurn()
+			r.startEarlier(r.Nodes[1]) // now its disk also has transactions
+			r.awaitCommit(w)
+		})
 	})
+}
+
+// rejectsTransactions checks that a transactional producer fails with the remedy, and creates no state topic.
+func (r *rolling) rejectsTransactions() {
+	r.t.Helper()
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.CoordinatorType, find.CoordinatorKeys = 1, []string{"till"}
+	k := r.client(nil)
+	defer k.Close()
+	found, err := find.RequestWith(r.ctx, k.SeedBrokers()[0])
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	if c := found.Coordinators[0]; c.ErrorCode == 0 || c.ErrorMessage == nil || !strings.Contains(*c.ErrorMessage, "cluster upgrade") {
+		r.t.Errorf("FindCoordinator for a transactional id does not name the remedy: %+v", c)
+	}
+	if topics, err := r.adm.ListTopicsWithInternal(r.ctx); err != nil || topics.Has("__transaction_state") {
+		r.t.Errorf("topics before the features are raised: %v, error %v", topics.Names(), err)
+	}
+}
+
+// awaitCommit waits until a new transaction has committed.
+func (r *rolling) awaitCommit(w *history.Workload) {
+	r.t.Helper()
+	for began := time.Now(); !w.CommittedSince(began); time.Sleep(20 * time.Millisecond) {
+		if time.Since(began) > proctest.Patience {
+			r.t.Fatal("no transaction commits")
+		}
+	}
 }
 
 // underLoad starts three nodes of a release and runs steps while clients use topics of the given kind. It checks that
@@ -99,7 +138,17 @@ func underLoad(t *testing.T, from release, kind history.Kind, steps func(*rollin
 		t.Fatal(err)
 	}
 
-	w := &history.Workload{Run: "upgrade", Pace: 2 * time.Millisecond, TopicPace: 500 * time.Millisecond, Tails: 1, Members: 2, Kinds: []history.Kind{kind}, Clients: r.client}
+	w := &history.Workload{Run: "upgrade", Pace: 2 * time.Millisecond, TopicPace: 500 * time.Millisecond, Tails: 1, Members: 2, Kinds: []history.Kind{kind}}
+	r.load(w, func() {
+		r.probe("at first")
+		steps(r)
+	})
+}
+
+// load runs steps under a workload, and checks the workload's history.
+func (r *rolling) load(w *history.Workload, steps func()) {
+	t := r.t
+	w.Clients = r.client
 	loading, stop := context.WithCancel(r.ctx)
 	defer stop()
 	loaded := make(chan struct{})
@@ -107,8 +156,7 @@ func underLoad(t *testing.T, from release, kind history.Kind, steps func(*rollin
 		defer close(loaded)
 		w.Load(loading)
 	}()
-	r.probe("at first")
-	steps(r)
+	steps()
 
 	stop()
 	<-loaded
@@ -120,7 +168,7 @@ func underLoad(t *testing.T, from release, kind history.Kind, steps func(*rollin
 	for _, wrong := range s.Wrong {
 		t.Error(wrong)
 	}
-	if s.Acked == 0 || s.Commits == 0 || s.Starts == 0 {
+	if s.Acked == 0 || s.Commits == 0 || w.Members > 0 && s.Starts == 0 {
 		t.Error("the load has done too little to show anything")
 	}
 }
