@@ -68,6 +68,9 @@ and in order. They also read a compacted topic, which must have the last value o
 every ` + "`Admin`" + ` method whose API is supported, and the less common producer and consumer methods
 ([AdminChecks.java](../../test/clients/java/AdminChecks.java), [ClientChecks.java](../../test/clients/java/ClientChecks.java)).
 
+The Java client, librdkafka, franz-go, sarama and kafkajs each commit and abort a transaction with offsets, exceed the transaction timeout,
+and are fenced by a successor, on one node and on three. Each then reads only the committed records with ` + "`read_committed`" + `.
+
 Each client also uses TLS, mutual TLS, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER while every node is killed once. Two clients
 have limits of their own: kafka-go needs a few lines of user code for OAUTHBEARER, and the kcat of Debian and Ubuntu cannot request tokens
 from an identity provider.
@@ -81,7 +84,7 @@ The same target runs the command-line tools of Kafka %s against three nodes and 
 |---|---|
 `, kafka)
 	uses := map[string]int{}
-	for _, m := range regexp.MustCompile(`line:\s+"(kafka-[a-z0-9-]+) `).FindAllStringSubmatch(readFile(t, "../clients/tools_test.go")+readFile(t, "../clients/acls_test.go")+readFile(t, "../clients/replicatools_test.go"), -1) {
+	for _, m := range regexp.MustCompile(`line:\s+"(kafka-[a-z0-9-]+) `).FindAllStringSubmatch(readFile(t, "../clients/tools_test.go")+readFile(t, "../clients/acls_test.go")+readFile(t, "../clients/replicatools_test.go")+readFile(t, "../clients/txn_tools_test.go"), -1) {
 		uses[m[1]]++
 	}
 	var tools []string
@@ -112,9 +115,9 @@ result when one of its two instances is killed.
 	for _, s := range suites {
 		fmt.Fprintf(&b, "| %s | %s | %s | [%d](../../test/suites/%s) |\n", s.name, version(own, regexp.QuoteMeta(s.module)+` v(\S+)`), s.how, len(s.list(t)), s.file("passes"))
 	}
-	b.WriteString("\nSkipped tests, as patterns for `go test -skip`:\n\n| Suite | Tests | Reason |\n|---|---|---|\n")
+	b.WriteString("\nSkipped tests:\n\n| Suite | Tests | Reason |\n|---|---|---|\n")
 	for _, s := range suites {
-		for _, l := range s.leftOut(t) {
+		for _, l := range append(s.leftOut(t), s.selfSkipping...) {
 			fmt.Fprintf(&b, "| %s | `%s` | %s |\n", s.name, strings.ReplaceAll(l.pattern, "|", "\\|"), l.why)
 		}
 	}

@@ -26,7 +26,16 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-var update = flag.Bool("update", false, "add what passes for the first time to testdata and write COMPATIBILITY.md")
+var (
+	update = flag.Bool("update", false, "add what passes for the first time to testdata and write COMPATIBILITY.md")
+	only   = flag.String("only", "", "run only the top-level tests of a suite that match this regular expression")
+)
+
+// selected reports whether -only includes a test or subtest.
+func selected(name string) bool {
+	top, _, _ := strings.Cut(name, "/")
+	return regexp.MustCompile(*only).MatchString(top)
+}
 
 // suite is the tests of one module.
 type suite struct {
@@ -35,6 +44,8 @@ type suite struct {
 	flags             []string // of the build
 	patch             []patch
 	without           []leftOut // beside those in its file, where it runs in another way
+	// selfSkipping are subtests that must start and skip themselves: with -skip they never release a semaphore.
+	selfSkipping []leftOut
 }
 
 // patch is a change to a fixture of a suite.
@@ -43,7 +54,8 @@ type patch struct{ file, old, new, why string }
 var (
 	franzGo = suite{
 		name: "franz-go", module: "github.com/twmb/franz-go", pkg: "github.com/twmb/franz-go/pkg/kgo",
-		how: "three nodes and three replicas; `KGO_TEST_RECORDS=5000` with and without TLS, and `KGO_TEST_RECORDS=100000` with a restart every 30 s until each node has restarted twice",
+		how:          "three nodes and three replicas; `KGO_TEST_RECORDS=5000` with and without TLS, and `KGO_TEST_RECORDS=100000` with a restart every 30 s until each node has restarted twice",
+		selfSkipping: []leftOut{{"^Test(GroupETL|TxnEtl)/.*/848", "the KIP-848 consumer protocol"}},
 	}
 	kafkaGo = suite{
 		name: "kafka-go", module: "github.com/segmentio/kafka-go", pkg: "github.com/segmentio/kafka-go",
@@ -160,7 +172,8 @@ func TestSarama(t *testing.T) {
 	inNamespace(t, func(t *testing.T) {
 		c := proctest.Config{Nodes: 5}
 		for _, property := range []string{ // as in its own fixture
-			"default.replication.factor=2", "offsets.topic.replication.factor=2", "auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0",
+			"default.replication.factor=2", "offsets.topic.replication.factor=2", "transaction.state.log.replication.factor=2",
+			"auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0",
 			"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
 		} {
 			c.Args = append(c.Args, "-o", property)
@@ -292,7 +305,7 @@ func (s suite) run(t *testing.T, bin, dir string, env ...string) {
 		patterns = append(patterns, l.pattern)
 	}
 	skip := "-test.skip=" + strings.Join(patterns, "|") // nothing, if there are none
-	got := s.execute(t, bin, dir, env, skip)
+	got := s.execute(t, bin, dir, env, skip, "-test.run="+*only)
 	if len(got.failed) > 0 {
 		again := map[string]bool{}
 		for name := range got.failed {
@@ -315,19 +328,19 @@ func (s suite) compare(t *testing.T, all outcomes) {
 		}
 	}
 	for name := range all.skipped {
-		if !all.passed[name] {
+		if !all.passed[name] && !matches(s.selfSkipping, name) {
 			t.Errorf("%s of %s skips itself, and %s has no reason", name, s.name, s.file("leftout"))
 		}
 	}
 	for _, name := range s.names(t) {
 		seen := all.passed[name] || all.failed[name] || all.skipped[name]
-		if !seen && !slices.ContainsFunc(s.leftOut(t), func(l leftOut) bool { return regexp.MustCompile(l.pattern).MatchString(name) }) {
+		if !seen && selected(name) && !matches(s.leftOut(t), name) {
 			t.Errorf("%s of %s was not run, and %s has no reason", name, s.name, s.file("leftout"))
 		}
 	}
 	list := s.list(t)
 	for _, name := range list {
-		if !all.passed[name] && !slices.ContainsFunc(s.without, func(l leftOut) bool { return regexp.MustCompile(l.pattern).MatchString(name) }) {
+		if !all.passed[name] && selected(name) && !matches(s.without, name) {
 			t.Errorf("%s of %s no longer passes (see bin/suites/%s.out)", name, s.name, s.name)
 		}
 	}
@@ -415,6 +428,10 @@ func (s suite) list(t *testing.T) []string {
 // leftOut is a pattern of go test's -skip, and why.
 type leftOut struct{ pattern, why string }
 
+func matches(all []leftOut, name string) bool {
+	return slices.ContainsFunc(all, func(l leftOut) bool { return regexp.MustCompile(l.pattern).MatchString(name) })
+}
+
 func (s suite) leftOut(t *testing.T) []leftOut {
 	t.Helper()
 	var all []leftOut
@@ -442,7 +459,7 @@ func inNamespace(t *testing.T, body func(t *testing.T)) {
 	if _, err := proctest.Binary(); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=16m", fmt.Sprintf("-update=%v", *update))
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=16m", fmt.Sprintf("-update=%v", *update), "-only="+*only)
 	cmd.Env = append(os.Environ(), namespaceMark+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
