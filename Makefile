@@ -97,8 +97,8 @@ fuzz: ## 10 min | - | run every fuzz target in FUZZDIRS for FUZZTIME (10s)
 upgrade: build ## 2 min | git history | run rolling upgrades from 0.1.0 and 0.2.0 under load
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS|TestPropertiesOfTheEarlierVersion' -v ./test/upgrade
 
-grow: build ## 2 min | - | grow one node to three under load and replace a disk; TEST_MIB (1024)
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run TestASingleNodeGrows -v ./test/upgrade
+grow: build ## 4 min | - | under load, grow one node to three and replace a disk, then three to six and back; TEST_MIB (1024)
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestASingleNodeGrows|TestAClusterGrowsAndShrinks' -v ./test/upgrade
 
 power: build ## 5 min | root | cut the power of a loop-mounted file system, and kill -9 all nodes
 	$(GO) test -count=1 -timeout 30m -tags power -run TestPower -v ./test/chaos

@@ -121,6 +121,55 @@ func TestTheVoteOfARemovedNodeStaysInItsRack(t *testing.T) {
 	})
 }
 
+func TestDedicatedControllers(t *testing.T) {
+	roles := map[int32]string{1: "controller", 2: "controller", 3: "controller", 4: "broker", 5: "broker"}
+	inLayout(t, testcluster.Options{Nodes: 5, Founders: 3, SharedPeers: true}, roles, func(s *shop) {
+		adm := kadm.NewClient(s.k)
+		s.write(5)
+		s.commit(3)
+		m, err := adm.Metadata(s.ctx)
+		if ids := m.Brokers.NodeIDs(); err != nil || !slices.Equal(ids, []int32{4, 5}) || m.Controller < 4 {
+			s.t.Errorf("clients see the brokers %v and controller %d: %v", ids, m.Controller, err)
+		}
+		time.Sleep(5 * time.Second) // internal topics would get more replicas
+		for topic := range s.Node(1).Node().Image().Topics() {
+			for _, p := range topic.Partitions {
+				if !slices.Equal(slices.Sorted(slices.Values(p.Replicas)), []int32{4, 5}) {
+					s.t.Errorf("%s-%d has the replicas %v", topic.Name, p.Index, p.Replicas)
+				}
+			}
+		}
+		if _, err := adm.CreateTopic(s.ctx, 1, 3, nil, "three"); err == nil {
+			s.t.Error("two brokers accept a replication factor of 3")
+		}
+		var move kadm.AlterPartitionAssignmentsReq
+		move.Assign(orders, 0, []int32{4, 1})
+		if answers, err := adm.AlterPartitionAssignments(s.ctx, move); err != nil || answers.Error() == nil {
+			s.t.Errorf("a replica can be moved to a controller: %v", err)
+		}
+		for _, n := range s.Nodes {
+			if _, err := n.Series().Gather(); err != nil {
+				s.t.Error(err)
+			}
+			s.expectProbe(n, "healthz", "")
+		}
+
+		leader, _ := s.Node(1).Node().Image().Controller()
+		s.Node(leader).Kill()
+		time.Sleep(5 * time.Second)
+		s.Node(4).Kill()
+		s.write(5)
+		s.checkAll()
+		s.awaitVoters(1, 2, 3)
+
+		s.Node(4).Properties["process.roles"] = "controller"
+		s.Node(4).Start()
+		if err := s.AwaitReady(s.ctx); err == nil || !strings.Contains(err.Error(), "run 'chronik-server node drain 4' first") {
+			s.t.Errorf("a broker with replicas starts as a controller: %v", err)
+		}
+	})
+}
+
 func TestProbesPaceARollingRestart(t *testing.T) {
 	inLayout(t, testcluster.Options{Nodes: 3}, nil, func(s *shop) {
 		first, second, third := s.Node(1), s.Node(2), s.Node(3)

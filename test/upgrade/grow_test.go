@@ -123,7 +123,7 @@ func TestASingleNodeGrows(t *testing.T) {
 func (r *rolling) fill(mib int) {
 	r.t.Helper()
 	const topic = "stored"
-	if _, err := r.adm.CreateTopic(r.ctx, 12, 1, nil, topic); err != nil {
+	if _, err := r.adm.CreateTopic(r.ctx, 12, -1, nil, topic); err != nil {
 		r.t.Fatal(err)
 	}
 	k := r.client(nil, kgo.ProducerLinger(5*time.Millisecond), kgo.RecordPartitioner(kgo.UniformBytesPartitioner(1<<20, true, true, nil)), kgo.MaxBufferedRecords(1000))
@@ -165,7 +165,7 @@ func (a *application) awaitReading(ctx context.Context, t *testing.T) {
 // useAsApplication writes and reads as an application does, with the client's own settings, until ctx ends. It must see no error.
 func (r *rolling) useAsApplication(ctx context.Context, a *application) {
 	const topic = "application"
-	if _, err := r.adm.CreateTopic(ctx, 3, 1, nil, topic); err != nil {
+	if _, err := r.adm.CreateTopic(ctx, 3, -1, nil, topic); err != nil {
 		r.t.Error(err)
 		return
 	}
