@@ -42,8 +42,13 @@ func (a *accounts) append(build *record.Builder) {
 	a.t.Helper()
 	batch, err := build.Build()
 	a.must(err)
+	leader := a.partition(a.leaderOf(a.id), "accounts")
 	n, appends := new(replica.Notifications), []storage.Append{{Batch: batch}}
-	a.must(a.partition(a.leaderOf(a.id), "accounts").AppendLeader(appends, n))
+	if build.Transactional && !build.Control {
+		appends[0].Rules.Guard, err = leader.Guard(build.ProducerID, build.ProducerEpoch, build.BaseSequence)
+		a.must(err)
+	}
+	a.must(leader.AppendLeader(appends, n))
 	a.must(appends[0].Err)
 	n.Send()
 	synctest.Wait()
