@@ -83,6 +83,7 @@ type Balancer struct {
 	replanAfter time.Time
 	checkedDisk time.Time
 	relieved    time.Time // when a move off a full disk was last planned or in progress
+	drained     bool      // a drain has run, and its preferred leaders may not lead yet
 }
 
 // plan is the work that remains.
@@ -126,7 +127,7 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	img := b.o.Controller.Image()
 	if img == nil || !img.HasMembership() {
 		b.plan.Store(nil)
-		b.nodes = nil
+		b.nodes, b.drained = nil, false
 		return false, nil
 	}
 	if nodes := viewNodes(img); !slices.Equal(nodes, b.nodes) {
@@ -136,8 +137,15 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 		b.o.Logger.Debug("cannot remove node yet", "error", err)
 	}
 	draining := replicasToDrain(img) > 0
+	b.drained = b.drained || draining
 	if !draining && !img.Balancer().Rebalancing {
 		b.plan.Store(nil)
+		if b.drained {
+			// The periodic election tolerates an imbalance per node, which can leave a topic uneven for good.
+			elected, err := b.electPreferred(ctx, img)
+			b.drained = elected || err != nil
+			return elected, err
+		}
 		return false, b.checkDisks(ctx, img)
 	}
 	if !draining && time.Since(b.nodesSince) < settleTime {
