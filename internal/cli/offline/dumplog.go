@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -34,6 +35,7 @@ type dump struct {
 	format  string
 	records bool
 	offsets bool
+	txns    bool
 	bad     int // places that cannot be read
 	// patience is how long a file that ends within something may take to grow: then the rest is being written.
 	patience time.Duration
@@ -54,7 +56,8 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 		Use:   "dump-log PATH...",
 		Short: "Print and verify the contents of log files",
 		Long: "Prints and checks the batches in segment files (*.log) or in a partition directory, or the aborted\n" +
-			"transactions in a *.txnindex file. --offsets decodes the records of __consumer_offsets. --raft reads the\n" +
+			"transactions in a *.txnindex file. The records of __consumer_offsets and __transaction_state are decoded;\n" +
+			"for a single segment or a renamed directory, add --offsets or --transactions. --raft reads the\n" +
 			"metadata log and its snapshots; stop the node first. --verify prints one line per segment instead of the\n" +
 			"batches, and also checks offsets and indexes.\n\n" +
 			"The exit code is 1 if any data is unreadable or corrupt.",
@@ -68,6 +71,7 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 	command.FormatVar(flags, &d.format)
 	flags.BoolVar(&d.records, "records", false, "also print the records of each batch, or with --raft of each entry and snapshot")
 	flags.BoolVar(&d.offsets, "offsets", false, "decode the records of __consumer_offsets")
+	flags.BoolVar(&d.txns, "transactions", false, "decode the records of __transaction_state")
 	flags.BoolVar(&verify, "verify", false, "verify segments and their indexes, and print one line per segment")
 	flags.BoolVar(&raft, "raft", false, "read the metadata log in a data directory or its __raft_metadata-0")
 	flags.Uint64Var(&from, "from", 0, "start at offset or Raft index `n`")
@@ -75,6 +79,9 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 		d.out, d.stopped = g.Out, cmd.Context().Done()
 		if raft && d.offsets {
 			return command.Usagef("--raft and --offsets are mutually exclusive: the metadata log contains no committed offsets")
+		}
+		if d.txns && (raft || verify || d.offsets) {
+			return command.Usagef("--transactions cannot be combined with --raft, --verify or --offsets")
 		}
 		if verify && (raft || d.records || d.offsets || from > 0) {
 			return command.Usagef("--verify cannot be combined with --raft, --records, --offsets or --from")
@@ -228,6 +235,10 @@ func (d *dump) path(path string, from int64) error {
 	if !d.offsets && strings.HasPrefix(filepath.Base(path), group.Topic+"-") {
 		d.offsets = true
 		defer func() { d.offsets = false }()
+	}
+	if !d.txns && strings.HasPrefix(filepath.Base(path), txn.Topic+"-") {
+		d.txns = true
+		defer func() { d.txns = false }()
 	}
 	var segments []string
 	partition := false
@@ -420,7 +431,7 @@ func (d *dump) batch(path string, at int64, b record.Batch) error {
 	if err != nil {
 		return d.problem(fmt.Sprintf("%s:%d", path, at), err)
 	}
-	if !d.records && !d.offsets {
+	if !d.records && !d.offsets && !d.txns {
 		return nil
 	}
 	for r, err := range b.Records(dumpLimit) {

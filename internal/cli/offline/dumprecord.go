@@ -11,8 +11,12 @@ import (
 
 func (d *dump) record(b record.Batch, r record.Record) error {
 	fields := []field{{"offset", b.BaseOffset() + int64(r.OffsetDelta)}, {"timestamp", timeText(b.Timestamp(r))}}
-	if d.offsets && !b.IsControl() {
-		i := offsetsRecord(r)
+	if (d.offsets || d.txns) && !b.IsControl() {
+		decode := offsetsRecord
+		if d.txns {
+			decode = transactionRecord
+		}
+		i := decode(r)
 		i.fields = append(fields, i.fields...)
 		i.indent = "    "
 		return d.show(i)
