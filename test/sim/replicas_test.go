@@ -292,6 +292,22 @@ func (v *replicas) equal(t *testing.T) {
 	}
 }
 
+// localStates describes what each replica reports about itself.
+func (v *replicas) localStates(topic *metadata.Topic, p *metadata.Partition) (states []string) {
+	for _, id := range p.Replicas {
+		state := "not running"
+		if n := v.c.Node(id).Node(); n != nil {
+			local, err := n.Replicas().ByID(topic.ID, p.Index)
+			if err == nil {
+				err = local.CheckLeader(p.LeaderEpoch)
+			}
+			state = fmt.Sprintf("metadata index %d, error %v", n.Image().Index(), err)
+		}
+		states = append(states, fmt.Sprintf("node %d: %s;", id, state))
+	}
+	return states
+}
+
 // late describes a replica that has not caught up, "" if there is none.
 func (v *replicas) late() string {
 	img := v.c.Nodes[0].Node().Image()
@@ -299,7 +315,7 @@ func (v *replicas) late() string {
 		for _, p := range topic.Partitions {
 			name := fmt.Sprintf("%s-%d", topic.Name, p.Index)
 			if len(p.ISR) < len(p.Replicas) || p.Leader < 0 || len(p.Adding)+len(p.Removing) > 0 {
-				return fmt.Sprintf("%s: %+v", name, *p)
+				return fmt.Sprintf("%s: %+v; %s", name, *p, v.localStates(topic, p))
 			}
 			logs := v.logs(topic, p)
 			for i, log := range logs {
