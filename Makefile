@@ -11,7 +11,7 @@ SYSTEMS  := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 # One for each kind of system that is not the usual one.
 OTHERS   := linux/arm64 darwin/arm64 windows/amd64
 
-.PHONY: help build check demo test sim race clients suites java eos mutants fuzz bench growth bench-cluster bench-txn versus microbench accept attack endure power chaos failover upgrade grow lint generate build-all clean
+.PHONY: help build check demo test sim race clients suites java eos mutants fuzz bench growth bench-cluster bench-txn bench-keyed bench-journal versus microbench accept attack endure power chaos failover upgrade grow lint generate build-all clean
 
 ##@ Everyday
 
@@ -116,14 +116,20 @@ build-all: ## 5 min | - | build the binary for every supported platform
 microbench: ## 5 min | - | run the Go benchmarks in internal/
 	$(GO) test -run '^$$' -bench . -benchmem ./internal/...
 
-bench: build ## 20 min | - | measure throughput and latency against a minimal broker and kfake
-	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+bench: build ## 20 min | - | measure throughput and latency against a minimal broker and kfake, or against BASELINE=binary
+	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
 
 bench-cluster: build ## 10 min | - | measure the cost of replication
 	cd test/bench && $(GO) run ./cluster -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
 bench-txn: build java ## 7 min | JDK, Maven | measure transactions beside Apache Kafka, on three nodes
 	cd test/bench && $(GO) run ./txn -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+
+bench-keyed: build java ## 12 min | JDK, Maven | measure keyed records on many partitions beside Apache Kafka; BASELINE=binary of 0.2.0
+	cd test/bench && $(GO) run ./keyed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
+
+bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounted ext4 with a journal
+	cd test/bench && $(GO) run ./keyed -journal -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
 
 growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
 	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
@@ -134,7 +140,7 @@ accept: build ## 2 min | - | measure startup, failover and idle nodes, with and 
 attack: build ## 2 min | - | measure latency and memory beside hostile clients
 	cd test/bench && $(GO) run ./attack -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
-versus: build java ## 30 min | JDK, Maven | compare with Apache Kafka, on one node and on three
+versus: build java bench-keyed ## 42 min | JDK, Maven | compare with Apache Kafka, on one node and on three; includes bench-keyed
 	cd test/bench && $(GO) run ./versus -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
 endure: build java ## 80 min | JDK, strace | measure slow disks beside Apache Kafka, and 1,000 restarts on busy cores

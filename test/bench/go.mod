@@ -14,6 +14,7 @@ require (
 	github.com/chronik-stream/chronik v0.0.0
 	github.com/klauspost/compress v1.20.5
 	github.com/pierrec/lz4/v4 v4.1.34
+	golang.org/x/sys v0.50.0
 )
 
 replace github.com/chronik-stream/chronik => ../..

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -55,6 +56,15 @@ func (r *Report) Row(columns []string, cells ...string) {
 	r.printf("| %s |\n", strings.Join(cells, " | "))
 }
 
+// Significant formats a number with at least three digits.
+func Significant(v float64) string {
+	digits := 0
+	for w := v; w < 100 && digits < 3; w *= 10 {
+		digits++
+	}
+	return strconv.FormatFloat(v, 'f', digits, 64)
+}
+
 // Caption adds a paragraph that introduces the next table.
 func (r *Report) Caption(text string) {
 	r.columns = nil
@@ -86,7 +96,7 @@ func (r *Report) origin(flags *flag.FlagSet) string {
 	command := "`make " + r.target + "`"
 	var set []string
 	flags.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"bin", "write", "logs"}, f.Name) { // local paths
+		if !slices.Contains([]string{"bin", "baseline", "write", "logs"}, f.Name) { // local paths
 			set = append(set, fmt.Sprintf("-%s=%s", f.Name, f.Value))
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,8 +26,8 @@ type Rig struct {
 	Bin string // chronik-server
 	Dir string // scratch; Close removes it
 
-	made int // brokers so far, for the names of their directories
-	keys string
+	volume string // holds the brokers' directories: Dir, or a mount below it
+	made   *int   // brokers so far, for the names of their directories
 }
 
 // New builds the tools, whose packages lie in the working directory, for measurements of the binary bin.
@@ -39,7 +40,7 @@ func New(ctx context.Context, bin string) (*Rig, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Rig{Bin: bin, Dir: dir}
+	r := &Rig{Bin: bin, Dir: dir, volume: dir, made: new(int)}
 	for _, tool := range []string{"load", "floor", "kfake"} {
 		if out, err := exec.CommandContext(ctx, "go", "build", "-o", r.tool(tool), "./"+tool).CombinedOutput(); err != nil {
 			r.Close()
@@ -50,7 +51,19 @@ func New(ctx context.Context, bin string) (*Rig, error) {
 }
 
 // Close removes the scratch directory.
-func (r *Rig) Close() { _ = os.RemoveAll(r.Dir) }
+func (r *Rig) Close() {
+	if r.volume != r.Dir {
+		_ = syscall.Unmount(r.volume, syscall.MNT_DETACH)
+	}
+	_ = os.RemoveAll(r.Dir)
+}
+
+// WithBinary returns a view of the rig that runs another binary of Chronik. The view needs no Close.
+func (r *Rig) WithBinary(bin string) (view *Rig, err error) {
+	view = new(*r)
+	view.Bin, err = filepath.Abs(bin)
+	return view, err
+}
 
 func (r *Rig) tool(name string) string { return filepath.Join(r.Dir, "tools", name) }
 
@@ -130,16 +143,16 @@ func (r *Rig) SecureFloor(ctx context.Context, flags ...string) (*Broker, error)
 
 // certificate returns the file with a key and a certificate for this machine. It makes them once.
 func (r *Rig) certificate(ctx context.Context) (string, error) {
-	if r.keys != "" {
-		return r.keys, nil
+	keys := filepath.Join(r.Dir, "node-1.pem")
+	if _, err := os.Stat(keys); err == nil {
+		return keys, nil
 	}
 	for _, args := range [][]string{{"cert", "ca"}, {"cert", "node", "--id", "1", "--host", "127.0.0.1"}} {
 		if out, err := exec.CommandContext(ctx, r.Bin, append(args, "--dir", r.Dir)...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%v: %w: %s", args, err, out)
 		}
 	}
-	r.keys = filepath.Join(r.Dir, "node-1.pem")
-	return r.keys, nil
+	return keys, nil
 }
 
 func (r *Rig) cluster(ctx context.Context, c proctest.Config, options []string) (*Broker, error) {
@@ -206,8 +219,8 @@ func (r *Rig) other(ctx context.Context, name string, flags ...string) (*Broker,
 }
 
 func (r *Rig) newDir(name string) string {
-	r.made++
-	return filepath.Join(r.Dir, fmt.Sprintf("%s-%d", name, r.made))
+	*r.made++
+	return filepath.Join(r.volume, fmt.Sprintf("%s-%d", name, *r.made))
 }
 
 // Latency is a distribution in milliseconds.
@@ -223,6 +236,7 @@ type Result struct {
 		Batches   int64   `json:"batches"`
 		WireBytes int64   `json:"wire_bytes"`
 		Seconds   float64 `json:"seconds"`
+		MBPerS    float64 `json:"mb_per_s"`
 		Ack       Latency `json:"ack_ms"`
 		Histogram []byte  `json:"histogram"` // of the latencies in ns, with -histogram
 	} `json:"produce"`

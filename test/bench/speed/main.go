@@ -19,6 +19,7 @@ import (
 
 func main() {
 	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
+	baseline := flag.String("baseline", "", "compare with this binary of Chronik instead of the floor broker and kfake")
 	rounds := flag.Int("rounds", 5, "rounds of every comparison")
 	var only rig.Filter
 	flag.Var(&only, "only", "run the comparisons whose names contain this")
@@ -26,13 +27,13 @@ func main() {
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	if err := run(ctx, *bin, *rounds, &only, *page); err != nil {
+	if err := run(ctx, *bin, *baseline, *rounds, &only, *page); err != nil {
 		fmt.Fprintln(os.Stderr, "speed:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page string) error {
+func run(ctx context.Context, bin, baseline string, rounds int, only *rig.Filter, page string) error {
 	if err := rig.OwnNetwork(); err != nil {
 		return err
 	}
@@ -42,6 +43,12 @@ func run(ctx context.Context, bin string, rounds int, only *rig.Filter, page str
 	}
 	defer r.Close()
 	report := rig.NewReport("bench")
+	if baseline != "" {
+		if err := regressions(ctx, r, baseline, rounds, only, report); err != nil {
+			return err
+		}
+		return report.Finish("")
+	}
 	columns := []string{"Workload", "Metric", "Chronik", "Floor", "kfake", "Ratio to floor", "Limit"}
 	for _, c := range slices.Concat(comparisons, overTLS()) {
 		if !only.Selects(c.name) {
@@ -115,6 +122,7 @@ type comparison struct {
 	load       []string
 	times      int // loads a round on this broker and the floor, in turns; 0 is 1
 	figures    []figure
+	baseline   *rig.Rig // if set, its binary replaces the floor broker
 }
 
 func (c *comparison) run(ctx context.Context, r *rig.Rig, rounds int) ([]outcome, error) {
@@ -128,9 +136,16 @@ func (c *comparison) run(ctx context.Context, r *rig.Rig, rounds int) ([]outcome
 	if c.tls {
 		own, floor = r.Secure, r.SecureFloor
 	}
+	flags := c.floor
+	if c.baseline != nil {
+		floor, flags = c.baseline.Chronik, c.options
+		if c.tls {
+			floor = c.baseline.Secure
+		}
+	}
 	start := []func() (*rig.Broker, error){
 		func() (*rig.Broker, error) { return own(ctx, c.options...) },
-		func() (*rig.Broker, error) { return floor(ctx, c.floor...) },
+		func() (*rig.Broker, error) { return floor(ctx, flags...) },
 	}
 	if c.kfake {
 		start = append(start, func() (*rig.Broker, error) { return r.Kfake(ctx) })

@@ -142,7 +142,7 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 	cells := []string{strconv.Itoa(nodes), r.what}
 	for j := range values[0] {
 		ours, kafkas := rig.Median(values[0][j]), rig.Median(values[1][j])
-		cell := text(ours) + " / " + text(kafkas)
+		cell := rig.Significant(ours) + " / " + rig.Significant(kafkas)
 		if ours >= kafkas {
 			cell += " (worst CPU steal " + steal.Worst() + ")"
 		}
@@ -150,15 +150,6 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 	}
 	b.report.Row([]string{"Nodes", "Workload", "CPU-s/GB", "p99 ms", "Resident MB"}, cells...)
 	return nil
-}
-
-// text is a number with three digits or more.
-func text(v float64) string {
-	digits := 0
-	for w := v; w < 100 && digits < 3; w *= 10 {
-		digits++
-	}
-	return strconv.FormatFloat(v, 'f', digits, 64)
 }
 
 // newTopic replaces the topic of the load before. A record for each partition, sent by a client that repeats what is refused, shows that leaders and
