@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/cli/admin"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/test/history"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
@@ -188,7 +188,7 @@ func (r *rolling) checkBalance(nodes []*proctest.Node) error {
 func (r *rolling) checkVoters(nodes []*proctest.Node) error {
 	k := r.client([]string{nodes[0].Addr()})
 	defer k.Close()
-	q, err := admin.DescribeQuorum(r.ctx, k.SeedBrokers()[0])
+	q, err := health.DescribeQuorum(r.ctx, k.SeedBrokers()[0])
 	if err != nil {
 		return err
 	}

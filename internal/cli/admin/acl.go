@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -77,32 +76,6 @@ func aclResult(list []acl.Binding, head string) command.Result {
 	return r
 }
 
-// findACLs returns those that one of the filters matches, each once.
-func (c *client) findACLs(ctx context.Context, filters ...acl.Filter) ([]acl.Binding, error) {
-	set := acl.NewSet()
-	for _, f := range filters {
-		req := kmsg.NewPtrDescribeACLsRequest()
-		req.ResourceType, req.ResourcePatternType, req.ResourceName = kmsg.ACLResourceType(f.Resource), kmsg.ACLResourcePatternType(f.Pattern), f.Name
-		req.Principal, req.Host, req.Operation, req.PermissionType = f.Principal, f.Host, kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
-		resp, err := req.RequestWith(ctx, c.Kafka)
-		if err == nil {
-			err = command.KafkaError(resp.ErrorCode, resp.ErrorMessage)
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range resp.Resources {
-			for _, a := range r.ACLs {
-				set.Add(acl.Binding{
-					Resource: acl.ResourceType(r.ResourceType), Pattern: acl.PatternType(r.ResourcePatternType), Name: r.ResourceName,
-					Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
-				})
-			}
-		}
-	}
-	return slices.Collect(set.All()), nil
-}
-
 func (c *client) aclList() *cobra.Command {
 	var f aclFlags
 	var users []string
@@ -129,7 +102,7 @@ func (c *client) aclList() *cobra.Command {
 			}
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
-			list, err := c.findACLs(ctx, filters...)
+			list, err := access.FindACLs(ctx, c.Kafka, filters...)
 			if err != nil {
 				return err
 			}
@@ -166,7 +139,7 @@ func (c *client) aclCreate() *cobra.Command {
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			if dryRun {
-				if _, err := c.findACLs(ctx, acl.Filter{Resource: acl.Cluster, Pattern: acl.Literal, Operation: acl.AnyOperation, Permission: acl.AnyPermission}); err != nil {
+				if _, err := access.FindACLs(ctx, c.Kafka, acl.Filter{Resource: acl.Cluster, Pattern: acl.Literal, Operation: acl.AnyOperation, Permission: acl.AnyPermission}); err != nil {
 					return err // so that it is told where there are no ACLs
 				}
 				return c.Print(aclResult(list, fmt.Sprintf("dry run: %s would be created", command.Plural(len(list), "ACL"))))
@@ -178,23 +151,13 @@ func (c *client) aclCreate() *cobra.Command {
 }
 
 func (c *client) createACLs(ctx context.Context, list []acl.Binding) error {
-	req := kmsg.NewPtrCreateACLsRequest()
-	for _, b := range list {
-		r := kmsg.NewCreateACLsRequestCreation()
-		r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(b.Resource), kmsg.ACLResourcePatternType(b.Pattern), b.Name
-		r.Principal, r.Host, r.Operation, r.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		req.Creations = append(req.Creations, r)
-	}
-	resp, err := req.RequestWith(ctx, c.Kafka)
+	results, err := access.CreateACLs(ctx, c.Kafka, list)
 	if err != nil {
 		return err
 	}
-	if len(resp.Results) != len(list) {
-		return errors.New("the ACL response does not match the request")
-	}
 	var created []acl.Binding
 	var failed error
-	for i, r := range resp.Results {
+	for i, r := range results {
 		if err := command.KafkaError(r.ErrorCode, r.ErrorMessage); err == nil {
 			created = append(created, list[i])
 		} else if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.SecurityDisabled) {
@@ -232,7 +195,7 @@ func (c *client) aclDelete() *cobra.Command {
 		c.Alters = !dryRun
 		var found []acl.Binding
 		if err := c.Run(cmd, false, func(ctx context.Context) error {
-			found, err = c.findACLs(ctx, filters...)
+			found, err = access.FindACLs(ctx, c.Kafka, filters...)
 			return err
 		}); err != nil {
 			return err
@@ -258,23 +221,13 @@ func (c *client) aclDelete() *cobra.Command {
 
 // deleteACLs deletes exactly these, whatever has been created in the meantime.
 func (c *client) deleteACLs(ctx context.Context, list []acl.Binding) error {
-	req := kmsg.NewPtrDeleteACLsRequest()
-	for _, b := range list {
-		r := kmsg.NewDeleteACLsRequestFilter()
-		r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(b.Resource), kmsg.ACLResourcePatternType(b.Pattern), &b.Name
-		r.Principal, r.Host, r.Operation, r.PermissionType = &b.Principal, &b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		req.Filters = append(req.Filters, r)
-	}
-	resp, err := req.RequestWith(ctx, c.Kafka)
+	results, err := access.DeleteACLs(ctx, c.Kafka, list)
 	if err != nil {
 		return err
 	}
-	if len(resp.Results) != len(list) {
-		return errors.New("the ACL response does not match the request")
-	}
 	var deleted []acl.Binding
 	var failed error
-	for i, r := range resp.Results {
+	for i, r := range results {
 		err := command.KafkaError(r.ErrorCode, r.ErrorMessage)
 		switch {
 		case errors.Is(err, kerr.ClusterAuthorizationFailed):

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -84,14 +85,6 @@ func parseOperation(text string) (acl.Operation, error) {
 		}
 	}
 	return 0, command.Usagef("unknown operation %q%s", text, command.Suggest(text, operationNames()))
-}
-
-// principal returns the principal of a user.
-func principal(user string) string {
-	if strings.HasPrefix(user, "User:") {
-		return user
-	}
-	return "User:" + user
 }
 
 // aclResource is a resource that a flag names, or the begin of its name.
@@ -275,10 +268,10 @@ func (f *aclFlags) forUsers(filters []acl.Filter) []acl.Filter {
 		}
 	}
 	for _, user := range f.allow {
-		add(new(principal(user)), acl.Allow)
+		add(new(access.Principal(user)), acl.Allow)
 	}
 	for _, user := range f.deny {
-		add(new(principal(user)), acl.Deny)
+		add(new(access.Principal(user)), acl.Deny)
 	}
 	if len(f.allow)+len(f.deny) == 0 {
 		add(nil, acl.AnyPermission)

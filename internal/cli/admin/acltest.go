@@ -2,14 +2,12 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"net/netip"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -56,23 +54,21 @@ func (c *client) aclTest() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		who := acl.Subject{Principal: principal(args[0])}
+		who := acl.Subject{Principal: access.Principal(args[0])}
 		if cmd.Flags().Changed("host") {
 			if who.Address, err = netip.ParseAddr(host); err != nil {
 				return command.Usagef("--host %s: expected an IP address, such as 10.0.0.7", host)
 			}
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
-			list, err := c.findACLs(ctx, acl.Filter{Resource: acl.AnyResource, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission})
-			if err != nil {
-				return err
-			}
-			settings, err := c.aclSettings(ctx)
+			authorizer, err := access.Authorizer(ctx, c.Kafka, func(settings string, why error) {
+				c.Notef("chronik-server: ignoring %s, which cannot be read: %s", settings, c.KafkaErrorText(why, ""))
+			})
 			if err != nil {
 				return err
 			}
 			var a aclAnswer
-			a.Allowed, a.Rule = settings.Authorizer(acl.NewSet(list...)).Explain(who, operations[0], on[0].on, on[0].name)
+			a.Allowed, a.Rule = authorizer.Explain(who, operations[0], on[0].on, on[0].name)
 			answer := map[bool]string{true: "yes", false: "no"}[a.Allowed]
 			if err := c.Print(command.Result{Value: a, Names: []string{answer}, Table: func(t *command.Table) { t.Line("%s: %s", answer, a.Rule) }}); err != nil {
 				return err
@@ -84,40 +80,4 @@ func (c *client) aclTest() *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-// aclSettings asks a node for the settings that decide beside the ACLs; all nodes should have the same.
-func (c *client) aclSettings(ctx context.Context) (*acl.Settings, error) {
-	brokers, err := c.Admin.ListBrokers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s := &acl.Settings{}
-	configs, err := c.Admin.DescribeBrokerConfigs(ctx, brokers.NodeIDs()[:min(1, len(brokers))]...)
-	if err == nil && len(configs) == 1 {
-		err = configs[0].Err
-	}
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		c.Notef("chronik-server: ignoring super.users and allow.everyone.if.no.acl.found, which cannot be read: %s", c.KafkaErrorText(err, ""))
-		return s, nil
-	}
-	if err == nil && len(configs) != 1 {
-		err = errors.New("no node reported its configuration")
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, k := range configs[0].Configs {
-		switch {
-		case k.Key == "super.users" && k.Value == nil:
-			c.Notef("chronik-server: ignoring super.users, which this cluster does not report")
-		case k.Key == "super.users":
-			if s.SuperUsers, err = acl.SuperUsers(k.MaybeValue()); err != nil {
-				return nil, err
-			}
-		case k.Key == "allow.everyone.if.no.acl.found":
-			s.AllowIfNoACL = strings.EqualFold(k.MaybeValue(), "true")
-		}
-	}
-	return s, nil
 }

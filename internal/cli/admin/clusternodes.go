@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -206,14 +207,9 @@ func (c *client) clusterDisk() *cobra.Command {
 }
 
 // allNodes lists the nodes of the cluster, also those that are down; none if the cluster does not tell.
-func (c *client) allNodes(ctx context.Context) []nodeState {
-	s := &clusterState{}
-	for _, b := range c.Kafka.SeedBrokers() {
-		if s.brokers(ctx, b) == nil {
-			break
-		}
-	}
-	return s.Nodes
+func (c *client) allNodes(ctx context.Context) []health.Node {
+	nodes, _, _ := health.Nodes(ctx, c.Kafka.SeedBrokers())
+	return nodes
 }
 
 func describeDir(a kadm.DescribedLogDir) logDir {

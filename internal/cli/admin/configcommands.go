@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/ops/configops"
 )
 
 // ConfigCommands makes the commands under config that talk to a cluster.
@@ -71,7 +72,7 @@ func (c *client) configList() *cobra.Command {
 				c.Notef("chronik-server: no configuration is set cluster-wide; use --broker to list the effective values of a node")
 			}
 			if changed {
-				list = slices.DeleteFunc(list, func(k configEntry) bool { return k.Source == kmsg.ConfigSourceDefaultConfig.String() })
+				list = slices.DeleteFunc(list, func(k configops.Entry) bool { return k.Source == kmsg.ConfigSourceDefaultConfig.String() })
 			}
 			return c.Print(configResult(list, synonyms))
 		})
@@ -79,7 +80,7 @@ func (c *client) configList() *cobra.Command {
 	return cmd
 }
 
-func configResult(list []configEntry, synonyms bool) command.Result {
+func configResult(list []configops.Entry, synonyms bool) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) { configTable(t, list, synonyms) }}
 	for _, k := range list {
 		r.Names = append(r.Names, k.Name)
@@ -87,7 +88,7 @@ func configResult(list []configEntry, synonyms bool) command.Result {
 	return r
 }
 
-func configTable(t *command.Table, list []configEntry, synonyms bool) {
+func configTable(t *command.Table, list []configops.Entry, synonyms bool) {
 	if len(list) == 0 {
 		t.Line("nothing is set")
 		return
@@ -102,7 +103,7 @@ func configTable(t *command.Table, list []configEntry, synonyms bool) {
 		if k.ReadOnly {
 			access = "read-only"
 		}
-		cells := []any{k.Name, k.valueText(), k.Source, access}
+		cells := []any{k.Name, valueText(k), k.Source, access}
 		if synonyms {
 			cells = append(cells, command.OrDash(synonymText(k)))
 		}
@@ -111,7 +112,7 @@ func configTable(t *command.Table, list []configEntry, synonyms bool) {
 }
 
 // synonymText lists the values that would be in force without those before them.
-func synonymText(k configEntry) string {
+func synonymText(k configops.Entry) string {
 	var text []string
 	for i, s := range k.Synonyms {
 		if i == 0 && s.Source == k.Source {
@@ -143,7 +144,7 @@ func (c *client) configUnset() *cobra.Command {
 		Example: "  chronik-server config unset retention.ms --topic orders",
 		Args:    command.RangeArgs(1, 0, "a configuration name"),
 	}
-	c.alterOn(cmd, "validate the change without applying it", func(names []string) ([]configChange, error) { return unsets(names), nil })
+	c.alterOn(cmd, "validate the change without applying it", func(names []string) ([]configops.Change, error) { return unsets(names), nil })
 	return cmd
 }
 
@@ -157,7 +158,7 @@ func (c *client) runOn(cmd *cobra.Command, f *entityFlags, do func(context.Conte
 }
 
 // alterOn makes cmd change configurations of an entity: parse returns the changes for the arguments.
-func (c *client) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args []string) ([]configChange, error)) {
+func (c *client) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args []string) ([]configops.Change, error)) {
 	var f entityFlags
 	var agreed consent
 	f.add(c, cmd)

@@ -1,13 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,27 +13,11 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/ops/configops"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
-// configEntry is one configuration of an entity.
-type configEntry struct {
-	Name      string          `json:"name"`
-	Value     *string         `json:"value"` // null: none, or not shown because it is sensitive
-	Source    string          `json:"source"`
-	ReadOnly  bool            `json:"readOnly"`
-	Sensitive bool            `json:"sensitive"`
-	Type      string          `json:"type"`
-	Synonyms  []configSynonym `json:"synonyms"`
-	Doc       string          `json:"documentation,omitempty"`
-}
-
-type configSynonym struct {
-	Name   string  `json:"name"`
-	Value  *string `json:"value"`
-	Source string  `json:"source"`
-}
-
-func (e configEntry) valueText() string {
+func valueText(e configops.Entry) string {
 	if e.Sensitive {
 		return "(sensitive)"
 	}
@@ -50,37 +32,14 @@ func pointed(s *string) string {
 }
 
 // describeConfigs asks for an entity's configurations: all, or those of the given names.
-func (c *client) describeConfigs(ctx context.Context, e entity, names []string) ([]configEntry, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.IncludeSynonyms, req.IncludeDocumentation = true, true
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames = e.kind, e.name, names
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, c.Kafka)
+func (c *client) describeConfigs(ctx context.Context, e entity, names []string) ([]configops.Entry, error) {
+	list, err := configops.Describe(ctx, c.Kafka, e.kind, e.name, names)
+	if errors.As(err, new(*kerr.Error)) {
+		return nil, c.entityError(ctx, e, err, nil, "read")
+	}
 	if err != nil {
 		return nil, c.unreached(ctx, e, err)
 	}
-	if len(resp.Resources) != 1 {
-		return nil, fmt.Errorf("the DescribeConfigs response for %s is empty", e)
-	}
-	r := resp.Resources[0]
-	if err := c.entityError(ctx, e, kerr.ErrorForCode(r.ErrorCode), r.ErrorMessage, "read"); err != nil {
-		return nil, err
-	}
-	list := []configEntry{}
-	for _, k := range r.Configs {
-		entry := configEntry{
-			Name: k.Name, Value: k.Value, Source: k.Source.String(), ReadOnly: k.ReadOnly, Sensitive: k.IsSensitive, Type: k.ConfigType.String(), Synonyms: []configSynonym{},
-		}
-		if k.Documentation != nil {
-			entry.Doc = *k.Documentation
-		}
-		for _, s := range k.ConfigSynonyms {
-			entry.Synonyms = append(entry.Synonyms, configSynonym{s.Name, s.Value, s.Source.String()})
-		}
-		list = append(list, entry)
-	}
-	slices.SortFunc(list, func(a, b configEntry) int { return cmp.Compare(a.Name, b.Name) })
 	return list, nil
 }
 
@@ -89,7 +48,7 @@ func (c *client) unreached(ctx context.Context, e entity, err error) error {
 	if e.kind != kmsg.ConfigResourceTypeBroker || err.Error() != "unknown broker" {
 		return err
 	}
-	if slices.ContainsFunc(c.allNodes(ctx), func(n nodeState) bool { return strconv.Itoa(int(n.ID)) == e.name }) {
+	if slices.ContainsFunc(c.allNodes(ctx), func(n health.Node) bool { return strconv.Itoa(int(n.ID)) == e.name }) {
 		return fmt.Errorf("broker %s is down, and only it can read or change its own configurations; start it first", e.name)
 	}
 	return command.NotFoundf("broker %s does not exist; 'chronik-server cluster status' lists the brokers", e.name)
@@ -111,34 +70,11 @@ func (c *client) entityError(ctx context.Context, e entity, err error, message *
 	return fmt.Errorf("cannot %s the configurations of %s: %s", do, e, c.KafkaErrorText(err, text))
 }
 
-// configChange is one change of a configuration.
-type configChange struct {
-	op    kmsg.IncrementalAlterConfigOp
-	name  string
-	value *string
-}
-
-// parseSet reads name=value, and for lists name+=value and name-=value.
-func parseSet(text string) (configChange, error) {
-	name, value, ok := strings.Cut(text, "=")
-	change := configChange{kmsg.IncrementalAlterConfigOpSet, name, &value}
-	if n, more := strings.CutSuffix(name, "+"); more {
-		change.op, change.name = kmsg.IncrementalAlterConfigOpAppend, n
-	} else if n, less := strings.CutSuffix(name, "-"); less {
-		change.op, change.name = kmsg.IncrementalAlterConfigOpSubtract, n
-	}
-	if !ok || change.name == "" {
-		return change, command.Usagef("%s: expected name=value, such as retention.ms=3600000", text)
-	}
-	value, err := command.WithoutUnit(change.name, value)
-	return change, err
-}
-
-// parseSets reads several texts with parseSet.
-func parseSets(texts []string) ([]configChange, error) {
-	var changes []configChange
+// parseSets reads several texts with configops.ParseSet.
+func parseSets(texts []string) ([]configops.Change, error) {
+	var changes []configops.Change
 	for _, text := range texts {
-		change, err := parseSet(text)
+		change, err := configops.ParseSet(text)
 		if err != nil {
 			return nil, err
 		}
@@ -148,23 +84,23 @@ func parseSets(texts []string) ([]configChange, error) {
 }
 
 // unsets returns the changes that unset configurations.
-func unsets(names []string) []configChange {
-	var changes []configChange
+func unsets(names []string) []configops.Change {
+	var changes []configops.Change
 	for _, name := range names {
-		changes = append(changes, configChange{op: kmsg.IncrementalAlterConfigOpDelete, name: name})
+		changes = append(changes, configops.Change{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name})
 	}
 	return changes
 }
 
 // runAlterConfigs connects, reports the risks of the changes, and applies them.
-func (c *client) runAlterConfigs(cmd *cobra.Command, f consent, entities []entity, changes []configChange) error {
+func (c *client) runAlterConfigs(cmd *cobra.Command, f consent, entities []entity, changes []configops.Change) error {
 	return c.runRisky(cmd, f,
 		func(ctx context.Context) ([]string, error) { return c.assessConfigs(ctx, entities, changes), nil },
 		func(ctx context.Context) error { return c.alterConfigs(ctx, entities, changes, f.dryRun) })
 }
 
 // alterConfigs changes configurations of one or more entities, each of them whole or not at all.
-func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []configChange, dryRun bool) error {
+func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []configops.Change, dryRun bool) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dryRun
 	for _, e := range entities {
@@ -175,7 +111,7 @@ func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []
 		resource.ResourceType, resource.ResourceName = e.kind, e.name
 		for _, change := range changes {
 			k := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-			k.Name, k.Op, k.Value = change.name, change.op, change.value
+			k.Name, k.Op, k.Value = change.Name, change.Op, change.Value
 			resource.Configs = append(resource.Configs, k)
 		}
 		req.Resources = append(req.Resources, resource)
@@ -205,12 +141,12 @@ func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []
 }
 
 // checkUnsets finds misspelt names, because the cluster returns no error when an unknown configuration is unset.
-func (c *client) checkUnsets(ctx context.Context, e entity, changes []configChange) error {
+func (c *client) checkUnsets(ctx context.Context, e entity, changes []configops.Change) error {
 	for _, change := range changes {
-		if change.op != kmsg.IncrementalAlterConfigOpDelete || config.Kind(e.kind).Lookup(change.name) != nil {
+		if change.Op != kmsg.IncrementalAlterConfigOpDelete || config.Kind(e.kind).Lookup(change.Name) != nil {
 			continue
 		}
-		if _, err := c.findConfigs(ctx, e, []string{change.name}); err != nil { // the cluster may know more than this program
+		if _, err := c.findConfigs(ctx, e, []string{change.Name}); err != nil { // the cluster may know more than this program
 			return err
 		}
 	}
@@ -218,7 +154,7 @@ func (c *client) checkUnsets(ctx context.Context, e entity, changes []configChan
 }
 
 // findConfigs describes configurations by their names. One that does not exist is an error.
-func (c *client) findConfigs(ctx context.Context, e entity, names []string) ([]configEntry, error) {
+func (c *client) findConfigs(ctx context.Context, e entity, names []string) ([]configops.Entry, error) {
 	names = slices.Clone(names)
 	for i, name := range names {
 		if p := config.Kind(e.kind).Lookup(name); p != nil {

@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/configops"
 )
 
 // missingConfigs returns the names that the list lacks.
-func missingConfigs(list []configEntry, names []string) []string {
+func missingConfigs(list []configops.Entry, names []string) []string {
 	var missing []string
 	for _, name := range names {
-		if !slices.ContainsFunc(list, func(k configEntry) bool { return k.Name == name }) {
+		if !slices.ContainsFunc(list, func(k configops.Entry) bool { return k.Name == name }) {
 			missing = append(missing, name)
 		}
 	}
@@ -25,7 +26,7 @@ func missingConfigs(list []configEntry, names []string) []string {
 // noConfig says that an entity, or any broker where it is the default for them, has no configuration of a name.
 func (c *client) noConfig(ctx context.Context, e entity, name string) error {
 	who := e.String()
-	var all []configEntry
+	var all []configops.Entry
 	if e.isDefault() {
 		who = "a broker"
 		all, _ = c.configsInForce(ctx, nil)
@@ -41,12 +42,12 @@ func (c *client) noConfig(ctx context.Context, e entity, name string) error {
 
 // configsInForce returns the first broker's values of configurations that are not set for all brokers. It writes a note if other
 // brokers have other values. Without names it returns all configurations, and writes no note.
-func (c *client) configsInForce(ctx context.Context, names []string) ([]configEntry, error) {
+func (c *client) configsInForce(ctx context.Context, names []string) ([]configops.Entry, error) {
 	brokers, err := c.Admin.ListBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var list []configEntry
+	var list []configops.Entry
 	var failed error
 	first := int32(-1)
 	others := map[string][]string{} // the different values of other brokers, by name
@@ -64,8 +65,8 @@ func (c *client) configsInForce(ctx context.Context, names []string) ([]configEn
 			continue
 		}
 		for _, k := range its {
-			if i := slices.IndexFunc(list, func(l configEntry) bool { return l.Name == k.Name }); i >= 0 && list[i].valueText() != k.valueText() {
-				others[k.Name] = append(others[k.Name], fmt.Sprintf("node %d has %s", id, k.valueText()))
+			if i := slices.IndexFunc(list, func(l configops.Entry) bool { return l.Name == k.Name }); i >= 0 && valueText(list[i]) != valueText(k) {
+				others[k.Name] = append(others[k.Name], fmt.Sprintf("node %d has %s", id, valueText(k)))
 			}
 		}
 	}

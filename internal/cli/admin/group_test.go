@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
 func TestPartitionsWithoutLeaderAreCounted(t *testing.T) {
@@ -25,7 +26,7 @@ func TestPartitionsWithoutLeaderAreCounted(t *testing.T) {
 func TestResetByTimeEndsWhereTheLogDid(t *testing.T) {
 	start, end, later := int64(0), int64(10), int64(11)
 	r := resetting{way: "to-datetime"}
-	p, _, err := r.one(partitionOffsets{Topic: "orders", Start: &start, End: &end, At: &later}, nil)
+	p, _, err := r.one(topicops.Offsets{Topic: "orders", Start: &start, End: &end, At: &later}, nil)
 	if err != nil || p.New != end {
 		t.Errorf("%+v, %v", p, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
 // resetting has the flags of group reset. The first eight exclude each other.
@@ -236,7 +237,7 @@ func (c *client) planReset(ctx context.Context, group string, r *resetting) (pla
 	if r.way == "to-datetime" || r.way == "by-duration" {
 		millis = r.millis
 	}
-	list, err := c.partitionOffsets(ctx, topics, names, nil, millis)
+	list, err := c.topicOps().Offsets(ctx, topics, names, nil, millis)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -266,7 +267,7 @@ func (c *client) planReset(ctx context.Context, group string, r *resetting) (pla
 }
 
 // one finds the new offset of one partition; nil if there is nothing to set it from.
-func (r *resetting) one(o partitionOffsets, committed kadm.OffsetResponses) (p *reset, note string, err error) {
+func (r *resetting) one(o topicops.Offsets, committed kadm.OffsetResponses) (p *reset, note string, err error) {
 	if o.Start == nil || o.End == nil {
 		return nil, "", fmt.Errorf("cannot list the offsets of %s-%d: it has no leader; 'chronik-server cluster status' shows which node is down", o.Topic, o.Partition)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -111,7 +112,7 @@ func (c *client) awaitMoves(ctx context.Context, job moveJob, timed bool) error 
 	defer bar.clear()
 	for waiting.Err() == nil {
 		attempt, cancel := context.WithTimeout(waiting, statusTimeout)
-		status, err := c.balanceStatus(attempt)
+		status, err := health.Balance(attempt, c.Kafka)
 		cancel()
 		switch {
 		case errors.Is(err, kerr.ClusterAuthorizationFailed):

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -66,7 +67,7 @@ func (c *client) nodeList() *cobra.Command {
 	cmd.Flags().BoolVarP(&w.UntilHealthy, "exit-when-done", "e", false, "wait up to --timeout until all drains, removals and rebalances have finished")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.Watch(cmd, w, func(ctx context.Context) (command.Result, bool, error) {
-			s, err := c.balanceStatus(ctx)
+			s, err := health.Balance(ctx, c.Kafka)
 			return nodeListResult(s), !w.UntilHealthy || !working(s), err
 		})
 	}

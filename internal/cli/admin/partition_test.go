@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 const (
@@ -111,7 +112,7 @@ func TestCancelWarnsIfItDropsAnInSyncReplica(t *testing.T) {
 		"": {1},
 		"the number of in-sync replicas drops from 2 to 1 for 1 partition: orders-0": {1, 2},
 	} {
-		m := &replicaMap{topics: kadm.TopicDetails{"orders": {Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1, 2, 3}, ISR: isr}}}}}
+		m := &replicaMap{&health.Placement{Topics: kadm.TopicDetails{"orders": {Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1, 2, 3}, ISR: isr}}}}}}
 		if got := strings.Join(m.risks([]reassignment{{Topic: "orders", To: []int32{1}, cancel: true}}), "; "); got != want {
 			t.Errorf("ISR %v: got %q, want %q", isr, got, want)
 		}

@@ -11,9 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 // election is a partition that gets another leader.
@@ -100,7 +101,7 @@ func (m *replicaMap) elections(partitions []kadm.PartitionDetail, unclean bool) 
 		switch {
 		case len(p.Replicas) == 0:
 		case unclean && p.Leader < 0:
-			list = append(list, election{p.Topic, p.Partition, p.Leader, without(p.Replicas, m.down(p.Replicas)), []int32{}})
+			list = append(list, election{p.Topic, p.Partition, p.Leader, ops.Without(p.Replicas, m.Down(p.Replicas)), []int32{}})
 		case !unclean && p.Leader != p.Replicas[0]:
 			list = append(list, election{p.Topic, p.Partition, p.Leader, p.Replicas[:1], []int32{}})
 		}
@@ -119,31 +120,21 @@ func (c *client) findLosses(ctx context.Context, m *replicaMap, list []election)
 	if len(topics) == 0 {
 		return
 	}
-	leaders := eligibleLeaders(ctx, c.Kafka, topics)
+	leaders := health.EligibleLeaders(ctx, c.Kafka, topics)
 	for i := range list {
 		e := &list[i]
-		p := m.topics[e.Topic].Partitions[e.Partition]
-		e.MayLose = command.NonNil(newLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.down(p.Replicas), leaders[e.Topic][e.Partition]).waitsFor)
+		p := m.Topics[e.Topic].Partitions[e.Partition]
+		e.MayLose = command.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Down(p.Replicas), leaders[e.Topic][e.Partition]).WaitsFor)
 	}
 }
 
 // reportFailedLogs fails if a node leads partitions whose logs it cannot use. While it lives no other node is elected: its logs may be the last ones with all
 // records, and a restart may recover them.
 func (c *client) reportFailedLogs(ctx context.Context, m *replicaMap, partitions []kadm.PartitionDetail) (failed error) {
-	s := &clusterState{Nodes: m.nodes, led: map[int32][]kmsg.ListOffsetsRequestTopic{}}
-	for _, p := range partitions {
-		s.leads(p.Leader, p.Topic, p.Partition)
-	}
-	s.logs(ctx, c.Kafka, c.patience())
-	byLeader := map[int32][]leaderless{}
-	for _, p := range partitions {
-		if _, offline := slices.BinarySearch(s.Offline, fmt.Sprintf("%s-%d", p.Topic, p.Partition)); offline {
-			byLeader[p.Leader] = append(byLeader[p.Leader], leaderless{topic: p.Topic, partition: p.Partition})
-		}
-	}
+	byLeader := m.FailedLogs(ctx, c.Kafka, partitions, c.patience())
 	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
 		failed = c.Failf("%s: the leader, node %d, cannot use the log files; see its log, and try a restart. To abandon the records that only this node has, "+
-			"stop it and run the command that 'chronik-server cluster status' then shows", scopeOf(byLeader[node]), node)
+			"stop it and run the command that 'chronik-server cluster status' then shows", health.ScopeOf(byLeader[node]), node)
 	}
 	return failed
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -60,7 +62,7 @@ func (c *client) partitionMove() *cobra.Command {
 		}
 		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			for _, id := range to {
-				if !slices.ContainsFunc(m.nodes, func(n nodeState) bool { return n.ID == id }) {
+				if !slices.ContainsFunc(m.Nodes, func(n health.Node) bool { return n.ID == id }) {
 					return nil, command.NotFoundf("node %d does not exist; 'chronik-server cluster status' lists the nodes", id)
 				}
 			}
@@ -91,7 +93,7 @@ func (c *client) partitionMove() *cobra.Command {
 
 // leave plans other places for the replicas on a node.
 func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.PartitionDetail, node int32) ([]reassignment, error) {
-	m.nodes = slices.DeleteFunc(m.nodes, func(n nodeState) bool { return n.ID == node })
+	m.Nodes = slices.DeleteFunc(m.Nodes, func(n health.Node) bool { return n.ID == node })
 	places, err := m.places(ctx, c)
 	if err != nil {
 		return nil, err
@@ -103,11 +105,11 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 		if !slices.Contains(before, node) {
 			continue
 		}
-		rest := without(before, []int32{node})
+		rest := ops.Without(before, []int32{node})
 		switch {
 		case len(m.open()) == 0:
 			return nil, fmt.Errorf("node %d is the only node; add another node first", node)
-		case len(without(m.open(), rest)) > 0:
+		case len(ops.Without(m.open(), rest)) > 0:
 			plan = m.add(plan, p, places.Change(p.Topic, rest, p.ISR, len(before)))
 		case !slices.Contains(full, p.Topic):
 			full = append(full, p.Topic)
@@ -123,14 +125,14 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 // places returns a plan for replicas on the nodes of m, which has counted all that they have.
 func (m *replicaMap) places(ctx context.Context, c *client) (*controller.FactorPlan, error) {
 	var nodes []controller.Node
-	for _, n := range m.nodes {
-		nodes = append(nodes, controller.Node{ID: n.ID, Rack: n.Rack, Down: n.Fenced, Closed: slices.Contains(m.closed, n.ID)})
+	for _, n := range m.Nodes {
+		nodes = append(nodes, controller.Node{ID: n.ID, Rack: n.Rack, Down: n.Fenced, Closed: slices.Contains(m.Closed, n.ID)})
 	}
 	places := controller.NewFactorPlan(nodes)
 	everything, err := m.expand(ctx, c, nil)
 	for _, p := range everything {
 		places.Count(p.Topic, slices.DeleteFunc(m.target(p), func(id int32) bool {
-			return !slices.ContainsFunc(m.nodes, func(n nodeState) bool { return n.ID == id })
+			return !slices.ContainsFunc(m.Nodes, func(n health.Node) bool { return n.ID == id })
 		}))
 	}
 	return places, err
@@ -152,9 +154,9 @@ func (c *client) partitionCancel() *cobra.Command {
 		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			var plan []reassignment
 			for _, p := range partitions {
-				if moving, ok := m.moving[p.Topic][p.Partition]; ok {
+				if moving, ok := m.Moving[p.Topic][p.Partition]; ok {
 					plan = append(plan, reassignment{
-						Topic: p.Topic, Partition: p.Partition, Replicas: moving.Replicas, To: without(moving.Replicas, moving.AddingReplicas), cancel: true,
+						Topic: p.Topic, Partition: p.Partition, Replicas: moving.Replicas, To: ops.Without(moving.Replicas, moving.AddingReplicas), cancel: true,
 					})
 				}
 			}
@@ -167,8 +169,8 @@ func (c *client) partitionCancel() *cobra.Command {
 // setReplicationFactor gives topics another replication factor: those that are named, or all.
 func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bool, factor int, f consent) error {
 	return c.changeReplicas(cmd, names, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
-		if factor > len(m.nodes) {
-			return nil, fmt.Errorf("the replication factor %d is larger than the number of nodes, %d", factor, len(m.nodes))
+		if factor > len(m.Nodes) {
+			return nil, fmt.Errorf("the replication factor %d is larger than the number of nodes, %d", factor, len(m.Nodes))
 		}
 		places, err := m.places(cmd.Context(), c)
 		if err != nil {
@@ -178,7 +180,7 @@ func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bo
 		for _, p := range partitions {
 			to := places.Change(p.Topic, m.target(p), p.ISR, factor)
 			if len(to) < factor {
-				return nil, fmt.Errorf("too few nodes accept replicas for a replication factor of %d: %s cordoned or draining", factor, nodesAre(m.closed))
+				return nil, fmt.Errorf("too few nodes accept replicas for a replication factor of %d: %s cordoned or draining", factor, nodesAre(m.Closed))
 			}
 			plan = m.add(plan, p, to)
 		}
@@ -191,15 +193,15 @@ func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bo
 
 // open returns the nodes that accept new replicas.
 func (m *replicaMap) open() (ids []int32) {
-	for _, n := range m.nodes {
+	for _, n := range m.Nodes {
 		ids = append(ids, n.ID)
 	}
-	return without(ids, m.closed)
+	return ops.Without(ids, m.Closed)
 }
 
 // target returns the replicas that a partition has, or is on its way to.
 func (m *replicaMap) target(p kadm.PartitionDetail) []int32 {
-	return without(p.Replicas, m.moving[p.Topic][p.Partition].RemovingReplicas)
+	return ops.Without(p.Replicas, m.Moving[p.Topic][p.Partition].RemovingReplicas)
 }
 
 // add adds a partition to a plan, unless it is where it should be.
@@ -247,11 +249,11 @@ func (c *client) changeReplicas(cmd *cobra.Command, args []string, all bool, f c
 func (m *replicaMap) risks(plan []reassignment) (risks []string) {
 	affected := map[string][]string{}
 	for _, r := range plan {
-		p := m.topics[r.Topic].Partitions[r.Partition]
+		p := m.Topics[r.Topic].Partitions[r.Partition]
 		// A move waits until its new replicas are in sync. A cancellation immediately drops those that are.
 		what, before, after := "the replication factor", len(m.target(p)), len(r.To)
 		if r.cancel {
-			what, before, after = "the number of in-sync replicas", len(p.ISR), len(p.ISR)-len(without(p.ISR, r.To))
+			what, before, after = "the number of in-sync replicas", len(p.ISR), len(p.ISR)-len(ops.Without(p.ISR, r.To))
 		}
 		if after < before {
 			risk := fmt.Sprintf("%s drops from %d to %d", what, before, after)
@@ -259,7 +261,7 @@ func (m *replicaMap) risks(plan []reassignment) (risks []string) {
 		}
 	}
 	for _, risk := range slices.Sorted(maps.Keys(affected)) {
-		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, command.Plural(len(affected[risk]), "partition"), some(affected[risk])))
+		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, command.Plural(len(affected[risk]), "partition"), ops.Some(affected[risk])))
 	}
 	return risks
 }
@@ -299,7 +301,7 @@ func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reas
 
 func reassignRequest(ctx context.Context, plan []reassignment) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = millisLeft(ctx)
+	req.TimeoutMillis = ops.MillisLeft(ctx)
 	for _, r := range plan {
 		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != r.Topic {
 			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: r.Topic})
@@ -327,7 +329,7 @@ func reassignedResult(list []reassignment, dryRun bool) command.Result {
 		copies := false
 		for _, p := range list {
 			t.Row(p.Topic, p.Partition, command.IDs(p.Replicas), command.IDs(p.To))
-			copies = copies || len(without(p.To, p.Replicas)) > 0
+			copies = copies || len(ops.Without(p.To, p.Replicas)) > 0
 		}
 		switch {
 		case dryRun:

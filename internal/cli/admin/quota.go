@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // QuotaCommand makes the command for quotas.
@@ -174,7 +175,7 @@ func (c *client) quotaSet() *cobra.Command {
 		Args: command.RangeArgs(1, 0, "name=value"),
 	}, "set", func(arg string) (op kadm.AlterClientQuotaOp, err error) {
 		name, text, ok := strings.Cut(arg, "=")
-		if text, err = command.WithoutUnit(name, text); err != nil {
+		if text, err = ops.WithoutUnit(name, text); err != nil {
 			return op, err
 		}
 		value, err := strconv.ParseFloat(text, 64)

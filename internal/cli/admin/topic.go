@@ -15,6 +15,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/configops"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 // TopicCommand makes the command for topics.
@@ -58,7 +61,7 @@ func (c *client) topicCreate() *cobra.Command {
 			if !ok {
 				return command.Usagef("-c %s: expected key=value, such as -c retention.ms=3600000", pair)
 			}
-			value, err := command.WithoutUnit(key, value)
+			value, err := ops.WithoutUnit(key, value)
 			if err != nil {
 				return err
 			}
@@ -189,8 +192,8 @@ type partitionRow struct {
 
 type topicDescription struct {
 	topicRow
-	Partitions []partitionRow `json:"partitions"` // in place of their number
-	Configs    []configEntry  `json:"configs,omitempty"`
+	Partitions []partitionRow    `json:"partitions"` // in place of their number
+	Configs    []configops.Entry `json:"configs,omitempty"`
 }
 
 func (c *client) topicDescribe() *cobra.Command {
@@ -210,7 +213,7 @@ func (c *client) topicDescribe() *cobra.Command {
 			}
 			starts, _ := c.Admin.ListStartOffsets(ctx, names...) // missing offsets are shown as such
 			ends, _ := c.Admin.ListEndOffsets(ctx, names...)
-			leaders := eligibleLeaders(ctx, c.Kafka, names)
+			leaders := health.EligibleLeaders(ctx, c.Kafka, names)
 			list := []topicDescription{}
 			for _, name := range names {
 				d := describeTopic(topics[name], leaders[name], starts, ends)
@@ -227,7 +230,7 @@ func (c *client) topicDescribe() *cobra.Command {
 	return cmd
 }
 
-func describeTopic(t kadm.TopicDetail, leaders map[int32]eligible, starts, ends kadm.ListedOffsets) topicDescription {
+func describeTopic(t kadm.TopicDetail, leaders map[int32]health.Eligible, starts, ends kadm.ListedOffsets) topicDescription {
 	d := topicDescription{topicRow: describeRow(t), Partitions: []partitionRow{}}
 	offset := func(list kadm.ListedOffsets, p int32) *int64 {
 		if o, ok := list.Lookup(t.Topic, p); ok && o.Err == nil {
@@ -238,7 +241,7 @@ func describeTopic(t kadm.TopicDetail, leaders map[int32]eligible, starts, ends 
 	for _, p := range t.Partitions.Sorted() {
 		d.Partitions = append(d.Partitions, partitionRow{
 			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: command.NonNil(p.Replicas), ISR: command.NonNil(p.ISR),
-			ELR: command.NonNil(leaders[p.Partition].replicas), LastELR: command.NonNil(leaders[p.Partition].lastKnown), Offline: command.NonNil(p.OfflineReplicas),
+			ELR: command.NonNil(leaders[p.Partition].Replicas), LastELR: command.NonNil(leaders[p.Partition].LastKnown), Offline: command.NonNil(p.OfflineReplicas),
 			Start: offset(starts, p.Partition), End: offset(ends, p.Partition),
 		})
 	}
@@ -274,7 +277,7 @@ func topicTable(t *command.Table, list []topicDescription) {
 			}
 			t.Row(row...)
 		}
-		for _, line := range advice(d.leaderless()) {
+		for _, line := range health.Advice(d.leaderless()) {
 			t.Line("%s", line)
 		}
 		if d.Configs != nil {
@@ -284,10 +287,10 @@ func topicTable(t *command.Table, list []topicDescription) {
 }
 
 // leaderless lists the partitions without a leader.
-func (d *topicDescription) leaderless() (list []leaderless) {
+func (d *topicDescription) leaderless() (list []health.Leaderless) {
 	for _, p := range d.Partitions {
 		if p.Leader < 0 {
-			list = append(list, newLeaderless(d.Name, p.Partition, p.Replicas, p.ISR, p.Offline, eligible{p.ELR, p.LastELR}))
+			list = append(list, health.NewLeaderless(d.Name, p.Partition, p.Replicas, p.ISR, p.Offline, health.Eligible{Replicas: p.ELR, LastKnown: p.LastELR}))
 		}
 	}
 	return list

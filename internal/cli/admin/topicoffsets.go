@@ -10,20 +10,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
-// partitionOffsets are the offsets of a partition that can be asked for.
-type partitionOffsets struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Start     *int64 `json:"start"` // null: not known, because there is no leader to ask
-	End       *int64 `json:"end"`
-	At        *int64 `json:"at,omitempty"` // the first offset at or after the time that is asked for; the end if there is none
-	Records   *int64 `json:"records"`      // from start, or from at, to end: no more than that, for a compacted log has gaps
-	Size      *int64 `json:"size"`         // bytes on disk of the largest replica; null: not known
+func (c *client) topicOps() topicops.Client {
+	return topicops.Client{Admin: c.Admin, AllowPartial: c.AllowPartial}
 }
 
 func (c *client) topicOffsets() *cobra.Command {
@@ -58,7 +52,7 @@ func (c *client) topicOffsets() *cobra.Command {
 			if err := command.CheckPartitions(topics, names, partitions); err != nil {
 				return err
 			}
-			list, err := c.partitionOffsets(ctx, topics, names, partitions, millis)
+			list, err := c.topicOps().Offsets(ctx, topics, names, partitions, millis)
 			if err != nil {
 				return err
 			}
@@ -68,77 +62,7 @@ func (c *client) topicOffsets() *cobra.Command {
 	return cmd
 }
 
-// partitionOffsets asks for the offsets of the given partitions, of all if none is given.
-func (c *client) partitionOffsets(ctx context.Context, topics kadm.TopicDetails, names []string, partitions []int32, millis int64) ([]partitionOffsets, error) {
-	starts, err := c.Admin.ListStartOffsets(ctx, names...)
-	if err = c.AllowPartial(err, "report its start offsets"); err != nil {
-		return nil, err
-	}
-	ends, err := c.Admin.ListEndOffsets(ctx, names...)
-	if err = c.AllowPartial(err, "report its end offsets"); err != nil {
-		return nil, err
-	}
-	var timed kadm.ListedOffsets
-	if millis >= 0 {
-		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, millis, names...)
-		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
-			return nil, err
-		}
-	}
-	sizes := c.partitionSizes(ctx, topics, names)
-	list := []partitionOffsets{}
-	for _, name := range names {
-		for _, p := range topics[name].Partitions.Numbers() {
-			if len(partitions) > 0 && !slices.Contains(partitions, p) {
-				continue
-			}
-			row := partitionOffsets{
-				Topic: name, Partition: p, Start: known(starts, name, p), End: known(ends, name, p), At: known(timed, name, p), Size: sizes[name][p],
-			}
-			from := row.Start
-			if millis >= 0 {
-				from = row.At
-			}
-			if from != nil && row.End != nil {
-				n := max(0, *row.End-*from)
-				row.Records = &n
-			}
-			list = append(list, row)
-		}
-	}
-	return list, nil
-}
-
-// known returns a listed offset, nil if it could not be learned.
-func known(list kadm.ListedOffsets, topic string, p int32) *int64 {
-	if o, ok := list.Lookup(topic, p); ok && o.Err == nil {
-		return &o.Offset
-	}
-	return nil
-}
-
-// partitionSizes returns how many bytes the largest replica of each partition has on its disk, as far as brokers tell.
-func (c *client) partitionSizes(ctx context.Context, topics kadm.TopicDetails, names []string) map[string]map[int32]*int64 {
-	var all kadm.TopicsSet
-	for _, name := range names {
-		all.Add(name, topics[name].Partitions.Numbers()...)
-	}
-	sizes := map[string]map[int32]*int64{}
-	dirs, _ := c.Admin.DescribeAllLogDirs(ctx, all) // sizes on brokers that do not answer are shown as a dash
-	for _, broker := range dirs {
-		for _, p := range broker.SortedPartitions() {
-			if sizes[p.Topic] == nil {
-				sizes[p.Topic] = map[int32]*int64{}
-			}
-			if size := sizes[p.Topic][p.Partition]; !p.IsFuture && (size == nil || *size < p.Size) {
-				sizes[p.Topic][p.Partition] = &p.Size
-			}
-		}
-	}
-	return sizes
-}
-
-func offsetsResult(list []partitionOffsets, timed bool) command.Result {
+func offsetsResult(list []topicops.Offsets, timed bool) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) {
 		columns := []string{"TOPIC", "PARTITION", "START", "END", "RECORDS", "SIZE"}
 		if timed {
@@ -171,14 +95,6 @@ func orUnknown(n *int64) string {
 	return strconv.FormatInt(*n, 10)
 }
 
-// truncation is the result of topic truncate for one partition.
-type truncation struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Start     int64  `json:"start"`
-	NewStart  int64  `json:"newStart"`
-}
-
 func (c *client) topicTruncate() *cobra.Command {
 	var before string
 	var partitions []int32
@@ -202,7 +118,7 @@ func (c *client) topicTruncate() *cobra.Command {
 		if before == "" {
 			return command.Usagef("topic truncate needs --before with the first record to keep: end, N, -N or @TIME")
 		}
-		spec, err := command.ParseOffsetSpec("--before", before, time.Now())
+		spec, err := ops.ParseOffsetSpec("--before", before, time.Now())
 		if err != nil {
 			return err
 		}
@@ -232,7 +148,7 @@ func (c *client) topicTruncate() *cobra.Command {
 }
 
 // planTruncation finds where each partition is to begin; partitions that lose nothing are left out.
-func (c *client) planTruncation(ctx context.Context, names []string, partitions []int32, spec command.OffsetSpec) ([]truncation, error) {
+func (c *client) planTruncation(ctx context.Context, names []string, partitions []int32, spec ops.OffsetSpec) ([]topicops.Truncation, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	topics, err := c.FindTopics(ctx, names)
@@ -242,50 +158,15 @@ func (c *client) planTruncation(ctx context.Context, names []string, partitions 
 	if err := command.CheckPartitions(topics, names, partitions); err != nil {
 		return nil, err
 	}
-	millis := int64(-1)
-	if spec.Kind == command.AtTime {
-		millis = spec.N
-	}
-	list, err := c.partitionOffsets(ctx, topics, names, partitions, millis)
-	if err != nil {
-		return nil, err
-	}
-	var dated kadm.ListedOffsets
-	if spec.Kind == command.AtTime {
-		dated, _ = c.Admin.ListMaxTimestampOffsets(ctx, names...) // an old broker cannot tell
-	}
-	plan := []truncation{}
-	for _, o := range list {
-		if at := known(dated, o.Topic, o.Partition); at != nil && *at < 0 {
-			continue // no record has a timestamp, so none is known to be older
-		}
-		if o.Start == nil || o.End == nil || millis >= 0 && o.At == nil {
-			return nil, fmt.Errorf("cannot truncate %s-%d: it has no leader; 'chronik-server cluster status' shows which node is down, and -p can exclude the partition", o.Topic, o.Partition)
-		}
-		if spec.Kind == command.AtOffset && spec.N > *o.End {
-			return nil, fmt.Errorf("cannot truncate %s-%d before offset %d: its end offset is %d", o.Topic, o.Partition, spec.N, *o.End)
-		}
-		at := int64(0)
-		if o.At != nil {
-			at = *o.At
-		}
-		if to := spec.Resolve(*o.Start, *o.End, at); to > *o.Start {
-			plan = append(plan, truncation{o.Topic, o.Partition, *o.Start, to})
-		}
-	}
-	return plan, nil
+	return c.topicOps().PlanTruncation(ctx, topics, names, partitions, spec)
 }
 
-func (c *client) truncate(ctx context.Context, plan []truncation) error {
-	var offsets kadm.Offsets
-	for _, p := range plan {
-		offsets.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: p.NewStart})
-	}
-	answers, err := c.Admin.DeleteRecords(ctx, offsets)
+func (c *client) truncate(ctx context.Context, plan []topicops.Truncation) error {
+	answers, err := c.topicOps().Truncate(ctx, plan)
 	if err = c.AllowPartial(err, "delete records"); err != nil {
 		return err
 	}
-	done := []truncation{}
+	done := []topicops.Truncation{}
 	var failed error
 	for _, p := range plan {
 		a, err := answers.On(p.Topic, p.Partition, nil)
@@ -305,7 +186,7 @@ func (c *client) truncate(ctx context.Context, plan []truncation) error {
 	return errors.Join(c.Print(truncationResult(done, "deleted")), failed)
 }
 
-func truncationResult(list []truncation, what string) command.Result {
+func truncationResult(list []topicops.Truncation, what string) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) {
 		if len(list) == 0 {
 			t.Line("no records to delete")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
@@ -139,36 +140,12 @@ func (p *newPassword) read(c *client, cmd *cobra.Command, user string) (string, 
 func (p *newPassword) set(ctx context.Context, c *client, user, password string, mechanisms []metadata.ScramMechanism) (userRow, error) {
 	row := userRow{Name: user}
 	for _, m := range mechanisms {
-		salt := sasl.NewSalt()
-		changed, err := c.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{
-			User: user, Mechanism: kadm.ScramMechanism(m), Iterations: p.iterations, Salt: salt, SaltedPassword: sasl.Salted(m, password, salt, int(p.iterations)),
-		}})
-		if err != nil {
-			return row, err
-		}
-		if a := changed[user]; a.Err != nil {
-			return row, fmt.Errorf("cannot set the password of %s for %s: %s", user, m, c.KafkaErrorText(a.Err, a.ErrMessage))
+		if err := access.SetPassword(ctx, c.Admin, user, password, m, p.iterations); err != nil {
+			return row, fmt.Errorf("cannot set the password of %s for %s: %w", user, m, c.Explain(err))
 		}
 		row.Mechanisms = append(row.Mechanisms, userMechanism{m.String(), p.iterations})
 	}
 	return row, nil
-}
-
-// findUser returns the mechanisms that a user has a password for; none if there is no such user.
-func (c *client) findUser(ctx context.Context, user string) ([]metadata.ScramMechanism, error) {
-	users, err := c.Admin.DescribeUserSCRAMs(ctx, user)
-	if err != nil {
-		return nil, err
-	}
-	u := users[user]
-	if u.Err != nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
-		return nil, fmt.Errorf("cannot describe user %s: %s", user, c.KafkaErrorText(u.Err, u.ErrMessage))
-	}
-	var list []metadata.ScramMechanism
-	for _, found := range u.CredInfos {
-		list = append(list, metadata.ScramMechanism(found.Mechanism))
-	}
-	return list, nil
 }
 
 func (c *client) userCreate() *cobra.Command {
@@ -229,7 +206,7 @@ func (c *client) setPassword(cmd *cobra.Command, p *newPassword, user, done stri
 	c.Alters = true
 	var mechanisms []metadata.ScramMechanism
 	err := c.Run(cmd, false, func(ctx context.Context) error {
-		has, err := c.findUser(ctx, user)
+		has, err := access.Mechanisms(ctx, c.Admin, user)
 		if err == nil {
 			mechanisms, err = choose(has)
 		}
@@ -280,7 +257,7 @@ func (c *client) deleteUsers(ctx context.Context, names []string) error {
 	deleted := []string{}
 	var failed error
 	for _, name := range names {
-		has, err := c.findUser(ctx, name)
+		has, err := access.Mechanisms(ctx, c.Admin, name)
 		if err == nil && len(has) == 0 {
 			err = command.NotFoundf("user %s has no SCRAM credential", name)
 		}
@@ -294,13 +271,12 @@ func (c *client) deleteUsers(ctx context.Context, names []string) error {
 			if err != nil {
 				break
 			}
-			var changed kadm.AlteredUserSCRAMs
-			changed, err = c.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m)}}, nil)
+			err = access.DeletePassword(ctx, c.Admin, name, m)
 			if user == name && i == last && errors.Is(err, kerr.SaslAuthenticationFailed) {
 				err = nil // the deletion has closed the connection, before its answer
 			}
-			if a := changed[name]; err == nil && a.Err != nil {
-				err = fmt.Errorf("cannot delete %s: %s", name, c.KafkaErrorText(a.Err, a.ErrMessage))
+			if err != nil {
+				err = fmt.Errorf("cannot delete %s: %w", name, c.Explain(err))
 			}
 		}
 		if err != nil {

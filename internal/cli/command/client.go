@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/properties"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // RetryPause is how long after one try the next one comes.
@@ -188,18 +189,13 @@ func (c *Client) Explain(err error) error {
 	case errors.As(err, &shards) && len(shards.Errs) > 0:
 		return c.Explain(shards.Errs[0].Err)
 	case errors.As(err, &ke):
-		return errors.New(c.KafkaErrorText(err, "") + remedies[ke])
+		return errors.New(c.KafkaErrorText(err, "") + ops.Remedy(ke))
 	case Unserved(err):
 		return errors.New("the cluster does not support a request that this command needs; 'chronik-server cluster api-versions' lists the supported APIs; " +
 			"once every node runs this version, 'chronik-server cluster upgrade' enables the rest")
 	default:
 		return err
 	}
-}
-
-// Unserved reports whether the cluster does not serve a request. The library keeps its errors for that to itself.
-func Unserved(err error) bool {
-	return err != nil && (strings.HasPrefix(err.Error(), "broker is too old") || strings.HasPrefix(err.Error(), "request key is unknown"))
 }
 
 // Print writes a result to standard output.

@@ -2,87 +2,12 @@ package command
 
 import (
 	"errors"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/chronik-stream/chronik/internal/ops"
 )
-
-// OffsetKind says how a place in a log is meant.
-type OffsetKind int8
-
-const (
-	AtStart OffsetKind = iota
-	AtEnd
-	AtOffset // the offset n
-	FromEnd  // n records before the end
-	AtTime   // the first record at or after n milliseconds
-)
-
-// OffsetSpec is a place in a log as a person names it; it is another offset in every partition.
-type OffsetSpec struct {
-	Kind OffsetKind
-	N    int64
-}
-
-// ParseOffsetSpec reads a value of --offset, --until or --before.
-func ParseOffsetSpec(flag, text string, now time.Time) (OffsetSpec, error) {
-	switch text {
-	case "start", "beginning", "earliest":
-		return OffsetSpec{Kind: AtStart}, nil
-	case "end", "latest":
-		return OffsetSpec{Kind: AtEnd}, nil
-	}
-	if at, ok := strings.CutPrefix(text, "@"); ok {
-		ms, err := ParseTime(flag, at, now)
-		return OffsetSpec{AtTime, ms}, err
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	switch {
-	case err != nil:
-		return OffsetSpec{}, Usagef("%s %s: must be start, end, N, -N or @TIME", flag, text)
-	case n < 0:
-		return OffsetSpec{FromEnd, -n}, nil
-	default:
-		return OffsetSpec{AtOffset, n}, nil
-	}
-}
-
-// layouts are the times a person may write; where no zone is given it is UTC, as with Kafka's tools.
-var layouts = []string{time.RFC3339, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02"}
-
-// ParseTime reads a time as milliseconds, a date, or a span before now.
-func ParseTime(flag, text string, now time.Time) (int64, error) {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
-		return ms, nil
-	}
-	if d, err := parseSpan(text); err == nil && (strings.HasPrefix(text, "-") || d == 0) {
-		return max(0, now.Add(d).UnixMilli()), nil
-	}
-	for _, layout := range layouts {
-		if t, err := time.Parse(layout, text); err == nil && t.UnixMilli() >= 0 {
-			return t.UnixMilli(), nil
-		}
-	}
-	return 0, Usagef("%s: invalid time %q; expected milliseconds (1764000000000), a date (2026-01-02T15:04:05Z) or a time relative to now (-1h, -7d)", flag, text)
-}
-
-// longUnits are the units of a span that Go does not have: d is 24 hours, w is 7 days.
-var longUnits = regexp.MustCompile(`([0-9]+\.?[0-9]*|\.[0-9]+)([dw])`)
-
-// parseSpan reads a duration as Go writes it, which may have days and weeks too.
-func parseSpan(text string) (time.Duration, error) {
-	return time.ParseDuration(longUnits.ReplaceAllStringFunc(text, func(part string) string {
-		hours := 24.
-		if strings.HasSuffix(part, "w") {
-			hours *= 7
-		}
-		n, _ := strconv.ParseFloat(part[:len(part)-1], 64) // the pattern lets nothing else through
-		return strconv.FormatFloat(n*hours, 'f', -1, 64) + "h"
-	}))
-}
 
 // span is a flag for how long ago something was.
 type span struct{ value *time.Duration }
@@ -101,7 +26,7 @@ func SpanVar(flags *pflag.FlagSet, value *time.Duration, name, usage string) {
 
 // Set implements pflag.Value.
 func (s span) Set(text string) error {
-	d, err := parseSpan(text)
+	d, err := ops.ParseSpan(text)
 	if err != nil {
 		return errors.New("must be a duration, such as 1h30m, 7d or 2w")
 	}
@@ -111,22 +36,6 @@ func (s span) Set(text string) error {
 
 // Type implements pflag.Value.
 func (s span) Type() string { return "span" }
-
-// Resolve returns the offset in a partition with this start and end. timed is the partition's offset for a timestamp.
-func (o OffsetSpec) Resolve(start, end, timed int64) int64 {
-	at := start
-	switch o.Kind {
-	case AtEnd:
-		at = end
-	case AtOffset:
-		at = o.N
-	case FromEnd:
-		at = end - o.N
-	case AtTime:
-		at = timed
-	}
-	return min(max(at, start), end)
-}
 
 // PartitionsVar adds -p, which names some of a topic's partitions.
 func PartitionsVar(flags *pflag.FlagSet, value *[]int32) {

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/cli/admin"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 const (
@@ -281,7 +281,7 @@ func (d *scenario) quorum(ctx context.Context, not int32) (leader, term int32, e
 				continue
 			}
 			ask, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
-			answer, err := admin.DescribeQuorum(ask, d.cl.SeedBrokers()[i])
+			answer, err := health.DescribeQuorum(ask, d.cl.SeedBrokers()[i])
 			cancel()
 			if err == nil && answer.LeaderID > 0 && answer.LeaderID != not {
 				return answer.LeaderID, answer.LeaderEpoch, nil

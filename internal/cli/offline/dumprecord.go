@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -35,7 +36,7 @@ func (d *dump) record(b record.Batch, r record.Record) error {
 
 // bytesFields shows bytes as text where they are UTF-8, else as base64 under another name.
 func bytesFields(name string, p []byte) []field {
-	text, raw := command.TextOrBytes(p)
+	text, raw := ops.TextOrBytes(p)
 	if raw != nil {
 		return []field{{name + "Base64", raw}}
 	}

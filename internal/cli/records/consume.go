@@ -21,6 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/messages"
 )
 
 // consuming has the flags of consume.
@@ -40,8 +42,8 @@ type consuming struct {
 	exit       bool // kcat's word for not to follow
 	committed  bool // isolation level read_committed
 
-	from      command.OffsetSpec
-	to        command.OffsetSpec
+	from      ops.OffsetSpec
+	to        ops.OffsetSpec
 	begin     map[string]map[int32]int64 // where each partition begins if nothing is committed
 	start     kadm.ListedOffsets         // the first offsets there are
 	progress  *Progress
@@ -121,18 +123,18 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		}
 		s.offset = "start" // where nothing is stored
 	}
-	if s.from, err = command.ParseOffsetSpec("--offset", s.offset, now); err != nil {
+	if s.from, err = ops.ParseOffsetSpec("--offset", s.offset, now); err != nil {
 		return nil, err
 	}
 	if s.exit && s.follow {
 		return nil, command.Usagef("-e and --follow are mutually exclusive")
 	}
-	s.to = command.OffsetSpec{Kind: command.AtEnd}
+	s.to = ops.OffsetSpec{Kind: ops.AtEnd}
 	if s.until != "" {
-		if s.to, err = command.ParseOffsetSpec("--until", s.until, now); err != nil {
+		if s.to, err = ops.ParseOffsetSpec("--until", s.until, now); err != nil {
 			return nil, err
 		}
-		if s.follow && s.to.Kind != command.AtOffset {
+		if s.follow && s.to.Kind != ops.AtOffset {
 			return nil, command.Usagef("--follow can only be combined with --until N, an absolute offset")
 		}
 	}
@@ -293,7 +295,7 @@ func (c *client) bounds(ctx context.Context, s *consuming, ends kadm.ListedOffse
 		return ends, nil
 	}
 	var timed kadm.ListedOffsets
-	if s.to.Kind == command.AtTime {
+	if s.to.Kind == ops.AtTime {
 		var err error
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, s.to.N, s.topics...)
 		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
@@ -303,7 +305,7 @@ func (c *client) bounds(ctx context.Context, s *consuming, ends kadm.ListedOffse
 	for topic, partitions := range ends {
 		for p, end := range partitions {
 			at, ok := timed.Lookup(topic, p)
-			if _, wanted := s.begin[topic][p]; wanted && s.to.Kind == command.AtTime && !found(at, ok) {
+			if _, wanted := s.begin[topic][p]; wanted && s.to.Kind == ops.AtTime && !found(at, ok) {
 				s.unserved[partition{topic, p}] = true // nothing of it is read
 			}
 			to := s.to.Resolve(0, end.Offset, at.Offset)
@@ -460,7 +462,7 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 	}
 	s.start = starts
 	var timed kadm.ListedOffsets
-	if s.from.Kind == command.AtTime {
+	if s.from.Kind == ops.AtTime {
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, s.from.N, s.topics...)
 		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
 			return nil, err
@@ -486,7 +488,7 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 				continue
 			}
 			at, ok := timed.Lookup(topic, p)
-			if s.from.Kind == command.AtTime && !found(at, ok) {
+			if s.from.Kind == ops.AtTime && !found(at, ok) {
 				s.unserved[partition{topic, p}] = true
 				continue
 			}
@@ -502,13 +504,13 @@ func recordPrinter(w io.Writer, format string, form appendRecord) func(r *kgo.Re
 	case "json":
 		e := json.NewEncoder(w) // one line a record, so that a stream can be read as it comes
 		e.SetEscapeHTML(false)
-		return func(r *kgo.Record) error { return e.Encode(jsonRecord(r)) }
+		return func(r *kgo.Record) error { return e.Encode(messages.JSON(r)) }
 	case "yaml":
 		return func(r *kgo.Record) error {
 			if _, err := io.WriteString(w, "---\n"); err != nil {
 				return err
 			}
-			return command.WriteYAML(w, jsonRecord(r))
+			return command.WriteYAML(w, messages.JSON(r))
 		}
 	case "name":
 		return func(r *kgo.Record) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // joinEvery is how often a reader that follows topics without a group looks for partitions that it does not read yet.
@@ -31,7 +31,7 @@ func (c *client) joinPartitions(ctx context.Context, s *consuming) {
 	starts, _ := c.Admin.ListStartOffsets(ctx, s.topics...)
 	ends, _ := c.endOffsets(ctx, s)
 	since := s.began.UnixMilli() // where the end was then
-	if s.from.Kind == command.AtTime {
+	if s.from.Kind == ops.AtTime {
 		since = s.from.N
 	}
 	timed, _ := c.Admin.ListOffsetsAfterMilli(ctx, since, s.topics...)
@@ -45,7 +45,7 @@ func (c *client) joinPartitions(ctx context.Context, s *consuming) {
 		}
 		at := start.Offset // all of a new partition came after the command had begun
 		if s.unserved[m] {
-			if s.from.Kind != command.AtTime {
+			if s.from.Kind != ops.AtTime {
 				end = first
 			}
 			at = s.from.Resolve(start.Offset, end.Offset, first.Offset)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/messages"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -62,7 +63,7 @@ func (l *limited) Read(p []byte) (int, error) {
 func (i recordInput) parser(in io.Reader) (nextRecord, error) {
 	switch {
 	case i.json:
-		return newJSONRecords(text.NewReader(in)).next, nil
+		return messages.NewJSONReader(text.NewReader(in)).Next, nil
 	case i.whole:
 		done := false
 		return func() (*kgo.Record, error) {

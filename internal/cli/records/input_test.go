@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/ops/messages"
 )
 
 func TestReadUntil(t *testing.T) {
@@ -176,7 +178,7 @@ func TestJSONGoesBothWays(t *testing.T) {
 			t.Errorf("%d: %v", millis, err)
 			continue
 		}
-		got, err := newJSONRecords(strings.NewReader(b.String())).next()
+		got, err := messages.NewJSONReader(strings.NewReader(b.String())).Next()
 		if err != nil || got.Timestamp.UnixMilli() != millis || string(got.Value) != "\xff" {
 			t.Errorf("%d: %+v, %v from %s", millis, got, err, &b)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // producing has the flags of produce.
@@ -408,7 +409,7 @@ func writeError(c *command.Client, topic string, err error, size int) error {
 			topic, size, kerr.MessageTooLarge.Message, topic, topic)
 	}
 	if errors.As(err, &ke) {
-		return fmt.Errorf("cannot write to %s: %s%s", topic, c.KafkaErrorText(err, ""), command.Remedy(ke))
+		return fmt.Errorf("cannot write to %s: %s%s", topic, c.KafkaErrorText(err, ""), ops.Remedy(ke))
 	}
 	return fmt.Errorf("cannot write to %s: %w", topic, err)
 }

@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/txns"
 )
 
 // abortion is a checked request to abort a transaction.
@@ -89,29 +87,9 @@ func (c *client) planFencing(ctx context.Context, id string) (abortion, error) {
 			return command.Result{
 				Value: map[string]string{"transactionalId": id}, Names: []string{id},
 				Table: func(t *command.Table) { t.Line("fenced the producer of %s; no transaction is open", id) },
-			}, c.fence(ctx, t)
+			}, txns.Fence(ctx, c.Kafka, t)
 		},
 	}, nil
-}
-
-// fence starts a new producer epoch, which makes the coordinator abort the open transaction.
-func (c *client) fence(ctx context.Context, t kadm.DescribedTransaction) error {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &t.TxnID, t.TimeoutMillis
-	for {
-		resp, err := req.RequestWith(ctx, c.Kafka)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) { // the markers are still being written
-			return err
-		}
-		select {
-		case <-time.After(command.RetryPause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }
 
 // planHanging checks that a hanging transaction starts at the target's offset.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/txns"
 )
 
 // description is a transactional id with its current or last transaction.
@@ -74,7 +75,7 @@ func newDescription(t kadm.DescribedTransaction) description {
 		listed:        listed{t.TxnID, t.State, t.ProducerID, t.Coordinator},
 		ProducerEpoch: t.ProducerEpoch, TimeoutMillis: t.TimeoutMillis, Partitions: map[string][]int32{},
 	}
-	if isOpen(t.State) && t.StartTimestamp >= 0 {
+	if txns.IsOpen(t.State) && t.StartTimestamp >= 0 {
 		d.Started = new(time.UnixMilli(t.StartTimestamp).UTC())
 	}
 	for _, topic := range t.Topics.Sorted() {

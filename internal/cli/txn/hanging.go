@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/txns"
 )
 
 // hanging is a transaction that is open on a partition, and that no coordinator will end.
@@ -131,7 +132,7 @@ func (c *client) owners(ctx context.Context, producers []kadm.DescribedProducer)
 		ids = append(ids, p.ProducerID)
 	}
 	slices.Sort(ids)
-	if err := c.checkCoordinators(ctx); err != nil {
+	if err := txns.CheckCoordinators(ctx, c.Admin); err != nil {
 		return nil, err
 	}
 	listed, err := c.Admin.ListTransactions(ctx, slices.Compact(ids), nil)
@@ -155,7 +156,7 @@ func (c *client) owners(ctx context.Context, producers []kadm.DescribedProducer)
 
 // owns reports whether a coordinator's transaction will write a marker to the producer's partition.
 func owns(t kadm.DescribedTransaction, p kadm.DescribedProducer) bool {
-	return isOpen(t.State) && t.Topics.Lookup(p.Topic, p.Partition)
+	return txns.IsOpen(t.State) && t.Topics.Lookup(p.Topic, p.Partition)
 }
 
 func hangingResult(found []hanging) command.Result {

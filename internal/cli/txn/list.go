@@ -9,12 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/txns"
 )
 
 // states are Kafka's names of the transaction states. The first three are those of an open transaction.
 var states = []string{"Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Empty"}
-
-func isOpen(state string) bool { return state == "Ongoing" || strings.HasPrefix(state, "Prepare") }
 
 // listed is a transactional id in a list.
 type listed struct {
@@ -49,7 +48,7 @@ func (c *client) list() *cobra.Command {
 				}
 				incomplete = command.ErrReported
 			} else {
-				incomplete = c.checkCoordinators(ctx)
+				incomplete = txns.CheckCoordinators(ctx, c.Admin)
 			}
 			rows := []listed{}
 			for _, t := range found.Sorted() {

@@ -44,6 +44,10 @@ var levels = map[string]int{
 
 	"internal/cli/bench": 8, "internal/cli/demo": 8,
 
+	"internal/ops": 1, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
+
+	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3,
+
 	"internal/cli": 9,
 
 	"cmd/chronik-server": 10,
@@ -70,10 +74,10 @@ var outside = []struct {
 	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/txn", "internal/cli/"}},
-	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster"}},
-	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/"}},
-	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/"}},
 	{"golang.org/x/oauth2", []string{"internal/cli/properties"}},
 	{"github.com/HdrHistogram/", []string{"internal/cli/bench"}},

@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"cmp"
@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// overdueTransaction is the oldest transaction of a partition, if it has been open for longer than any timeout allows.
-type overdueTransaction struct {
+// OverdueTransaction is the oldest transaction of a partition, if it has been open for longer than any timeout allows.
+type OverdueTransaction struct {
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
 	StartOffset int64  `json:"startOffset"`
@@ -19,15 +19,15 @@ type overdueTransaction struct {
 }
 
 // addOverdue adds the transaction in a leader's wire.TagOverdueTransaction.
-func (s *clusterState) addOverdue(topic string, partition int32, tagged []byte) {
+func (s *Status) addOverdue(topic string, partition int32, tagged []byte) {
 	if first, age, ok := wire.OverdueTransaction(tagged); ok {
-		s.Overdue = append(s.Overdue, overdueTransaction{Topic: topic, Partition: partition, StartOffset: first, AgeMillis: age.Milliseconds()})
+		s.Overdue = append(s.Overdue, OverdueTransaction{Topic: topic, Partition: partition, StartOffset: first, AgeMillis: age.Milliseconds()})
 	}
 }
 
 // overdueProblem sorts the overdue transactions, the oldest first, and describes them.
-func (s *clusterState) overdueProblem() string {
-	slices.SortFunc(s.Overdue, func(a, b overdueTransaction) int {
+func (s *Status) overdueProblem() string {
+	slices.SortFunc(s.Overdue, func(a, b OverdueTransaction) int {
 		return cmp.Or(cmp.Compare(b.AgeMillis, a.AgeMillis), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	names := make([]string, len(s.Overdue))
@@ -35,5 +35,5 @@ func (s *clusterState) overdueProblem() string {
 		age := (time.Duration(t.AgeMillis) * time.Millisecond).Round(time.Second)
 		names[i] = fmt.Sprintf("%s-%d from offset %d for %s", t.Topic, t.Partition, t.StartOffset, age)
 	}
-	return command.Plural(len(names), "partition") + " with an overdue transaction that blocks read_committed consumers; run 'txn find-hanging': " + some(names)
+	return ops.Plural(len(names), "partition") + " with an overdue transaction that blocks read_committed consumers; run 'txn find-hanging': " + ops.Some(names)
 }

@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ const linksTimeout = 500 * time.Millisecond
 
 // links asks every reachable node with which nodes it has lost contact. Only the two ends of a link know that
 // it is broken.
-func (s *clusterState) links(ctx context.Context, cl *kgo.Client) {
+func (s *Status) links(ctx context.Context, cl *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, linksTimeout)
 	defer cancel()
 	lost := make([][]int32, len(s.Nodes))
@@ -34,10 +34,10 @@ func (s *clusterState) links(ctx context.Context, cl *kgo.Client) {
 	s.BrokenLinks = brokenLinks(s.Nodes, lost)
 }
 
-func (n nodeState) reachable() bool { return n.Addr != "-" && n.Unreached == "" }
+func (n Node) reachable() bool { return n.Addr != "-" && n.Unreached == "" }
 
 // lostPeers returns the nodes with which n has lost contact; none if n does not respond.
-func lostPeers(ctx context.Context, cl *kgo.Client, n nodeState) (peers []int32) {
+func lostPeers(ctx context.Context, cl *kgo.Client, n Node) (peers []int32) {
 	broker := cl.Broker(int(n.ID))
 	if n.Fenced { // the client's metadata omits it
 		direct, err := kgo.NewClient(slices.Concat(cl.Opts(), []kgo.Opt{kgo.SeedBrokers(n.Addr)})...)
@@ -63,7 +63,7 @@ func lostPeers(ctx context.Context, cl *kgo.Client, n nodeState) (peers []int32)
 
 // brokenLinks returns each link once, lower id first. lost holds the report of each node. A peer that this
 // command cannot reach either is probably down, which is a separate problem.
-func brokenLinks(nodes []nodeState, lost [][]int32) [][2]int32 {
+func brokenLinks(nodes []Node, lost [][]int32) [][2]int32 {
 	links := [][2]int32{}
 	for i, n := range nodes {
 		for _, peer := range nodes {

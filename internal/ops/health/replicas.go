@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"context"
@@ -21,7 +21,7 @@ type lagging struct {
 func (l lagging) name() string { return fmt.Sprintf("%s-%d", l.topic, l.partition) }
 
 // replicas finds out which of the partitions with replicas out of sync are only being moved, and which take no writes with acks=all.
-func (s *clusterState) replicas(ctx context.Context, b *kgo.Broker) {
+func (s *Status) replicas(ctx context.Context, b *kgo.Broker) {
 	s.Moving, s.UnderReplicated, s.BelowMinISR = []string{}, []string{}, []string{}
 	adding := map[string][]int32{}
 	// Brokers of a cluster that cannot move replicas do not serve the request.

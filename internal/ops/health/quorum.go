@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -18,7 +18,7 @@ import (
 const metadataTopic = "__cluster_metadata"
 
 // quorum adds the Raft leader, the voters, and the nodes that clients do not see.
-func (s *clusterState) quorum(ctx context.Context, b *kgo.Broker) error {
+func (s *Status) quorum(ctx context.Context, b *kgo.Broker) error {
 	req := quorumRequest()
 	req.UnknownTags.Set(wire.TagVoterChange, []byte{})
 	resp, err := b.Request(ctx, req)
@@ -50,10 +50,10 @@ func (s *clusterState) quorum(ctx context.Context, b *kgo.Broker) error {
 }
 
 // member adds what the quorum knows of a node, and returns the node.
-func (s *clusterState) member(r kmsg.DescribeQuorumResponseTopicPartitionReplicaState) *nodeState {
-	i := slices.IndexFunc(s.Nodes, func(n nodeState) bool { return n.ID == r.ReplicaID })
+func (s *Status) member(r kmsg.DescribeQuorumResponseTopicPartitionReplicaState) *Node {
+	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == r.ReplicaID })
 	if i < 0 { // it is only a controller, or has not registered
-		i, s.Nodes = len(s.Nodes), append(s.Nodes, nodeState{ID: r.ReplicaID, Addr: "-", Fenced: true})
+		i, s.Nodes = len(s.Nodes), append(s.Nodes, Node{ID: r.ReplicaID, Addr: "-", Fenced: true})
 	}
 	n := &s.Nodes[i]
 	n.LogEnd = r.LogEndOffset
@@ -72,7 +72,7 @@ func (s *clusterState) member(r kmsg.DescribeQuorumResponseTopicPartitionReplica
 
 // guessVoterChange is for a leader of an earlier release, which does not report it. That leader promotes an
 // observer if the number of voters is even.
-func (s *clusterState) guessVoterChange() string {
+func (s *Status) guessVoterChange() string {
 	voters, coming := 0, []int32{}
 	for _, n := range s.Nodes {
 		switch {
@@ -85,12 +85,12 @@ func (s *clusterState) guessVoterChange() string {
 	if voters%2 == 1 || len(coming) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("node %s is about to become a voter, which takes a few seconds", command.IDs(coming))
+	return fmt.Sprintf("node %s is about to become a voter, which takes a few seconds", ops.IDs(coming))
 }
 
 // judgeQuorum reports a change of the voters as a problem, because the quorum may tolerate no failure until it is
 // complete. A rack at risk is only a warning: it can last, and must not block a rolling restart.
-func (s *clusterState) judgeQuorum() {
+func (s *Status) judgeQuorum() {
 	if s.voterChange != "" {
 		s.Problems = append(s.Problems, "the metadata quorum is changing: "+s.voterChange)
 	}
@@ -100,9 +100,9 @@ func (s *clusterState) judgeQuorum() {
 	}
 }
 
-// hasRoles reports whether any node has only one role.
-func (s *clusterState) hasRoles() bool {
-	return slices.ContainsFunc(s.Nodes, func(n nodeState) bool { return n.Roles != "" && n.Roles != metadata.Combined.String() })
+// HasRoles reports whether any node has only one role.
+func (s *Status) HasRoles() bool {
+	return slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Roles != "" && n.Roles != metadata.Combined.String() })
 }
 
 // DescribeQuorum asks one node for the state of the metadata log's replicas.
@@ -124,12 +124,12 @@ func quorumRequest() *kmsg.DescribeQuorumRequest {
 }
 
 func quorumAnswer(resp *kmsg.DescribeQuorumResponse) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
-	if err := command.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := ops.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, errors.New("the DescribeQuorum response is empty")
 	}
 	p := &resp.Topics[0].Partitions[0]
-	return p, command.KafkaError(p.ErrorCode, p.ErrorMessage)
+	return p, ops.KafkaError(p.ErrorCode, p.ErrorMessage)
 }

@@ -1,4 +1,4 @@
-package records
+package messages
 
 import (
 	"bytes"
@@ -15,11 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
-// recordJSON is a record as JSON: bytes as text where they are UTF-8, else as base64 under another name.
-type recordJSON struct {
+// RecordJSON is a record as JSON: bytes as text where they are UTF-8, else as base64 under another name.
+type RecordJSON struct {
 	Topic     string       `json:"topic"`
 	Partition int32        `json:"partition"`
 	Offset    int64        `json:"offset"`
@@ -37,13 +37,14 @@ type headerJSON struct {
 	ValueRaw []byte  `json:"valueBase64,omitempty"`
 }
 
-func jsonRecord(r *kgo.Record) recordJSON {
-	j := recordJSON{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: timestamp(r.Timestamp)}
-	j.Key, j.KeyBytes = command.TextOrBytes(r.Key)
-	j.Value, j.ValueRaw = command.TextOrBytes(r.Value)
+// JSON returns the form of a record that a JSONReader reads back unchanged.
+func JSON(r *kgo.Record) RecordJSON {
+	j := RecordJSON{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: timestamp(r.Timestamp)}
+	j.Key, j.KeyBytes = ops.TextOrBytes(r.Key)
+	j.Value, j.ValueRaw = ops.TextOrBytes(r.Value)
 	for _, h := range r.Headers {
 		hj := headerJSON{Key: h.Key}
-		hj.Value, hj.ValueRaw = command.TextOrBytes(h.Value)
+		hj.Value, hj.ValueRaw = ops.TextOrBytes(h.Value)
 		j.Headers = append(j.Headers, hj)
 	}
 	return j
@@ -79,29 +80,30 @@ func (t *timestamp) UnmarshalJSON(b []byte) error {
 	return fmt.Errorf("invalid timestamp %s; expected \"2026-01-02T03:04:05Z\" or milliseconds", b)
 }
 
-// jsonRecords reads records as consume --format json writes them, one after the other.
-type jsonRecords struct {
+// JSONReader reads records as consume --format json writes them, one after the other.
+type JSONReader struct {
 	text textBehind
 	d    *json.Decoder
 }
 
-func newJSONRecords(in io.Reader) *jsonRecords {
-	r := &jsonRecords{text: textBehind{in: in, line: 1}}
+// NewJSONReader returns a reader of the records in UTF-8 text.
+func NewJSONReader(in io.Reader) *JSONReader {
+	r := &JSONReader{text: textBehind{in: in, line: 1}}
 	r.d = json.NewDecoder(&r.text)
 	r.d.DisallowUnknownFields()
 	return r
 }
 
-// next reads a record. Where it came from is not where it goes: topic, partition and offset are passed over.
-func (r *jsonRecords) next() (*kgo.Record, error) {
+// Next reads a record. Where it came from is not where it goes: topic, partition and offset are passed over.
+func (r *JSONReader) Next() (*kgo.Record, error) {
 	r.text.drop(r.d.InputOffset())
-	var j *recordJSON
+	var j *RecordJSON
 	err := r.d.Decode(&j)
 	if errors.Is(err, io.EOF) {
 		return nil, io.EOF
 	}
 	if err == nil && j == nil {
-		err = &json.UnmarshalTypeError{Value: "null", Type: reflect.TypeFor[recordJSON]()}
+		err = &json.UnmarshalTypeError{Value: "null", Type: reflect.TypeFor[RecordJSON]()}
 	}
 	if err == nil && !utf8.Valid(r.text.until(r.d.InputOffset())) {
 		err = errors.New("the input is not valid UTF-8; convert it, or use valueBase64 for binary data")

@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"slices"
@@ -6,19 +6,19 @@ import (
 )
 
 func TestAdviceForPartitionsWithoutALeader(t *testing.T) {
-	list := []leaderless{
-		newLeaderless("orders", 0, []int32{1, 2, 3}, []int32{3}, []int32{3}, eligible{}),
-		newLeaderless("orders", 2, []int32{2, 3}, nil, []int32{3}, eligible{lastKnown: []int32{3}}),
-		newLeaderless("clicks", 1, []int32{3}, []int32{3}, []int32{3}, eligible{}),
-		newLeaderless("clicks", 2, []int32{1, 2, 3}, []int32{3}, []int32{2, 3}, eligible{replicas: []int32{2}}),
-		newLeaderless("soon", 0, []int32{1, 2}, []int32{1}, []int32{2}, eligible{}), // node 1 is back
+	list := []Leaderless{
+		NewLeaderless("orders", 0, []int32{1, 2, 3}, []int32{3}, []int32{3}, Eligible{}),
+		NewLeaderless("orders", 2, []int32{2, 3}, nil, []int32{3}, Eligible{LastKnown: []int32{3}}),
+		NewLeaderless("clicks", 1, []int32{3}, []int32{3}, []int32{3}, Eligible{}),
+		NewLeaderless("clicks", 2, []int32{1, 2, 3}, []int32{3}, []int32{2, 3}, Eligible{Replicas: []int32{2}}),
+		NewLeaderless("soon", 0, []int32{1, 2}, []int32{1}, []int32{2}, Eligible{}), // node 1 is back
 	}
 	want := []string{
 		"clicks:2: start node 2 or 3, which may have records that the others lack. Only if it is permanently lost, abandon those records: 'chronik-server partition elect --unclean clicks:2'",
 		"clicks:1: start node 3; no live node has a replica. Only if it is permanently lost, restart the partitions empty: 'chronik-server partition move clicks:1 --from 3', then 'chronik-server partition elect --unclean clicks:1'",
 		"orders:0,2: start node 3, which may have records that the others lack. Only if it is permanently lost, abandon those records: 'chronik-server partition elect --unclean orders:0,2'",
 	}
-	if got := advice(list); !slices.Equal(got, want) {
+	if got := Advice(list); !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
 }

@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestBrokenLinksAreNamed(t *testing.T) {
-	s := &clusterState{Leader: 2, Nodes: []nodeState{
+	s := &Status{Leader: 2, Nodes: []Node{
 		{ID: 1, Addr: "a:9092"}, {ID: 2, Addr: "b:9092"}, {ID: 3, Addr: "c:9092"}, {ID: 4, Addr: "d:9092", Unreached: "connection refused"},
 	}}
 	// Both ends report the link between 1 and 3. Node 4 is down, and node 9 is not listed.

@@ -1,4 +1,4 @@
-package command
+package ops
 
 import (
 	"math/big"
@@ -31,12 +31,12 @@ func WithoutUnit(name, value string) (string, error) {
 	}
 	suffix := name[strings.LastIndexByte(name, '.')+1:]
 	if unit, ok := timeUnits[suffix]; ok {
-		d, err := parseSpan(parts[1] + parts[2])
+		d, err := ParseSpan(parts[1] + parts[2])
 		switch {
 		case err != nil:
-			return "", Usagef("%s=%s: expected a number, or a duration with the units ms, s, m, h, d or w", name, value)
+			return "", Invalidf("%s=%s: expected a number, or a duration with the units ms, s, m, h, d or w", name, value)
 		case d%unit != 0:
-			return "", Usagef("%s=%s: must be a whole number of %s", name, value, suffix)
+			return "", Invalidf("%s=%s: must be a whole number of %s", name, value, suffix)
 		}
 		return strconv.FormatInt(int64(d/unit), 10), nil
 	}
@@ -46,10 +46,10 @@ func WithoutUnit(name, value string) (string, error) {
 	unit, known := sizeUnits[strings.ToLower(parts[2])]
 	size, valid := new(big.Rat).SetString(parts[1])
 	if !known || !valid {
-		return "", Usagef("%s=%s: expected a number, or a size with the units KiB, MiB, GiB, TiB, kB, MB, GB or TB", name, value)
+		return "", Invalidf("%s=%s: expected a number, or a size with the units KiB, MiB, GiB, TiB, kB, MB, GB or TB", name, value)
 	}
 	if size.Mul(size, big.NewRat(unit, 1)); !size.IsInt() {
-		return "", Usagef("%s=%s: must be a whole number of bytes", name, value)
+		return "", Invalidf("%s=%s: must be a whole number of bytes", name, value)
 	}
 	return size.Num().String(), nil
 }

@@ -1,4 +1,4 @@
-package admin
+package health
 
 import (
 	"context"
@@ -6,18 +6,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// eligible are the replicas of a partition that may lead it although they are not in sync.
-type eligible struct {
-	replicas  []int32 // they lack nothing
-	lastKnown []int32 // they led when the last in-sync replica was lost
+// Eligible are the replicas of a partition that may lead it although they are not in sync.
+type Eligible struct {
+	Replicas  []int32 // they lack nothing
+	LastKnown []int32 // they led when the last in-sync replica was lost
 }
 
-// eligibleLeaders asks for the eligible replicas of topics, by partition. Other brokers may not know them: then there are none.
-func eligibleLeaders(ctx context.Context, ask kmsg.Requestor, topics []string) map[string]map[int32]eligible {
-	all := map[string]map[int32]eligible{}
+// EligibleLeaders asks for the eligible replicas of topics, by partition. Other brokers may not know them: then there are none.
+func EligibleLeaders(ctx context.Context, ask kmsg.Requestor, topics []string) map[string]map[int32]Eligible {
+	all := map[string]map[int32]Eligible{}
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	for _, name := range topics {
-		all[name] = map[int32]eligible{}
+		all[name] = map[int32]Eligible{}
 		t := kmsg.NewDescribeTopicPartitionsRequestTopic()
 		t.Topic = name
 		req.Topics = append(req.Topics, t)
@@ -32,7 +32,7 @@ func eligibleLeaders(ctx context.Context, ask kmsg.Requestor, topics []string) m
 				continue
 			}
 			for _, p := range t.Partitions {
-				all[*t.Topic][p.Partition] = eligible{p.EligibleLeaderReplicas, p.LastKnownELR}
+				all[*t.Topic][p.Partition] = Eligible{p.EligibleLeaderReplicas, p.LastKnownELR}
 			}
 		}
 		if resp.NextCursor == nil {
