@@ -73,14 +73,14 @@ func (p *Program) root() *cobra.Command {
 		Use:   "chronik-server",
 		Short: "A Kafka-compatible broker cluster in one binary",
 		Long: "chronik-server is a Kafka-compatible broker. Without a command it runs a single node on loopback; connect any\n" +
-			"Kafka client to localhost:9092.\n\n" +
+			"Kafka client to localhost:9092. If the configuration names peers or voters, it runs a node of that cluster.\n\n" +
 			"Flags take precedence over CHRONIK_<NAME> environment variables, which take precedence over the --config file.\n" +
 			"'chronik-server config reference' describes all properties.",
 		Args:              command.NoArgs,
 		DisableAutoGenTag: true,
 		Version:           p.Version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return g.serve(cmd, config.Standalone)
+			return g.serve(cmd, config.ByPeers)
 		},
 	}
 	root.SetFlagErrorFunc(flagError)

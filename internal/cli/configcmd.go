@@ -3,7 +3,9 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 func (g *globals) config() *cobra.Command {
@@ -100,8 +104,9 @@ func (g *globals) configValidate() *cobra.Command {
 	return &cobra.Command{
 		Use:   "validate [FILE]",
 		Short: "Validate the configuration without starting a node",
-		Long:  "Validates a configuration file together with the flags and the environment. Prints one line per error.",
-		Args:  command.RangeArgs(0, 1, "one file"),
+		Long: "Validates a configuration file together with the flags and the environment. Prints one line per error. For a\n" +
+			"server.properties file and with --kafka-env, it lists which settings are applied, translated and ignored.",
+		Args: command.RangeArgs(0, 1, "one file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				if g.File = args[0]; g.File == "" {
@@ -116,6 +121,9 @@ func (g *globals) configValidate() *cobra.Command {
 			var all config.Errors
 			if err == nil {
 				all = node.CheckTLS(cfg)
+				if err := datadir.CheckNotKafka(vfs.OS{}, cfg.DataDir); err != nil {
+					all = append(all, err)
+				}
 			}
 			if len(all) > 0 || errors.As(err, &all) {
 				for _, e := range all {
@@ -126,10 +134,29 @@ func (g *globals) configValidate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(g.Out, "valid: node %d, %s\n", cfg.NodeID, cfg.Mode())
-			return err
+			if unread := g.unreadVariables(cmd, cfg); len(unread) > 0 {
+				fmt.Fprintf(g.Err, "warning: ignored without --kafka-env: %s\n", strings.Join(unread, ", "))
+			}
+			return printValid(g.Out, cfg)
 		},
 	}
+}
+
+// printValid prints the outcome of each Kafka setting, and then the verdict.
+func printValid(out io.Writer, cfg *config.Config) error {
+	if notes := cfg.Notes(); len(notes) > 0 {
+		r := command.Result{Table: func(t *command.Table) {
+			t.Head("OUTCOME", "SETTING", "ORIGIN", "DETAIL")
+			for _, n := range notes {
+				t.Row(n.Outcome.String(), n.Name, n.Origin.String(), command.OrDash(n.Detail))
+			}
+		}}
+		if err := r.Print(out, "table"); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintf(out, "valid: node %d, %s\n", cfg.NodeID, cfg.Mode())
+	return err
 }
 
 func (g *globals) configReference() *cobra.Command {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -91,7 +92,7 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 		defer g.program.log.Store(nil)
 	}
 	about := []any{
-		"version", g.program.Version, "mode", mode.String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
+		"version", g.program.Version, "mode", cfg.Mode().String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
 		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ),
 	}
 	if err := vfs.PinProgram(); err != nil { // normal under the default ulimit of most systems, so not a line of its own
@@ -99,6 +100,9 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 			"advice", "allow 128 MiB of locked memory (LimitMEMLOCK or ulimit -l), or a busy disk can stall this node")
 	}
 	logger.Info("starting", about...)
+	if unread := g.unreadVariables(cmd, cfg); len(unread) > 0 {
+		logger.Warn("ignoring Kafka broker variables", "variables", strings.Join(unread, ", "), "advice", "start with --kafka-env to apply them")
+	}
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })
 	unwatch := context.AfterFunc(ctx, stopping)
@@ -126,6 +130,17 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	}
 	logger.Info("stopped", "node", cfg.NodeID)
 	return nil
+}
+
+// unreadVariables returns the variables that would configure a Kafka broker, but that this node does not read.
+func (g *globals) unreadVariables(cmd *cobra.Command, cfg *config.Config) []string {
+	if enabled, _ := g.KafkaEnv(cmd); enabled { // loading cfg has checked the value
+		return nil
+	}
+	notes := cfg.Notes()
+	return slices.DeleteFunc(kafkaenv.BrokerVariables(g.Environ), func(name string) bool {
+		return slices.ContainsFunc(notes, func(n config.Note) bool { return n.Origin.Place == name })
+	})
 }
 
 // newNode reports whether a data directory belongs to no cluster yet.

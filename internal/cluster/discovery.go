@@ -84,7 +84,7 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 				return founders, s.address, err
 			case s.peer != NoNode:
 				b.record(s)
-			case s.err == nil, errors.Is(s.err, rpc.ErrVacant):
+			case s.err == nil, errors.Is(s.err, rpc.ErrVacant) && !c.o.JoinAwaitAll:
 				delete(unknown, s.address)
 			case slices.Contains(c.o.Join, s.address):
 				unknown[s.address] = s.err

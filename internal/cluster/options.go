@@ -81,6 +81,8 @@ type Options struct {
 	Listed bool
 	// Join are addresses (host:port) of members of the cluster that this node joins if it belongs to none yet.
 	Join []string
+	// JoinAwaitAll delays the bootstrap until a node has responded at every address of Join.
+	JoinAwaitAll bool
 	// ClusterID, if set, is the id of the cluster that this node bootstraps or joins.
 	ClusterID string
 	// ReplaceDisk: this node was a member before, and its disk is lost. It never bootstraps.

@@ -52,7 +52,7 @@ func parsePeer(item string) (Peer, error) {
 	if port == 0 {
 		return Peer{}, fmt.Errorf("invalid peer %q: the port must be between 1 and 65535", item)
 	}
-	if isWildcard(host) {
+	if IsWildcard(host) {
 		return Peer{}, fmt.Errorf("invalid peer %q: cannot connect to %s; use the node's host name or IP address", item, hostText(host))
 	}
 	return Peer{ID: int32(n), Host: host, Port: port}, nil
@@ -71,7 +71,7 @@ func checkJoin(addr string) error {
 		return err
 	case port == 0:
 		return fmt.Errorf("%q: the port must be between 1 and 65535", addr)
-	case isWildcard(host):
+	case IsWildcard(host):
 		return fmt.Errorf("%q: cannot connect to %s; use the node's host name or IP address", addr, hostText(host))
 	}
 	return nil
@@ -133,6 +133,13 @@ func checkBindAddr(s string) error {
 	return checkHost(s)
 }
 
+func checkAdvertisedHost(host string) error {
+	if IsWildcard(host) {
+		return fmt.Errorf("nodes cannot connect to %s; use a host name or IP address that they can reach", host)
+	}
+	return checkHost(host)
+}
+
 func checkListenAddr(s string) error {
 	_, _, err := splitAddr(s)
 	return err
@@ -144,7 +151,7 @@ func checkAdvertisedAddr(s string) error {
 	switch {
 	case err != nil:
 		return err
-	case isWildcard(host):
+	case IsWildcard(host):
 		return fmt.Errorf("clients cannot connect to %s; use a host name or IP address that they can reach", hostText(host))
 	case port == 0 && strings.HasSuffix(s, ":0"):
 		return fmt.Errorf("clients cannot connect to port 0; omit the port to advertise the Kafka port")
@@ -162,12 +169,14 @@ func advertised(s string) (host string, port int32, err error) {
 	return s, 0, checkHost(s)
 }
 
-func isWildcard(host string) bool {
+// IsWildcard reports whether a host stands for all addresses of a machine.
+func IsWildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || host == "*" || ip != nil && ip.IsUnspecified()
 }
 
-func isLoopback(host string) bool {
+// IsLoopback reports whether a host is localhost or a loopback address.
+func IsLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
@@ -207,7 +216,7 @@ func (m Machine) reachedBy(ctx context.Context, bound string) (host, why string)
 	switch {
 	case bound == "127.0.0.1" || bound == "::1" || bound == "localhost":
 		return "localhost", "the Kafka port is bound to loopback"
-	case !isWildcard(bound):
+	case !IsWildcard(bound):
 		return bound, "the bind address of the Kafka port"
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostNameWait)

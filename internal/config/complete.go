@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -9,8 +10,8 @@ import (
 	"time"
 )
 
-// adminOffset is added to the Kafka port for the admin port: 9644 for 9092.
-const adminOffset = 552
+// AdminOffset is added to the Kafka port for the admin port: 9644 for 9092.
+const AdminOffset = 552
 
 // complete sets the defaults that depend on other values, and checks values that depend on each other.
 func (c *Config) complete() Errors {
@@ -59,7 +60,7 @@ func (c *Config) completeAddresses() {
 		c.fill("bind.addr", "")
 	}
 	if c.AdminAddr == "" {
-		port := int(c.KafkaPort) + adminOffset
+		port := int(c.KafkaPort) + AdminOffset
 		if c.KafkaPort == 0 || port > 65535 {
 			port = 0 // a free one
 		}
@@ -165,7 +166,7 @@ func (c *Config) checkPeers() *Error {
 		}
 	}
 	c.Peers = slices.DeleteFunc(slices.Clone(c.Peers), self)
-	advertisedHost := c.RaftHost().told.Host
+	advertisedHost := cmp.Or(c.RaftAdvertisedHost, c.RaftHost().told.Host)
 	for _, p := range c.Peers {
 		if advertisedHost != "" && p.Host == advertisedHost && p.Port == c.RaftPort() {
 			return &Error{

@@ -3,7 +3,8 @@
 //
 // The precedence of sources is: a flag (--kafka-port 9092 or -o kafka.port=9092), the environment
 // (CHRONIK_KAFKA_PORT), the file, the default. The dots in a name become dashes in a flag and underscores in a
-// variable. An unknown name is an error that suggests the closest match. Errors never quote a secret.
+// variable. An unknown name is an error that suggests the closest match. Errors never quote a secret. Packages
+// kafkaconf and kafkaenv supply the Translator for configurations that were written for Kafka.
 //
 // A Config is immutable after Load and safe for concurrent use. Only package node and the command line read it; other
 // components receive their own options. The controller and the request handlers use Topic, CheckTopicConfig and
@@ -23,11 +24,11 @@ import (
 // Mode is how the server was started; a few defaults depend on it.
 type Mode int8
 
-// The modes. The bare command is Standalone.
+// The modes. The bare command is ByPeers.
 const (
 	Standalone  Mode = iota // one node, its own only voter, on loopback
 	RaftCluster             // a founder or member of a cluster of several nodes
-	ByPeers                 // for a look at a configuration: RaftCluster if it names peers, else Standalone
+	ByPeers                 // RaftCluster if peers or join is set, otherwise Standalone
 )
 
 // String returns the name of the command that starts the mode.
@@ -91,7 +92,8 @@ type Config struct {
 	listeners   []Listener
 	interBroker int // the one of them that other nodes use
 
-	found map[string]raw // the values that were given at the start
+	found Inputs // the values that were given at the start
+	notes []Note // from the translator
 
 	memoryGranted int64   // as in Sources
 	dynamic       Dynamic // it overrides found
@@ -119,12 +121,18 @@ func (c *Config) Given(name string) bool {
 	return ok && v.Origin.Kind != FromDefault
 }
 
-// WithoutEffect lists the properties that a person has set and that change nothing, in the table's order.
+// WithoutEffect lists the properties that a person has set and that change nothing, in the table's order, and then
+// the settings that the translator ignored.
 func (c *Config) WithoutEffect() []string {
 	var list []string
 	for _, v := range c.values {
 		if v.Origin.Kind != FromDefault && !v.followed && (v.Property.NoEffect != "" || c.unused(v.Property)) {
 			list = append(list, v.Property.Name)
+		}
+	}
+	for _, n := range c.notes {
+		if n.Outcome == Ignored {
+			list = append(list, n.Name)
 		}
 	}
 	return list

@@ -107,7 +107,7 @@ func (c *Config) synonyms(names []string) []Synonym {
 	}
 	add(SourceDynamicBroker, in(c.dynamic.Broker))
 	add(SourceDynamicDefault, in(c.dynamic.ClusterDefault))
-	add(SourceBroker, func(p *Property) (string, bool) { r, ok := c.found[p.Name]; return r.text, ok })
+	add(SourceBroker, func(p *Property) (string, bool) { r, ok := c.found[p.Name]; return r.Text, ok })
 	add(SourceDefault, func(p *Property) (string, bool) {
 		text := c.defaultOf(p)
 		return text, text != "" || p.Empty

@@ -66,7 +66,7 @@ func (c *Config) With(d Dynamic) (*Config, error) {
 				continue
 			}
 			if _, err := p.parse(text); err == nil {
-				l.found[p.Name], used[name] = raw{text: text, origin: o}, text
+				l.found[p.Name], used[name] = Input{Text: text, Origin: o}, text
 			}
 		}
 		return used

@@ -81,9 +81,9 @@ func (l *loader) stillIgnored(p *Property) bool {
 		return false
 	}
 	_, listeners := l.found["listeners"]
-	ownTLS := slices.ContainsFunc(splitList(l.found["listener.security.protocol.map"].text), func(item string) bool {
-		name, _, _ := parseMapping(item)
+	ownTLS := slices.ContainsFunc(splitList(l.found["listener.security.protocol.map"].Text), func(item string) bool {
+		name, _, _ := ParseMapping(item)
 		return slices.Contains(ownPorts, name)
 	})
-	return !listeners && !ownTLS && l.found[authorizerClass].text == "" // with an authorizer the admin port may have logins
+	return !listeners && !ownTLS && l.found[authorizerClass].Text == "" // with an authorizer the admin port may have logins
 }

@@ -56,9 +56,9 @@ func referred(provider, rest string, environ []string) (string, error) {
 		if key != filepath.Base(key) {
 			return "", fmt.Errorf("%s is not the name of a file in %s", key, path)
 		}
-		return readValue(filepath.Join(path, key))
+		return ReadValue(vfs.OS{}, filepath.Join(path, key))
 	}
-	content, err := readValue(path)
+	content, err := ReadValue(vfs.OS{}, path)
 	if err != nil {
 		return "", err
 	}
@@ -77,9 +77,16 @@ func referred(provider, rest string, environ []string) (string, error) {
 // isProvider reports whether a setting makes one of the providers that are there anyway, as a configuration for Kafka has to. Another one is refused,
 // because what refers to it would be taken for the value itself.
 func isProvider(name, value string) bool {
-	class := map[string]string{"file": "FileConfigProvider", "directory": "DirectoryConfigProvider", "env": "EnvVarConfigProvider"}
 	provider, ok := strings.CutSuffix(strings.TrimPrefix(name, providerPrefix), ".class")
-	return ok && class[provider] != "" && strings.TrimSpace(value) == "org.apache.kafka.common.config.provider."+class[provider]
+	return ok && provider != "" && provider == ProviderOf(value)
+}
+
+// ProviderOf returns the name of the built-in config provider that replaces a Java class, or "".
+func ProviderOf(class string) string {
+	const kafka = "org.apache.kafka.common.config.provider."
+	return map[string]string{
+		kafka + "FileConfigProvider": "file", kafka + "DirectoryConfigProvider": "directory", kafka + "EnvVarConfigProvider": "env",
+	}[strings.TrimSpace(class)]
 }
 
 const providerPrefix = "config.providers."
@@ -87,9 +94,9 @@ const providerPrefix = "config.providers."
 // maxValue is the size of the largest file with a value.
 const maxValue = 1 << 20
 
-// readValue returns what a file has, without the end of its last line. An error names the file, and nothing of what is in it.
-func readValue(path string) (string, error) {
-	content, err := vfs.ReadNamed(vfs.OS{}, path, maxValue)
+// ReadValue returns what a file has, without the end of its last line. An error names the file, and nothing of what is in it.
+func ReadValue(fsys vfs.FS, path string) (string, error) {
+	content, err := vfs.ReadNamed(fsys, path, maxValue)
 	var value string
 	if err == nil {
 		value, err = text.ReadSmall(bytes.NewReader(content))
@@ -103,17 +110,17 @@ func readValue(path string) (string, error) {
 // fromFile sets a property to what the file has that a variable names.
 func (l *loader) fromFile(p *Property, variable, path string) {
 	o := Origin{FromEnvironment, variable}
-	value, err := readValue(path)
+	value, err := ReadValue(vfs.OS{}, path)
 	switch before, ok := l.found[p.Name]; {
 	case err != nil:
 		l.fail(&Error{Why: err.Error(), Hint: "use a file that this process has permission to read"}, variable)
-	case ok && before.origin.Place+fileSuffix == variable:
-		l.fail(&Error{Why: before.origin.Place + " is also set", Hint: "remove one of them"}, variable)
+	case ok && before.Origin.Place+fileSuffix == variable:
+		l.fail(&Error{Why: before.Origin.Place + " is also set", Hint: "remove one of them"}, variable)
 	case value == "":
 		l.fail(&Error{Why: path + " is empty", Hint: "write the value to the file, or remove the setting"}, variable)
-	case ok && before.origin.Kind > o.Kind: // a flag
+	case ok && before.Origin.Kind > o.Kind: // a flag
 	default:
-		l.found[p.Name] = raw{text: value, origin: o}
+		l.found[p.Name] = Input{Text: value, Origin: o}
 	}
 }
 

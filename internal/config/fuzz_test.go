@@ -21,8 +21,8 @@ func FuzzFile(f *testing.F) {
 		if len(text) > 64<<10 {
 			return
 		}
-		l := &loader{found: map[string]raw{}}
-		l.yaml("chronik.yaml", strings.NewReader(text))
+		l := &loader{found: Inputs{}}
+		l.yaml("chronik.yaml", []byte(text))
 		for _, err := range l.errs {
 			if !strings.Contains(err.Error(), "chronik.yaml") {
 				t.Errorf("an error that does not say where: %v", err)

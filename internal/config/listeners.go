@@ -131,7 +131,7 @@ func (c *Config) checkOneWay() *Error {
 		for _, name := range onePort {
 			if r, both := c.found[name]; both {
 				return &Error{
-					Name: name, Value: r.text, Why: fmt.Sprintf("defines a single plaintext listener and conflicts with %s (%s)", many, by.origin),
+					Name: name, Value: r.Text, Why: fmt.Sprintf("defines a single plaintext listener and conflicts with %s (%s)", many, by.Origin),
 					Hint: "remove this property, or remove listeners and advertised.listeners",
 				}
 			}
@@ -158,9 +158,12 @@ func (c *Config) addListener(l Listener) *Error {
 }
 
 // protocolOf returns the security protocol of a listener's name. The name of a protocol stands for itself.
-func (c *Config) protocolOf(name string) (Protocol, bool) {
-	for _, item := range splitList(c.ProtocolMap) {
-		if listener, protocol, err := parseMapping(item); err == nil && listener == name {
+func (c *Config) protocolOf(name string) (Protocol, bool) { return ProtocolOf(c.ProtocolMap, name) }
+
+// ProtocolOf returns the security protocol of a listener, given the value of listener.security.protocol.map.
+func ProtocolOf(protocolMap, name string) (Protocol, bool) {
+	for _, item := range splitList(protocolMap) {
+		if listener, protocol, err := ParseMapping(item); err == nil && listener == name {
 			return protocol, true
 		}
 	}
@@ -173,7 +176,7 @@ func (c *Config) protocolOf(name string) (Protocol, bool) {
 func (c *Config) checkProtocolMap() *Error {
 	seen := map[string]Protocol{}
 	for _, item := range splitList(c.ProtocolMap) {
-		name, protocol, _ := parseMapping(item)
+		name, protocol, _ := ParseMapping(item)
 		if other, twice := seen[name]; twice && other != protocol {
 			return &Error{Name: "listener.security.protocol.map", Why: fmt.Sprintf("maps %s to two protocols, %s and %s", name, other, protocol), Hint: "remove one"}
 		}
@@ -222,7 +225,7 @@ func (c *Config) advertise() *Error {
 // tellLoopbackApart has clients told the loopback address of a listener, and not localhost, if another one has the same port there at another address.
 func (c *Config) tellLoopbackApart() {
 	for i, l := range c.listeners {
-		if l.told.Host == "" && isLoopback(l.Host) && l.Port != 0 && slices.ContainsFunc(c.listeners, func(o Listener) bool { return o.Name != l.Name && o.Port == l.Port && isLoopback(o.Host) }) {
+		if l.told.Host == "" && IsLoopback(l.Host) && l.Port != 0 && slices.ContainsFunc(c.listeners, func(o Listener) bool { return o.Name != l.Name && o.Port == l.Port && IsLoopback(o.Host) }) {
 			c.listeners[i].told = Endpoint{l.Host, l.told.Port, "the listener's bind address; another listener uses the same port on a different loopback address"}
 		}
 	}
@@ -312,7 +315,7 @@ func (l *Listener) Advertised(ctx context.Context, m Machine, port int32) (e End
 		return Endpoint{l.told.Host, cmp.Or(l.told.Port, port), l.told.Why}, true
 	}
 	bound := l.Host
-	if l.told.Port != 0 && !isLoopback(bound) {
+	if l.told.Port != 0 && !IsLoopback(bound) {
 		bound = "" // an item without a host stands for the machine's name, as in Kafka; that does not lead to loopback
 	}
 	host, why := m.reachedBy(ctx, bound)
@@ -347,6 +350,12 @@ func parseListener(item string) (namedAddr, error) {
 	return namedAddr{strings.ToUpper(name), host, port}, nil
 }
 
+// ParseListener returns the name, host and port of an item of listeners or advertised.listeners.
+func ParseListener(item string) (Listener, error) {
+	a, err := parseListener(item)
+	return Listener{Name: a.name, Host: a.host, Port: a.port}, err
+}
+
 func checkListener(item string) error {
 	_, err := parseListener(item)
 	return err
@@ -358,7 +367,7 @@ func checkAdvertisedListener(item string) error {
 	switch {
 	case err != nil:
 		return err
-	case a.host != "" && isWildcard(a.host):
+	case a.host != "" && IsWildcard(a.host):
 		return fmt.Errorf("%q: clients cannot connect to %s; use a host name or IP address that they can reach", item, a.host)
 	case a.port == 0:
 		return fmt.Errorf("%q: clients cannot connect to port 0; use the port at which they reach this node", item)
@@ -366,8 +375,8 @@ func checkAdvertisedListener(item string) error {
 	return nil
 }
 
-// parseMapping reads an item of listener.security.protocol.map, NAME:PROTOCOL.
-func parseMapping(item string) (name string, p Protocol, err error) {
+// ParseMapping reads an item of listener.security.protocol.map, NAME:PROTOCOL.
+func ParseMapping(item string) (name string, p Protocol, err error) {
 	name, protocol, ok := strings.Cut(item, ":")
 	name, protocol = strings.ToUpper(strings.TrimSpace(name)), strings.ToUpper(strings.TrimSpace(protocol))
 	i := slices.Index(protocols, protocol)
@@ -382,7 +391,7 @@ func parseMapping(item string) (name string, p Protocol, err error) {
 
 func checkMappings(text string) error {
 	for _, item := range splitList(text) {
-		if _, _, err := parseMapping(item); err != nil {
+		if _, _, err := ParseMapping(item); err != nil {
 			return err
 		}
 	}
@@ -395,7 +404,7 @@ const plainPasswords = "plain.sasl.jaas.config"
 // adminWantsLogins reports whether the admin port is for users: with an authorizer, where other machines reach it.
 func (c *Config) adminWantsLogins() bool {
 	host, _, _ := net.SplitHostPort(c.AdminAddr)
-	return c.Authorizer != "" && !isLoopback(host)
+	return c.Authorizer != "" && !IsLoopback(host)
 }
 
 // unused reports whether a property that has an effect has none on this node.

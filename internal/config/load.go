@@ -1,26 +1,19 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	"go.yaml.in/yaml/v3"
-
-	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 const envPrefix = "CHRONIK_"
 
 // notProperties are the environment variables of the command line itself.
-var notProperties = []string{"CHRONIK_CONFIG", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_COMMAND_CONFIG"}
+var notProperties = []string{"CHRONIK_CONFIG", "CHRONIK_KAFKA_ENV", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_COMMAND_CONFIG"}
 
 // ClientVariables is what the environment variables begin with that tell commands how to connect and log in. No node reads them, but for
 // properties of its own whose names begin in the same way.
@@ -48,20 +41,24 @@ type Sources struct {
 	Mode    Mode
 	Flags   []Setting
 	Environ []string // as os.Environ returns it
-	File    string   // path of the YAML file, "" for none
+	File    string   // path of the YAML or properties file, "" for none
+
+	// Translator adds the settings that were written for Kafka. Without one, a properties file must use Chronik's names.
+	Translator Translator
 
 	MemoryGranted int64 // the memory that the process may use, for the default of memory.limit; 0 if there is no bound
 }
 
 // Load makes a configuration. The error is of type Errors and has all that is wrong.
 func Load(src Sources) (*Config, error) {
-	l := &loader{found: map[string]raw{}, variables: src.Environ}
+	l := &loader{found: Inputs{}, variables: src.Environ}
 	if src.File != "" {
 		l.file(src.File)
 	}
 	l.credentials()
 	l.environ(src.Environ)
 	l.flags(src.Flags)
+	l.translate(src.Translator)
 	l.listenerVariables()
 	l.memoryGranted = src.MemoryGranted
 	return l.assemble(src.Mode)
@@ -69,7 +66,7 @@ func Load(src Sources) (*Config, error) {
 
 // assemble makes a configuration from the values that were found.
 func (l *loader) assemble(mode Mode) (*Config, error) {
-	c := &Config{mode: mode, index: map[string]int{}, found: l.found, memoryGranted: l.memoryGranted}
+	c := &Config{mode: mode, index: map[string]int{}, found: l.found, notes: l.notes, memoryGranted: l.memoryGranted}
 	for i, p := range table().broker {
 		c.index[p.Name] = i
 		c.values = append(c.values, l.value(c, p))
@@ -100,17 +97,12 @@ func (l *loader) assemble(mode Mode) (*Config, error) {
 	return c, nil
 }
 
-// raw is a value as it was found.
-type raw struct {
-	text    string
-	origin  Origin
-	missing error // why what the text refers to cannot be read
-}
-
 type loader struct {
-	found         map[string]raw
+	found         Inputs
 	variables     []string  // the environment
 	ofListeners   []Setting // variables for single listeners, whose names are known when all sources are read
+	foreign       []Foreign // the lines of a properties file
+	notes         []Note
 	errs          Errors
 	memoryGranted int64
 }
@@ -134,54 +126,54 @@ func (l *loader) set(name, text string, o Origin) {
 	if err != nil {
 		whole = text
 	}
-	l.found[p.Name] = raw{text: whole, origin: o, missing: err}
+	l.found[p.Name] = Input{Text: whole, Origin: o, Missing: err}
 }
 
 // value sets the property's value in the settings: the one that was found, or its default.
 func (l *loader) value(c *Config, p *Property) Value {
 	r, ok := l.found[p.Name]
 	if !ok {
-		r = raw{text: p.Default}
+		r = Input{Text: p.Default}
 	}
 	ignored := ok && l.stillIgnored(p)
 	needed := !ignored && p.NoEffect == "" // what the value refers to must be there
-	if r.missing != nil && needed {
-		l.fail(&Error{Name: p.Name, Why: r.missing.Error()}, r.origin.Place)
-		return Value{Property: p, Origin: r.origin}
+	if r.Missing != nil && needed {
+		l.fail(&Error{Name: p.Name, Why: r.Missing.Error()}, r.Origin.Place)
+		return Value{Property: p, Origin: r.Origin}
 	}
-	if err := CheckNoSecret(r.text); err != nil && needed && !p.Sensitive() {
-		l.fail(&Error{Name: p.Name, Why: err.Error()}, r.origin.Place)
-		return Value{Property: p, Origin: r.origin}
+	if err := CheckNoSecret(r.Text); err != nil && needed && !p.Sensitive() {
+		l.fail(&Error{Name: p.Name, Why: err.Error()}, r.Origin.Place)
+		return Value{Property: p, Origin: r.Origin}
 	}
 	var v any
 	var err error
 	if ok || p.Default != "" {
-		r.text = p.spelled(r.text)
+		r.Text = p.spelled(r.Text)
 		reader := *p
 		if ignored && p.Limit.choices == nil { // that version knew the choices too
 			reader.Limit = Limit{}
 		}
-		if v, err = reader.parse(r.text); err == nil {
+		if v, err = reader.parse(r.Text); err == nil {
 			err = p.keep(c, v)
 		}
 	}
 	if err == nil && ok && needed {
-		err = p.unexpanded(r.text)
+		err = p.unexpanded(r.Text)
 	}
 	if err != nil {
-		l.fail(&Error{Name: p.Name, Value: p.shown(r.text), Why: err.Error()}, r.origin.String())
+		l.fail(&Error{Name: p.Name, Value: p.shown(r.Text), Why: err.Error()}, r.Origin.String())
 	}
 	if v == nil {
-		return Value{Property: p, Origin: r.origin}
+		return Value{Property: p, Origin: r.Origin}
 	}
 	if p.field == nil {
-		text := strings.TrimSpace(r.text)
+		text := strings.TrimSpace(r.Text)
 		if p.Type == Boolean {
 			text = strings.ToLower(text) // who reads it compares it with true
 		}
-		return Value{Property: p, Text: text, Origin: r.origin}
+		return Value{Property: p, Text: text, Origin: r.Origin}
 	}
-	return Value{Property: p, Text: p.format(p.field(&c.Settings)), Origin: r.origin}
+	return Value{Property: p, Text: p.format(p.field(&c.Settings)), Origin: r.Origin}
 }
 
 // keep puts a parsed value into the settings, if it has a place there.
@@ -238,7 +230,7 @@ func (l *loader) environ(environ []string) {
 		case p != nil || IsServiceLink(name):
 			// A Service named chronik-kafka makes CHRONIK_KAFKA_PORT=tcp://10.0.0.7:9092.
 		default:
-			l.fail(unknown("property", name, envNames(), ""), "")
+			l.fail(unknownVariable(name), "")
 		}
 	}
 }
@@ -270,176 +262,6 @@ func envNames() []string {
 		names = append(names, p.EnvName())
 	}
 	return append(names, notProperties...)
-}
-
-// file reads a YAML file.
-func (l *loader) file(path string) {
-	f, err := os.Open(path)
-	if err != nil {
-		l.fail(&Error{Why: "cannot read the configuration file: " + reason(err), Hint: "check the path in --config or CHRONIK_CONFIG"}, path)
-		return
-	}
-	defer f.Close()
-	l.yaml(path, f)
-}
-
-// yaml reads the text of the file at path: one mapping of property names to scalars, or lists of scalars.
-func (l *loader) yaml(path string, in io.Reader) {
-	content, err := io.ReadAll(in)
-	if err != nil {
-		l.fail(&Error{Why: "cannot read the configuration file: " + reason(err)}, path)
-		return
-	}
-	content = text.Decode(content)
-	line := 0
-	for part := range bytes.Lines(content) {
-		if line++; !utf8.Valid(part) || bytes.IndexByte(part, 0) >= 0 { // a 0 is in UTF-16 and UTF-32 without a mark
-			l.fail(&Error{Why: "is not valid UTF-8; save the file as UTF-8"}, fmt.Sprintf("%s:%d", path, line))
-			return
-		}
-	}
-	d := yaml.NewDecoder(bytes.NewReader(content))
-	var root *yaml.Node
-	for {
-		var doc yaml.Node
-		err := d.Decode(&doc)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			place, e := notYAML(path, content, err)
-			l.fail(e, place)
-			return
-		}
-		switch next := doc.Content[0]; {
-		case next.Kind == yaml.ScalarNode && next.Tag == "!!null": // nothing between two marks, or comments
-		case root != nil:
-			l.fail(&Error{Why: "is in a second YAML document, which starts after a --- line", Hint: "remove that line; all properties must be in one document"},
-				fmt.Sprintf("%s:%d", path, next.Line))
-			return
-		default:
-			root = next
-		}
-	}
-	if root == nil {
-		return // an empty file sets nothing
-	}
-	if root.Kind != yaml.MappingNode {
-		l.fail(&Error{Why: "must contain lines of the form name: value", Hint: fromProperties(content)}, fmt.Sprintf("%s:%d", path, root.Line))
-		return
-	}
-	seen := map[string]int{}
-	for i := 0; i+1 < len(root.Content); i += 2 {
-		key, value := root.Content[i], root.Content[i+1]
-		place := fmt.Sprintf("%s:%d", path, key.Line)
-		name := ShownName(key.Value)
-		if line, twice := seen[key.Value]; twice {
-			l.fail(&Error{Name: name, Why: fmt.Sprintf("is already set in line %d", line), Hint: "remove one"}, place)
-			continue
-		}
-		seen[key.Value] = key.Line
-		content, e := yamlText(name, value)
-		if e == nil {
-			e = cutByComment(name, value)
-		}
-		if e != nil {
-			l.fail(e, place)
-			continue
-		}
-		l.set(key.Value, content, Origin{FromFile, place})
-	}
-}
-
-// cutByComment refuses a value that lacks its end, because YAML takes a # behind a space for the begin of a comment, also in a password.
-func cutByComment(name string, n *yaml.Node) *Error {
-	end := ""
-	switch {
-	case strings.HasSuffix(name, "sasl.jaas.config"):
-		end = ";"
-	case name == "initial.users":
-		end = "]"
-	}
-	if end == "" || n.LineComment == "" || strings.HasSuffix(strings.TrimSpace(n.Value), end) {
-		return nil
-	}
-	return &Error{Name: name, Why: "is truncated at #, which starts a comment in YAML", Hint: "put the whole value in single quotes"}
-}
-
-func yamlText(name string, n *yaml.Node) (string, *Error) {
-	switch n.Kind {
-	case yaml.ScalarNode:
-		mark := ""
-		switch {
-		case n.Anchor != "" && n.Value == "":
-			mark = "&"
-		case strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!"):
-			mark = "!"
-		}
-		if mark != "" { // the value would be what stands behind the word: nothing, of most passwords
-			return "", &Error{Name: name, Why: "starts with " + mark + ", which is a special character in YAML", Hint: "put the value in single quotes"}
-		}
-		value := n.Value
-		if n.Tag == "!!null" {
-			value = ""
-		}
-		if value == "" && emptyMisleads(name) {
-			return "", isEmpty(name)
-		}
-		return value, nil
-	case yaml.SequenceNode:
-		var items []string
-		for _, item := range n.Content {
-			if item.Kind != yaml.ScalarNode {
-				return "", &Error{Name: name, Why: "list items must be scalar values"}
-			}
-			items = append(items, item.Value)
-		}
-		return strings.Join(items, ","), nil
-	case yaml.MappingNode:
-		return "", &Error{Name: name, Why: "is a nested mapping, but property names are flat", Hint: "write num.partitions: 3, not num: {partitions: 3}"}
-	default:
-		return "", &Error{Name: name, Why: "must be a scalar value or a list of scalar values"}
-	}
-}
-
-// notYAML makes an Error and its place from an error of the YAML library, "yaml: line 3: ...". Tabs, which look like the spaces that
-// YAML needs, get an error of their own.
-func notYAML(path string, content []byte, err error) (place string, e *Error) {
-	line := 0
-	for part := range bytes.Lines(content) {
-		line++
-		text := bytes.TrimLeft(part, " \t")
-		if indent := part[:len(part)-len(text)]; bytes.IndexByte(indent, '\t') >= 0 && len(bytes.TrimSpace(text)) > 0 && text[0] != '#' {
-			return fmt.Sprintf("%s:%d", path, line), &Error{Why: "is indented with a tab, but YAML requires spaces"}
-		}
-	}
-	why := strings.TrimPrefix(err.Error(), "yaml: ")
-	if number, rest, ok := strings.Cut(strings.TrimPrefix(why, "line "), ": "); ok && strings.HasPrefix(why, "line ") {
-		path, why = path+":"+number, rest
-	}
-	if m := unknownAnchor.FindStringSubmatch(why); m != nil { // it may be a password
-		if before, _, found := bytes.Cut(content, []byte("*"+m[1])); found {
-			path = fmt.Sprintf("%s:%d", path, bytes.Count(before, []byte("\n"))+1)
-		}
-		return path, &Error{Why: "has a value that starts with *, which is a special character in YAML", Hint: "put the value in single quotes"}
-	}
-	hint := fromProperties(content)
-	if hint == "" && strings.Contains(why, "cannot start any token") {
-		hint = "put a value that starts with a special character in single quotes"
-	}
-	return path, &Error{Why: "is not valid YAML: " + why, Hint: hint}
-}
-
-var unknownAnchor = regexp.MustCompile(`^unknown anchor '(.*)' referenced$`)
-
-var propertyLine = regexp.MustCompile(`(?m)^[a-z][\w.-]*[ \t]*=`)
-
-// fromProperties says how to make YAML of a file that is written as Kafka's are, with lines name=value; "" for others.
-func fromProperties(content []byte) string {
-	if !propertyLine.Match(content) {
-		return ""
-	}
-	return "sed 's/=/: /' converts a server.properties file"
 }
 
 // isEmpty refuses a value that is missing.
@@ -482,6 +304,17 @@ func reason(err error) string {
 // unknownBroker reports an unknown broker property; names that Kafka has and Chronik replaces
 // get the replacement.
 func unknownBroker(name string) *Error {
+	return unknown("property", name, names(table().broker), replacement(name))
+}
+
+// unknownVariable is unknownBroker for a CHRONIK_* variable.
+func unknownVariable(variable string) *Error {
+	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, envPrefix), "_", "."))
+	return unknown("property", variable, envNames(), replacement(name))
+}
+
+// replacement returns what to use instead of a name that is not a broker property, or "".
+func replacement(name string) string {
 	hint := removedBrokerConfigs[name]
 	if p := table().described[name]; p != nil {
 		hint = p.Instead
@@ -496,7 +329,7 @@ func unknownBroker(name string) *Error {
 			hint = "it is a topic config without a broker-level default"
 		}
 	}
-	return unknown("property", name, names(table().broker), hint)
+	return hint
 }
 
 // removedBrokerConfigs has hints for properties that Kafka no longer has.

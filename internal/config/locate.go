@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -20,21 +21,22 @@ func Locates(name string) bool {
 // If the environment describes the node, the client probably runs in the node's container or unit, where the advertised address may
 // not be reachable. So an advertised address of the environment is ignored, and with near that of the file too.
 func ClientAddr(src Sources, near bool) (string, error) {
-	l := &loader{found: map[string]raw{}, variables: src.Environ}
+	l := &loader{found: Inputs{}, variables: src.Environ}
 	if src.File != "" {
 		l.file(src.File)
 	}
-	told := map[string]raw{}
-	for _, name := range []string{"advertised.addr", "advertised.listeners"} {
-		if r, some := l.found[name]; some && !near {
-			told[name] = r
-		}
-	}
+	inYAML := maps.Clone(l.found)
 	l.environ(src.Environ)
+	l.translate(src.Translator)
+	maps.DeleteFunc(l.found, func(name string, in Input) bool { // a default must not conflict with the flags
+		return in.Origin.Kind == FromDefault && slices.Contains(onePort, name)
+	})
 	for _, name := range []string{"advertised.addr", "advertised.listeners"} {
-		delete(l.found, name)
-		if r, some := told[name]; some {
-			l.found[name] = r
+		if in, ok := inYAML[name]; ok {
+			l.found[name] = in
+		}
+		if near || l.found[name].Origin.Kind != FromFile {
+			delete(l.found, name)
 		}
 	}
 	l.errs = slices.DeleteFunc(l.errs, func(err error) bool {
@@ -73,7 +75,7 @@ func ClientAddr(src Sources, near bool) (string, error) {
 		return "", &Error{Name: "kafka.port", Why: "with 0 the node picks a free port at startup", Hint: "use the port from the node's log"}
 	}
 	host := at.told.Host
-	if host == "" && !isWildcard(at.Host) {
+	if host == "" && !IsWildcard(at.Host) {
 		host = at.Host
 	}
 	return net.JoinHostPort(cmp.Or(host, "localhost"), strconv.Itoa(int(port))), nil

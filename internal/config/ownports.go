@@ -25,7 +25,7 @@ func (c *Config) PortProtocol(name string) Protocol {
 // RaftHost returns the listener whose clients are told the host by which other nodes reach the Raft port: InterBroker, unless no property names that one and it is on
 // loopback. Then it is the first that is not, if the other nodes are not on this machine either.
 func (c *Config) RaftHost() Listener {
-	onLoopback := func(l Listener) bool { return isLoopback(cmp.Or(l.told.Host, l.Host)) }
+	onLoopback := func(l Listener) bool { return IsLoopback(cmp.Or(l.told.Host, l.Host)) }
 	if own := c.InterBroker(); c.saysInterBroker() || !onLoopback(own) || c.nodesShareMachine() {
 		return own
 	}
@@ -39,8 +39,8 @@ func (c *Config) RaftHost() Listener {
 // nodesShareMachine reports whether the node reaches others on loopback, or they reach it only there.
 func (c *Config) nodesShareMachine() bool {
 	raft, _, _ := splitAddr(c.RaftAddr)
-	joinsLoopback := slices.ContainsFunc(c.Join, func(addr string) bool { host, _, _ := splitAddr(addr); return isLoopback(host) })
-	return isLoopback(raft) || joinsLoopback || slices.ContainsFunc(c.Peers, func(p Peer) bool { return isLoopback(p.Host) })
+	joinsLoopback := slices.ContainsFunc(c.Join, func(addr string) bool { host, _, _ := splitAddr(addr); return IsLoopback(host) })
+	return IsLoopback(raft) || joinsLoopback || slices.ContainsFunc(c.Peers, func(p Peer) bool { return IsLoopback(p.Host) })
 }
 
 // checkOwnPorts refuses listeners for clients that have the name of another port, and what those ports cannot be.

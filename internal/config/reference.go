@@ -158,7 +158,9 @@ A property takes its value from the first of these sources that sets it:
 3. The YAML file named by ` + "`--config`" + ` or ` + "`CHRONIK_CONFIG`" + `, as in ` + "`num.partitions: 3`" + `.
 4. The default.
 
-An unknown name is an error in every source. An empty environment variable is ignored, except for
+A node also reads [Kafka's server.properties and image variables](../KAFKA.md#use-kafkas-configuration).
+
+An unknown name is an error in the sources listed above. An empty environment variable is ignored, except for
 ` + "`ssl.endpoint.identification.algorithm`" + `, whose empty value disables host name verification.
 
 ` + "`chronik-server config show --origin`" + ` prints the effective values and their sources.

@@ -69,7 +69,7 @@ func (l *loader) listenerVariables() {
 	names := []string{protocols[Plaintext]}
 	if r, ok := l.found["listeners"]; ok {
 		names = nil
-		for _, item := range splitList(r.text) {
+		for _, item := range splitList(r.Text) {
 			if a, err := parseListener(item); err == nil {
 				names = append(names, a.name)
 			}
@@ -92,7 +92,7 @@ func (l *loader) listenerVariables() {
 			l.fail(e, "")
 			continue
 		}
-		if r := l.found[p.Name]; r.origin.Kind != FromFlag {
+		if r := l.found[p.Name]; r.Origin.Kind != FromFlag {
 			l.set(p.Name, variable.Value, Origin{FromEnvironment, variable.Flag})
 		}
 	}

@@ -47,8 +47,10 @@ type Settings struct {
 	RaftTLSOptional bool     // raft.ssl.optional
 	NewNodeList     []string // raft.new.nodes; Config.NewNodes reads it
 
-	ReplaceDisk     bool // replace.disk
-	ReplaceDiskAuto bool // replace.disk.auto
+	JoinAwaitAll       bool
+	RaftAdvertisedHost string
+	ReplaceDisk        bool // replace.disk
+	ReplaceDiskAuto    bool // replace.disk.auto
 
 	RaftHeartbeatTimeout    time.Duration // raft.heartbeat.timeout.ms
 	RaftElectionTimeout     time.Duration // raft.election.timeout.ms

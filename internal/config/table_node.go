@@ -73,9 +73,14 @@ func membershipProperties() []Property {
 	return []Property{
 		{
 			Name: "raft.addr", Type: String, Own: true, Unset: true, Limit: checked("host:port", checkListenAddr), Flag: "raft-cluster",
-			Doc: "The address that the Raft gRPC server binds to. Other nodes connect to this port at the host of " +
-				"advertised.addr. If unset: 0.0.0.0:5001 for raft-cluster; standalone opens no Raft port.",
+			Doc: "The address that the Raft gRPC server binds to. Other nodes connect to this port at " +
+				"raft.advertised.host. If unset: 0.0.0.0:5001 for raft-cluster; standalone opens no Raft port.",
 			field: func(s *Settings) any { return &s.RaftAddr },
+		},
+		{
+			Name: "raft.advertised.host", Type: String, Own: true, Unset: true, Limit: checked("host", checkAdvertisedHost),
+			Doc:   "The host at which other nodes reach the Raft port. If unset: the host that the inter-broker listener advertises.",
+			field: func(s *Settings) any { return &s.RaftAdvertisedHost },
 		},
 		{
 			Name: "peers", Type: List, Own: true, Unset: true, Limit: checked("id@host:port,...", checkPeer), Flag: "raft-cluster",
@@ -90,6 +95,12 @@ func membershipProperties() []Property {
 				"resolve to many nodes. If peers is set too, the initial voters bootstrap a cluster only when no member is " +
 				"found at these addresses.",
 			field: func(s *Settings) any { return &s.Join },
+		},
+		{
+			Name: "join.await.all", Type: Boolean, Own: true, Default: "false",
+			Doc: "Whether an initial voter bootstraps a cluster only after a node without a cluster has responded at every " +
+				"join address. Otherwise, an address where nothing is listening does not prevent the bootstrap.",
+			field: func(s *Settings) any { return &s.JoinAwaitAll },
 		},
 		{
 			Name: "replace.disk", Type: Boolean, Own: true, Default: "false", Flag: "raft-cluster",

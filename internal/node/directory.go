@@ -50,6 +50,9 @@ func unwritableHint(err error) string {
 // claimDirectory locks the data directory and checks that it belongs to this node. A new directory gets its
 // directory id.
 func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err error) {
+	if err := datadir.CheckNotKafka(fs, path); err != nil {
+		return nil, mistake{err}
+	}
 	if err := fs.MkdirAll(path); err != nil {
 		return nil, fmt.Errorf("cannot create the data directory %s: %w; %s", path, err, unwritableHint(err))
 	}

@@ -93,7 +93,7 @@ func (n *Node) clusterOptions() cluster.Options {
 	if o.RaftListen != "" {
 		o.RaftAddr = net.JoinHostPort(n.raftHost, strconv.Itoa(int(c.RaftPort())))
 	}
-	o.Listed, o.Join, o.ClusterID = c.Listed(), c.Join, c.ClusterID
+	o.Listed, o.Join, o.JoinAwaitAll, o.ClusterID = c.Listed(), c.Join, c.JoinAwaitAll, c.ClusterID
 	o.Roles, o.Voters = n.roles(), func() int { return int(n.live.Config().RaftVoters) }
 	o.ReplaceDisk, o.ReplaceDiskAuto = c.ReplaceDisk, c.ReplaceDiskAuto
 	for _, p := range c.Peers {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -58,7 +59,7 @@ func (n *Node) advertise(ctx context.Context) {
 			n.advertised = p.told
 		}
 		if p.Name == raft.Name {
-			n.raftHost = p.told.Host
+			n.raftHost = cmp.Or(n.cfg.RaftAdvertisedHost, p.told.Host)
 		}
 	}
 }

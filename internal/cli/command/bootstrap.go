@@ -20,16 +20,12 @@ func (c *Client) seeds(client *properties.Properties) ([]string, error) {
 	if c.cmd.Flags().Changed("bootstrap-server") {
 		return parseSeeds("--bootstrap-server", c.bootstrap)
 	}
-	settings, err := c.Settings(c.cmd)
-	if err != nil {
-		return nil, err
-	}
-	file, err := c.configFile(c.cmd)
+	src, err := c.Sources(c.cmd, config.ByPeers)
 	if err != nil {
 		return nil, err
 	}
 	named := c.cmd.Flags().Changed("config")
-	where, other := whereabouts(settings)
+	where, other := whereabouts(src.Flags)
 	env := config.Unquoted(c.Getenv("CHRONIK_BOOTSTRAP_SERVER"))
 	servers, from, typed := client.Servers()
 	switch {
@@ -42,7 +38,7 @@ func (c *Client) seeds(client *properties.Properties) ([]string, error) {
 		return nil, Usagef("%s configures a node and does not select one, so the command could reach the wrong cluster; use -b host:port or --kafka-port%s",
 			other, c.instead(other))
 	}
-	addr, err := config.ClientAddr(config.Sources{Flags: settings, Environ: c.Environ, File: file}, !named)
+	addr, err := config.ClientAddr(src, !named)
 	if err != nil {
 		return nil, &exitError{ExitUsage, err}
 	}

@@ -2,11 +2,15 @@ package command
 
 import (
 	"cmp"
+	"os"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -23,7 +27,8 @@ type Globals struct {
 func (g *Globals) Register(root *cobra.Command) {
 	g.values = map[string]*string{}
 	flags := root.PersistentFlags()
-	TextVar(flags, &g.File, "config", "", "file", "YAML file of properties (CHRONIK_CONFIG)")
+	TextVar(flags, &g.File, "config", "", "file", "YAML file or Kafka's server.properties (CHRONIK_CONFIG)")
+	flags.Bool("kafka-env", false, "read the KAFKA_* variables of Kafka's container images (CHRONIK_KAFKA_ENV)")
 	flags.StringArrayVarP(&g.Options, "option", "o", nil, "set any property, as `key=value`; repeatable")
 	for _, p := range config.Properties() {
 		if p.Flag == "all" {
@@ -97,15 +102,37 @@ func (g *Globals) configFile(cmd *cobra.Command) (string, error) {
 	return config.Unquoted(cmp.Or(g.File, g.Getenv("CHRONIK_CONFIG"))), nil
 }
 
+// KafkaEnv reports whether --kafka-env or CHRONIK_KAFKA_ENV is enabled.
+func (g *Globals) KafkaEnv(cmd *cobra.Command) (bool, error) {
+	if cmd.Flags().Changed("kafka-env") {
+		return cmd.Flags().GetBool("kafka-env")
+	}
+	enabled, err := strconv.ParseBool(cmp.Or(config.Unquoted(g.Getenv("CHRONIK_KAFKA_ENV")), "false"))
+	if err != nil {
+		return false, Usagef("CHRONIK_KAFKA_ENV must be true or false")
+	}
+	return enabled, nil
+}
+
 // Sources returns the flags, the environment and --config as the sources of a configuration.
 func (g *Globals) Sources(cmd *cobra.Command, mode config.Mode) (config.Sources, error) {
 	file, err := g.configFile(cmd)
 	if err != nil {
 		return config.Sources{}, err
 	}
+	kafkaEnv, err := g.KafkaEnv(cmd)
+	if err != nil {
+		return config.Sources{}, err
+	}
+	host := kafkaconf.Host{Environ: g.Environ, FS: vfs.OS{}}
+	host.Name, _ = os.Hostname() // without it, the node recognizes itself by its listeners only
+	translator := kafkaconf.Translator(host)
+	if kafkaEnv {
+		translator, file = kafkaenv.Translator(host), cmp.Or(file, kafkaenv.MountedFile(host.FS))
+	}
 	settings, err := g.Settings(cmd)
 	return config.Sources{
-		Mode: mode, Flags: settings, Environ: g.Environ, File: file,
+		Mode: mode, Flags: settings, Environ: g.Environ, File: file, Translator: translator,
 		MemoryGranted: memory.Granted(func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) }),
 	}, err
 }

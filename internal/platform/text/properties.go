@@ -81,6 +81,15 @@ func Properties(content string) ([]Property, error) {
 	return list, nil
 }
 
+// PropertyValue resolves the escapes and continued lines of a single value.
+func PropertyValue(value string) (string, error) {
+	var lines []string
+	for _, l := range logicalLines("=" + value) { // a value may start with a comment character
+		lines = append(lines, l.text)
+	}
+	return unescape(strings.Join(lines, "\n")[1:])
+}
+
 // logicalLine is a line with those that continue it.
 type logicalLine struct {
 	text   string

@@ -2,6 +2,8 @@
 //
 //	org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_c="d";
 //
+// It also parses JAAS files, which group such modules in sections.
+//
 // Class names only select the meaning of the options; no class is loaded. Errors never quote the input, because it
 // holds secrets. The package has no state.
 package jaas
@@ -9,6 +11,8 @@ package jaas
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -16,6 +20,16 @@ import (
 type Module struct {
 	Class   string
 	Options map[string]string
+}
+
+// String returns the module in the syntax that Parse reads, including its secrets.
+func (m Module) String() string {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
+	words := []string{m.Class, "required"}
+	for _, name := range slices.Sorted(maps.Keys(m.Options)) {
+		words = append(words, `"`+escape(name)+`"="`+escape(m.Options[name])+`"`)
+	}
+	return strings.Join(words, " ") + ";"
 }
 
 // The class names of the login modules that Check accepts.
@@ -31,13 +45,14 @@ const maxSize = 1 << 20
 
 // Parse parses a configuration.
 func Parse(text string) ([]Module, error) {
-	if len(text) > maxSize {
-		return nil, fmt.Errorf("larger than %d MiB", maxSize>>20)
-	}
-	words, err := tokenize(text)
+	words, err := tokenize(text, "=;")
 	if err != nil {
 		return nil, err
 	}
+	return parseModules(words)
+}
+
+func parseModules(words []token) ([]Module, error) {
 	var modules []Module
 	for len(words) > 0 {
 		m := Module{Class: words[0].text, Options: map[string]string{}}
@@ -60,7 +75,7 @@ func Parse(text string) ([]Module, error) {
 	return modules, nil
 }
 
-// token is a word, a quoted string, or one of the marks = and ;.
+// token is a word, a quoted string, or a punctuation mark.
 type token struct {
 	text string
 	mark bool
@@ -68,7 +83,10 @@ type token struct {
 
 func (w token) is(mark string) bool { return w.mark && w.text == mark }
 
-func tokenize(text string) (words []token, err error) {
+func tokenize(text, marks string) (words []token, err error) {
+	if len(text) > maxSize {
+		return nil, fmt.Errorf("larger than %d MiB", maxSize>>20)
+	}
 	for text = strings.TrimSpace(text); text != ""; text = strings.TrimSpace(text) {
 		if isValue := len(words) > 0 && words[len(words)-1].is("="); !isValue { // an unquoted value may start with a slash
 			if rest, ok := cutComment(text); ok {
@@ -76,10 +94,10 @@ func tokenize(text string) (words []token, err error) {
 				continue
 			}
 		}
-		switch c := text[0]; c {
-		case '=', ';':
+		switch c := text[0]; {
+		case strings.IndexByte(marks, c) >= 0:
 			words, text = append(words, token{text[:1], true}), text[1:]
-		case '"', '\'':
+		case c == '"', c == '\'':
 			var value strings.Builder
 			i := 1
 			for ; i < len(text) && text[i] != c; i++ {
@@ -98,7 +116,7 @@ func tokenize(text string) (words []token, err error) {
 			}
 			words, text = append(words, token{text: value.String()}), text[i+1:]
 		default:
-			end := strings.IndexAny(text, "=;\"' \t\r\n")
+			end := strings.IndexAny(text, marks+"\"' \t\r\n")
 			if end < 0 {
 				end = len(text)
 			}
@@ -141,7 +159,7 @@ func escaped(text string) (r rune, n int) {
 
 // Check returns an error if a configuration is malformed or names an unsupported login module.
 func Check(text string) error {
-	modules, err := Parse(text)
+	modules, err := serverModules(text)
 	if err != nil {
 		return err
 	}
@@ -156,7 +174,7 @@ func Check(text string) error {
 // PlainPasswords returns the passwords of users that a JAAS configuration names as user_<name>.
 func PlainPasswords(text string) map[string]string {
 	passwords := map[string]string{}
-	modules, _ := Parse(text)
+	modules, _ := serverModules(text)
 	for _, m := range modules {
 		for option, value := range m.Options {
 			if user, ok := strings.CutPrefix(option, "user_"); ok && m.Class == Plain {
@@ -169,7 +187,7 @@ func PlainPasswords(text string) map[string]string {
 
 // Options returns the options of the first login module of a class; nil if a valid configuration has none.
 func Options(text, class string) map[string]string {
-	modules, _ := Parse(text)
+	modules, _ := serverModules(text)
 	for _, m := range modules {
 		if m.Class == class {
 			return m.Options

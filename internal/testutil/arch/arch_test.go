@@ -34,6 +34,8 @@ var levels = map[string]int{
 	"internal/cluster/voters": 3, "internal/controller/balancer": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
 	"internal/coordinator/txn": 3,
 
+	"internal/config/kafkaconf": 2, "internal/config/kafkaenv": 3,
+
 	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
 
 	"internal/admin": 5, "internal/admin/exporter": 5, "internal/broker": 5, "internal/cli/properties": 5,

@@ -1,0 +1,131 @@
+// Package kafkaconf translates the configuration of a Kafka broker into Chronik's properties.
+//
+// A Set merges Kafka's settings with Chronik's own, and Translate rewrites it in steps. Each of Kafka's settings ends up
+// applied, translated, overridden, ignored or rejected. A setting is never ignored if that would make the node less secure
+// or less durable than the Kafka broker. Package config validates the result like any other configuration.
+//
+// A Set is not safe for concurrent use.
+package kafkaconf
+
+import (
+	"cmp"
+	"net"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// Host is the machine or container that a configuration is for.
+type Host struct {
+	Name    string
+	Environ []string
+	FS      vfs.FS
+}
+
+// Translator returns the translator for a server.properties file. Without such a file, it changes nothing.
+func Translator(host Host) config.Translator {
+	return func(inputs config.Inputs, file []config.Foreign) ([]config.Note, config.Errors) {
+		if len(file) == 0 {
+			return nil, nil
+		}
+		s := NewSet(host, inputs)
+		s.Add(file...)
+		s.ReadJVMOptions()
+		return s.Translate()
+	}
+}
+
+// Translate replaces Kafka's properties with Chronik's, and returns the outcome of each setting.
+func (s *Set) Translate() ([]config.Note, config.Errors) {
+	s.translateNodeID()
+	s.translateLogDirs()
+	s.translateRenamed()
+	s.translateHostAndPort()
+	if s.checkListeners() {
+		s.translateQuorum()
+		s.dropAbsentListeners()
+	}
+	s.checkZooKeeper()
+	s.dropUnsupported()
+	return s.notes, s.errs
+}
+
+func (s *Set) translateNodeID() {
+	broker, node := s.inputs["broker.id"], s.inputs["node.id"]
+	switch {
+	case broker.Text == "-1":
+		s.Ignore("broker.id", "Ids are not generated; node.id applies")
+	case s.Has("broker.id") && broker.Text != node.Text && broker.Origin.Kind == node.Origin.Kind && !s.isOwn(node):
+		s.Reject("broker.id", "differs from node.id ("+node.Origin.Place+")", "remove one of them")
+	default:
+		s.rename("broker.id", "node.id")
+	}
+}
+
+func (s *Set) translateLogDirs() {
+	name := "log.dir"
+	if s.Has("log.dirs") {
+		name = "log.dirs"
+		s.Ignore("log.dir", "log.dirs takes precedence")
+	}
+	if in, ok := s.inputs[name]; ok {
+		switch dirs := config.Items(in.Text); {
+		case s.isOwn(s.inputs["data.dir"]) && s.outranked("data.dir", in):
+		case len(dirs) == 0:
+			s.Reject(name, "is empty", "set it to the data directory")
+		case len(dirs) > 1:
+			s.Reject(name, "lists several directories, but a node has only one", "combine the disks with RAID or LVM, or run one node per disk")
+		default:
+			s.replace(name, dirs[0])
+		}
+		s.rename(name, "data.dir")
+	}
+	if s.Text("metadata.log.dir") == "" {
+		s.Ignore("metadata.log.dir", "It is empty")
+	} else if !s.Has("data.dir") || !s.hasRole(config.RoleBroker) && !s.isOwn(s.inputs["data.dir"]) {
+		s.Ignore("data.dir", "A controller stores only metadata, in metadata.log.dir")
+		s.rename("metadata.log.dir", "data.dir")
+	}
+	s.Ignore("metadata.log.dir", "The metadata log is in the data directory")
+}
+
+// translateRenamed handles what Kafka itself has replaced, and a default that another property depends on.
+func (s *Set) translateRenamed() {
+	switch s.Text("authorizer.class.name") {
+	case "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer":
+		s.replace("authorizer.class.name", config.StandardAuthorizer)
+	}
+	if in, ok := s.take("log.message.timestamp.difference.max.ms"); ok {
+		s.Fill("log.message.timestamp.before.max.ms", in.Text, in.Origin)
+		s.Fill("log.message.timestamp.after.max.ms", in.Text, in.Origin)
+	}
+	const session = "broker.session.timeout.ms"
+	if in, ok := s.inputs["broker.heartbeat.interval.ms"]; ok && !s.isOwn(in) {
+		s.Default(session, config.Lookup(session).Kafka) // the interval was chosen for Kafka's longer session
+	}
+}
+
+// translateHostAndPort handles the properties that preceded listeners, and Kafka's default listener.
+func (s *Set) translateHostAndPort() {
+	port := cmp.Or(s.Text("port"), "9092")
+	address := func(target, hostProperty, portProperty, defaultHost string) {
+		if s.Has(target) {
+			s.Ignore(hostProperty, target+" takes precedence")
+			s.Ignore(portProperty, target+" takes precedence")
+		}
+		h, hasHost := s.take(hostProperty)
+		p, hasPort := s.take(portProperty)
+		if hasHost || hasPort {
+			addr := net.JoinHostPort(cmp.Or(h.Text, defaultHost), cmp.Or(p.Text, port))
+			s.Fill(target, "PLAINTEXT://"+addr, cmp.Or(h.Origin, p.Origin))
+		}
+	}
+	address(advertisedListeners, "advertised.host.name", "advertised.port", strings.TrimPrefix(s.Text("host.name"), "0.0.0.0"))
+	address(listeners, "host.name", "port", "")
+	if s.Has(advertisedListeners) {
+		s.Default(listeners, "PLAINTEXT://:9092")
+	} else if !s.Has(listeners) {
+		s.Default("bind.addr", "*")
+	}
+}

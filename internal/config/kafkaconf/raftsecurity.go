@@ -1,0 +1,78 @@
+package kafkaconf
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+)
+
+// secureRaft protects the Raft port at least as well as Kafka protects the two listeners whose traffic it carries: the
+// controller listener and the inter-broker listener. If the port must stay closed, it returns the reason.
+func (s *Set) secureRaft(controller string) (closed string) {
+	if s.Text("peers") == "" && s.Text("join") == "" {
+		return "A single node needs no Raft port"
+	}
+	model := controller // the listener whose protection the port needs
+	if s.protocol(controller) == config.Plaintext && s.hasRole(config.RoleBroker) {
+		model = s.InterBroker()
+	}
+	protocol, explicit := config.ProtocolOf(s.Text(protocolMap), config.RaftListener)
+	if !explicit && s.protocol(model) != config.Plaintext {
+		self, others := s.voters()
+		alone := self.Host != "" && len(others) == 0 && s.Text("join") == "" && s.hasRole(config.RoleBroker)
+		obstacle := s.tlsObstacle(model, controller)
+		if alone && (obstacle != "" || model != controller) {
+			return "The only voter runs as a single node, without a Raft port that would bypass listener " + model
+		}
+		if obstacle != "" {
+			s.Fail(&config.Error{
+				Place: s.inputs[protocolMap].Origin.Place, Name: protocolMap,
+				Why: fmt.Sprintf("the Raft port carries the traffic between nodes and cannot match the %s of listener %s: %s", s.protocol(model), model, obstacle),
+				Hint: "on all nodes, add RAFT:SSL to this map for mutual TLS (see docs/SECURITY.md), " +
+					"or RAFT:PLAINTEXT to accept an unprotected port on a private network",
+			})
+			return ""
+		}
+		protocol = config.SSL
+		s.mapProtocol(config.RaftListener, protocol)
+	}
+	if protocol.TLS() {
+		for _, name := range s.copyTLS(model, config.RaftListener) {
+			if model == controller {
+				s.take(name)
+			}
+		}
+	}
+	return ""
+}
+
+// tlsObstacle returns why mutual TLS with the keys of a listener cannot replace that listener's protection, or "".
+func (s *Set) tlsObstacle(listener, controller string) string {
+	store, _ := s.ForListener(listener, "ssl.truststore.location")
+	certificates, _ := s.ForListener(listener, "ssl.truststore.certificates")
+	algorithm, hasAlgorithm := s.ForListener(listener, "ssl.endpoint.identification.algorithm")
+	switch protocol := s.protocol(listener); {
+	case !protocol.TLS():
+		return "nodes do not use SASL with each other"
+	case listener != controller && !s.hasRole(config.RoleController):
+		return "the controllers use plaintext"
+	case store.Text == "" && certificates.Text == "":
+		return "the listener has no trust store"
+	case hasAlgorithm && algorithm.Text == "" && (protocol.SASL() || s.Text("authorizer.class.name") != ""):
+		return "without host name verification, a client's certificate could act as a node"
+	}
+	return ""
+}
+
+// copyTLS gives a listener the TLS settings of another, and returns the names of the originals.
+func (s *Set) copyTLS(from, to string) (copied []string) {
+	for _, name := range s.names() {
+		rest, ok := strings.CutPrefix(name, Scoped(from, "ssl."))
+		if target := Scoped(to, "ssl."+rest); ok && rest != "client.auth" && !s.Has(target) {
+			s.inputs[target] = s.inputs[name]
+			copied = append(copied, name)
+		}
+	}
+	return copied
+}

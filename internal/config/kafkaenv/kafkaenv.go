@@ -1,0 +1,197 @@
+// Package kafkaenv reads the environment of a Kafka container, by the conventions of the apache/kafka,
+// confluentinc/cp-kafka and bitnami/kafka images. It derives the Kafka properties that their startup scripts would write,
+// and package kafkaconf translates these.
+package kafkaenv
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+const (
+	prefix        = "KAFKA_"
+	bitnamiPrefix = "KAFKA_CFG_"
+)
+
+var (
+	// serviceLink matches the entries that Kubernetes adds to the environment for a Service whose name starts with kafka.
+	serviceLink = regexp.MustCompile(`^KAFKA_(\w*_)?(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
+
+	// setupVariable matches the variables from which a startup script derives properties.
+	setupVariable = regexp.MustCompile(`^(CLUSTER_ID|KAFKA_((KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|CERTIFICATE_PASSWORD|` +
+		`SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS)|TLS_(TYPE|TRUSTSTORE_FILE|([\w-]+_)?CLIENT_AUTH)|` +
+		`(CLIENT|BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD)S?))(_FILE)?$`)
+
+	// runtimeVariable matches the variables that concern only the JVM or the image.
+	runtimeVariable = regexp.MustCompile(`^(JMX_PORT|ALLOW_PLAINTEXT_LISTENER|CONFLUENT_\w+|KAFKA_((\w+_)?OPTS|(JMX|LOG4J|TOOLS)_\w+|` +
+		`VERSION|HOME|DEBUG|USER|LOG_LEVEL|DATA_DIRS?|DAEMON_\w+|ENABLE_KRAFT|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER_NAME|SASL_MECHANISM)))$`)
+)
+
+// reader applies the variables of one environment to a Set.
+type reader struct {
+	*kafkaconf.Set
+	fs        vfs.FS
+	variables map[string]string
+}
+
+// Translator returns the translator for a container: its variables override its server.properties, if there is one.
+func Translator(host kafkaconf.Host) config.Translator {
+	return func(inputs config.Inputs, file []config.Foreign) ([]config.Note, config.Errors) {
+		r := &reader{Set: kafkaconf.NewSet(host, inputs), fs: host.FS, variables: variables(host.Environ)}
+		r.Add(file...)
+		r.readProperties()
+		r.readCluster()
+		r.defaultListeners(len(file) > 0)
+		if r.UsesTLS() {
+			r.readSecrets()
+			r.readBitnamiTLS()
+		}
+		r.readSASL()
+		r.noteUnused()
+		notes, errs := r.Translate()
+		r.Default("data.dir", dataDir(r.fs))
+		return notes, errs
+	}
+}
+
+// BrokerVariables returns the names of the variables that would configure a broker in one of the images. It omits those
+// that applications commonly have, such as KAFKA_BROKERS.
+func BrokerVariables(environ []string) []string {
+	all := variables(environ)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		configures := strings.HasPrefix(name, bitnamiPrefix) || setupVariable.MatchString(name) ||
+			kafkaconf.IsProperty(propertyName(name)) || strings.Contains(all[name], kafkaconf.JAASOption)
+		return !configures || all[name] == "" || !strings.HasPrefix(name, prefix)
+	})
+}
+
+// variables returns the variables that are meant for Kafka.
+func variables(environ []string) map[string]string {
+	all := map[string]string{}
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		if strings.HasPrefix(name, prefix) && !serviceLink.MatchString(entry) || isScriptVariable(name) {
+			all[name] = strings.TrimSpace(value)
+		}
+	}
+	return all
+}
+
+func isScriptVariable(name string) bool {
+	return setupVariable.MatchString(name) || runtimeVariable.MatchString(name)
+}
+
+func origin(variable string) config.Origin {
+	return config.Origin{Kind: config.FromEnvironment, Place: variable}
+}
+
+var separators = strings.NewReplacer("scram_sha_", "scram-sha-", "___", "-", "__", "_", "_", ".")
+
+// propertyName returns the property that a variable sets.
+func propertyName(variable string) string {
+	name, ok := strings.CutPrefix(variable, bitnamiPrefix)
+	if !ok {
+		name = strings.TrimPrefix(variable, prefix)
+	}
+	name = separators.Replace(strings.ToLower(name))
+
+	// The name of a listener has no dots, so those before a known property were underscores, as in SASL_SSL.
+	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
+		words := strings.Split(rest, ".")
+		for i := 1; i < len(words); i++ {
+			if p := config.Lookup(kafkaconf.Scoped(strings.Join(words[:i], "_"), strings.Join(words[i:], "."))); p != nil {
+				return p.Name
+			}
+		}
+	}
+	return name
+}
+
+func (r *reader) names() []string { return slices.Sorted(maps.Keys(r.variables)) }
+
+// readProperties adds the variables that are named after a property.
+func (r *reader) readProperties() {
+	var settings []config.Foreign
+	seen := config.Inputs{}
+	for _, variable := range slices.DeleteFunc(r.names(), isScriptVariable) {
+		name := propertyName(variable)
+		value, err := text.PropertyValue(r.variables[variable]) // the images copy it into a properties file unescaped
+		if p := config.Lookup(name); p == nil || !p.Sensitive() {
+			value = config.Unquoted(value)
+		}
+		switch other, twice := seen[name]; {
+		case err != nil:
+			r.Fail(&config.Error{Name: variable, Why: err.Error()})
+		case value == "" && !emptyIsValue(name):
+			r.Note(config.Note{Name: name, Origin: origin(variable), Outcome: config.Ignored, Detail: "It is empty"})
+		case twice && other.Text != value:
+			r.Fail(&config.Error{Name: variable, Why: "conflicts with " + other.Origin.Place, Hint: "remove one of them"})
+		default:
+			seen[name] = config.Input{Text: value, Origin: origin(variable)}
+			settings = append(settings, config.Foreign{Name: name, Input: seen[name]})
+		}
+	}
+	r.Add(settings...)
+}
+
+// emptyIsValue reports whether an empty variable disables something. Other empty variables come from unset placeholders.
+func emptyIsValue(property string) bool {
+	return strings.HasSuffix(property, "ssl.endpoint.identification.algorithm") || property == "log.cleanup.policy"
+}
+
+// use returns the first of some setup variables that is set, and records it as translated. NAME_FILE names a file with
+// the value of NAME.
+func (r *reader) use(variables ...string) (config.Input, bool) {
+	for _, variable := range variables {
+		value := r.variables[variable]
+		if path := r.variables[variable+"_FILE"]; path != "" {
+			variable += "_FILE"
+			value = r.readFile(variable, path)
+		}
+		if value != "" {
+			r.Note(config.Note{Name: variable, Origin: origin(variable), Outcome: config.Translated})
+			return config.Input{Text: value, Origin: origin(variable)}, true
+		}
+	}
+	return config.Input{}, false
+}
+
+// readFile returns the content of the file that a setting names.
+func (r *reader) readFile(setting, path string) string {
+	content, err := config.ReadValue(r.fs, path)
+	if err != nil {
+		r.Fail(&config.Error{Name: setting, Why: err.Error(), Hint: "mount the file, and make it readable for this process"})
+	}
+	return content
+}
+
+// directoryID matches the end of id@host:port:directory.
+var directoryID = regexp.MustCompile(`(:\d+):[\w-]{22}`)
+
+func (r *reader) readCluster() {
+	if in, ok := r.use("CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"); ok {
+		in.Text = config.Unquoted(in.Text)
+		r.Put("cluster.id", in)
+	}
+	if in, ok := r.use("KAFKA_INITIAL_CONTROLLERS"); ok {
+		r.Fill("controller.quorum.voters", directoryID.ReplaceAllString(in.Text, "$1"), in.Origin)
+	}
+}
+
+// noteUnused records the variables that have no note yet as ignored.
+func (r *reader) noteUnused() {
+	for _, variable := range r.names() {
+		why := "This configuration does not need it"
+		if runtimeVariable.MatchString(variable) {
+			why = "It configures the JVM or the image's scripts"
+		}
+		r.Note(config.Note{Name: variable, Origin: origin(variable), Outcome: config.Ignored, Detail: why})
+	}
+}
