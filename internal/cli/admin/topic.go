@@ -59,7 +59,7 @@ func (c *client) topicCreate() *cobra.Command {
 		for _, pair := range configs {
 			key, value, ok := strings.Cut(pair, "=")
 			if !ok {
-				return command.Usagef("-c %s: expected key=value, such as -c retention.ms=3600000", pair)
+				return command.Usagef("-c: expected key=value, such as -c retention.ms=3600000") // the argument may be a secret
 			}
 			value, err := ops.WithoutUnit(key, value)
 			if err != nil {

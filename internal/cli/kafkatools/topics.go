@@ -88,7 +88,7 @@ func (t *topics) createTopic() error {
 	for _, pair := range t.configs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return command.Usagef("--config %s: expected key=value, such as --config retention.ms=3600000", pair)
+			return command.Usagef("--config: expected key=value, such as --config retention.ms=3600000") // the argument may be a secret
 		}
 		configs[strings.TrimSpace(key)] = new(strings.TrimSpace(value))
 	}

@@ -50,7 +50,7 @@ func ParseSet(text string) (Change, error) {
 		change.Op, change.Name = kmsg.IncrementalAlterConfigOpSubtract, n
 	}
 	if !ok || change.Name == "" {
-		return change, ops.Invalidf("%s: expected name=value, such as retention.ms=3600000", text)
+		return change, ops.Invalidf("expected name=value, such as retention.ms=3600000") // the text may be a secret
 	}
 	value, err := ops.WithoutUnit(change.Name, value)
 	return change, err
