@@ -174,6 +174,7 @@ func (b *box) start() {
 	b.must(dir.Recover(b.t.Context()))
 	replicas.Open(dir)
 	coordinators := binding.Options{NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets}
+	b.group.Config, b.group.Authorizer = live.Config, b.rights
 	groups := binding.NewGroups(coordinators, b.group)
 	txns := binding.NewTransactions(coordinators, b.txns, groups, noPeers{})
 	account := memory.New(listener.DefaultMemory)

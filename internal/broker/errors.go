@@ -94,6 +94,10 @@ const (
 	codeInconsistentTopicID         int16 = 103
 	codeTransactionalIDNotFound     int16 = 105
 	codeFetchSessionTopicIDError    int16 = 106
+	codeFencedMemberEpoch           int16 = 110
+	codeUnreleasedInstanceID        int16 = 111
+	codeUnsupportedAssignor         int16 = 112
+	codeStaleMemberEpoch            int16 = 113
 	codeMismatchedEndpointType      int16 = 114
 	codeUnsupportedEndpointType     int16 = 115
 	codeTransactionAbortable        int16 = 120
@@ -142,6 +146,14 @@ var codes = []struct {
 	{group.ErrNonEmptyGroup, codeNonEmptyGroup},
 	{group.ErrSubscribed, codeGroupSubscribedToTopic},
 	{group.ErrDeletionUnfinished, codeCoordinatorLoadInProgress}, // clients repeat the request at the same broker
+	{group.ErrInvalidRequest, codeInvalidRequest},
+	{group.ErrFencedEpoch, codeFencedMemberEpoch},
+	{group.ErrStaleEpoch, codeStaleMemberEpoch},
+	{group.ErrUnreleasedInstance, codeUnreleasedInstanceID},
+	{group.ErrInvalidPattern, codeInvalidRegularExpression},
+	{group.ErrUnsupportedAssignor, codeUnsupportedAssignor},
+	{group.ErrGroupLimit, codeGroupMaxSizeReached},
+	{group.ErrCommitVersion, codeUnsupportedVersion},
 	{binding.ErrUnavailable, codeCoordinatorNotAvailable},
 	{txn.ErrInvalidID, codeInvalidRequest},
 	{txn.ErrInvalidTimeout, codeInvalidTransactionTimeout},

@@ -23,7 +23,7 @@ import (
 //   - 8: the client's reason (KIP-800).
 //   - 9: SkipAssignment, for a static leader that comes back (KIP-814).
 //
-// Left out: groups of the consumer protocol (KIP-848).
+// In a consumer group (KIP-848) the response does not wait for other members, and no member is the leader.
 func (b *Broker) joinGroup(c *call, req *kmsg.JoinGroupRequest, r *reply) {
 	join := group.JoinRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Client: c.groupClient(), ProtocolType: req.ProtocolType,

@@ -12,26 +12,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// classicGroup is the type of all groups here.
-const classicGroup = "classic"
-
 // ListGroups (key 16), versions 0 to 5, at any broker: the groups that it coordinates. To see
 // all groups of the cluster a client asks every broker.
 //
 //   - 1: throttle time in the answer. 2: the same.
 //   - 3: flexible.
 //   - 4: states of the groups, and a filter by state (KIP-518).
-//   - 5: types of the groups, and a filter by type (KIP-848). All are "classic".
+//   - 5: types of the groups, and a filter by type (KIP-848).
 //
 // While a shard loads, the whole response is COORDINATOR_LOAD_IN_PROGRESS, because clients would take a partial list for the
 // whole one. The groups of a shard that cannot load are left out, as by Kafka.
 func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	groups, s := b.o.Groups, c.session
-	if len(req.TypesFilter) > 0 && !containsFold(req.TypesFilter, classicGroup) {
-		r.send(resp)
-		return
-	}
 	partitions := groups.Shards().Partitions()
 	g := pendingAnswers{left: len(partitions) + 1, done: func() {
 		if resp.ErrorCode != codeNone {
@@ -50,7 +43,7 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 			case a.Err != nil:
 				resp.ErrorCode = code(a.Err)
 			default:
-				resp.Groups = append(resp.Groups, listed(req.StatesFilter, a.Groups)...)
+				resp.Groups = append(resp.Groups, listed(req, a.Groups)...)
 			}
 		})
 	}
@@ -63,19 +56,20 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	g.one(func() {})
 }
 
-func listed(states []string, groups []group.Listed) []kmsg.ListGroupsResponseGroup {
+func listed(req *kmsg.ListGroupsRequest, groups []group.Listed) []kmsg.ListGroupsResponseGroup {
 	var list []kmsg.ListGroupsResponseGroup
 	for _, g := range groups {
-		if len(states) > 0 && !containsFold(states, g.State.String()) {
+		if !passes(req.StatesFilter, g.State.String()) || !passes(req.TypesFilter, g.Type.String()) {
 			continue
 		}
 		entry := kmsg.NewListGroupsResponseGroup()
-		entry.Group, entry.ProtocolType, entry.GroupState, entry.GroupType = g.Group, g.ProtocolType, g.State.String(), classicGroup
+		entry.Group, entry.ProtocolType, entry.GroupState, entry.GroupType = g.Group, g.ProtocolType, g.State.String(), g.Type.String()
 		list = append(list, entry)
 	}
 	return list
 }
 
-func containsFold(list []string, s string) bool {
-	return slices.ContainsFunc(list, func(l string) bool { return strings.EqualFold(l, s) })
+// passes reports whether a filter is empty or contains s, ignoring case.
+func passes(filter []string, s string) bool {
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(l string) bool { return strings.EqualFold(l, s) })
 }

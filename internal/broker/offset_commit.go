@@ -20,10 +20,8 @@ import (
 //   - 6: the leader epoch of the offset (KIP-320).
 //   - 7: group.instance.id (KIP-345).
 //   - 8: flexible.
-//   - 9: a group that does not exist is GROUP_ID_NOT_FOUND, where it was ILLEGAL_GENERATION (KIP-848).
+//   - 9: member epochs; a group that does not exist is GROUP_ID_NOT_FOUND, where it was ILLEGAL_GENERATION (KIP-848).
 //   - 10: topics by their ids.
-//
-// Left out: member epochs of the consumer protocol (KIP-848).
 func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) {
 	p := b.planCommit(c, req.Topics, c.version >= 10, c.session.authorize(acl.Read, acl.Group, req.Group))
 	if len(p.offsets) == 0 {
@@ -39,7 +37,7 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 	}
 	commit := group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
-		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets,
+		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets, ClassicOnly: version < 9,
 	}
 	b.o.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, answer) },

@@ -24,8 +24,6 @@ import (
 //   - 10: topics by their ids.
 //
 // If a request names a group again, the repeated one is INVALID_REQUEST. So is a repeated partition if its metadata is long.
-//
-// Left out: checks of member epochs (KIP-848).
 func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	if c.version < 8 {
 		b.offsetFetchOne(c, req, r)
@@ -42,6 +40,9 @@ func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	for i := range req.Groups {
 		asked := &req.Groups[i]
 		f := b.newFetch(c, asked.Group, asked.Topics, req.RequireStable)
+		if id := orEmpty(asked.MemberID); c.version >= 9 && (id != "" || asked.MemberEpoch >= 0) {
+			f.member = &group.MemberEpoch{ID: id, Epoch: asked.MemberEpoch}
+		}
 		answer := func(a group.FetchAnswer) {
 			answered := f.group(asked, a)
 			g.one(func() { resp.Groups[i] = answered })
@@ -74,7 +75,7 @@ func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, answer func(group.
 	}
 	b.o.Groups.Submit(groupID,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions, RequireStable: f.stable}, answer)
+			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions, RequireStable: f.stable, Member: f.member}, answer)
 		},
 		func(err error) { answer(group.FetchAnswer{Err: err}) })
 }
@@ -87,6 +88,7 @@ type offsetFetch struct {
 	refused    error // why the client is told nothing of the group
 	all        bool
 	stable     bool // RequireStable
+	member     *group.MemberEpoch
 	asked      []kmsg.OffsetFetchRequestGroupTopic
 	codes      []int16                // of asked: why nothing is told of the topic
 	partitions []group.TopicPartition // of asked, in order, without those of topics with a code

@@ -299,6 +299,13 @@ var questions = map[int16][]question{
 		w.nameTopics(req, seen, gone)
 		return req
 	}}},
+	// The group is classic, so a client with the permissions gets GROUP_ID_NOT_FOUND.
+	68: {{ask: func(*rightsWorld, int16) kmsg.Request {
+		return &kmsg.ConsumerGroupHeartbeatRequest{Group: seen, MemberID: "m", MemberEpoch: 1, SubscribedTopicNames: []string{seen}}
+	}}},
+	69: {{need: 1, ask: func(*rightsWorld, int16) kmsg.Request {
+		return &kmsg.ConsumerGroupDescribeRequest{Groups: []string{seen, hidden, gone}}
+	}}},
 	47: {{ask: func(w *rightsWorld, _ int16) kmsg.Request {
 		req := &kmsg.OffsetDeleteRequest{Group: seen}
 		w.nameTopics(req, seen, hidden, gone)

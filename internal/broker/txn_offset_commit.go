@@ -24,7 +24,7 @@ import (
 //	3   the member and its generation, which fence a consumer that has lost its partitions (KIP-447)
 //	4   TRANSACTION_ABORTABLE (KIP-890)
 //	5   transaction version 2: the request adds the offsets partition to the transaction
-//	6   topics by id, and GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION (KIP-1319)
+//	6   topics by id, and GROUP_ID_NOT_FOUND or STALE_MEMBER_EPOCH instead of ILLEGAL_GENERATION (KIP-1319)
 
 func (b *Broker) txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	rejected := c.session.authorize(acl.Write, acl.TransactionalID, req.TransactionalID)
@@ -133,7 +133,7 @@ func txnOffsetCode(code, version int16) int16 {
 		return codeCoordinatorNotAvailable
 	case code == codeTransactionAbortable && version < 4:
 		return codeInvalidTxnState
-	case code == codeGroupIDNotFound && version < 6:
+	case (code == codeGroupIDNotFound || code == codeStaleMemberEpoch) && version < 6:
 		return codeIllegalGeneration
 	}
 	return code

@@ -82,7 +82,7 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	left := fields(&s)
 	for _, p := range Properties() {
 		if p.field == nil {
-			if p.NoEffect == "" && p.bounds == "" && !perListener(p.Name) && !isOfLogins(p.Name) {
+			if p.NoEffect == "" && p.bounds == "" && !perListener(p.Name) && !isOfLogins(p.Name) && !strings.HasPrefix(p.Name, "group.") {
 				t.Errorf("%s has an effect and no place in the settings", p.Name)
 			}
 			continue

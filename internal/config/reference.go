@@ -66,7 +66,7 @@ const onlyBounds = "These properties limit group configurations that have no eff
 // take notes a property, unless it has an effect.
 func (i *ignoredTable) take(p *Property) bool {
 	why := strings.TrimSuffix(strings.TrimSuffix(p.NoEffect, shownOnly), ".")
-	if p.bounds != "" {
+	if p.bounds != "" && table().group[p.bounds].NoEffect != "" {
 		why = onlyBounds
 	}
 	if why == "" {

@@ -123,15 +123,8 @@ var ignoredGroups = []struct {
 		{Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: "1000", Doc: "The number of requests between purges of delayed Produce requests."},
 		{Name: "share.fetch.purgatory.purge.interval.requests", Type: Int, Default: "1000", Doc: "The number of requests between purges of delayed ShareFetch requests."},
 	}},
-	{noConsumer, []Property{
-		{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Limit: atLeast(0), Change: ClusterWide, Doc: "The minimum interval between assignments of a group."},
-		{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", Doc: "The assignors available to groups; the first is the default."},
-		{Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Limit: atLeast(1), Doc: "The interval between a member's heartbeats."},
-		{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", Limit: atLeast(1), Doc: "The maximum number of members in a group."},
-		{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", Doc: "Whether groups may migrate between the classic and the consumer protocol."},
+	{noRefresh, []Property{
 		{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Limit: atLeast(10000), Doc: "The interval at which pattern subscriptions are matched against new topics."},
-		{Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Limit: atLeast(1), Doc: "How long a member may miss heartbeats before it is removed from its group."},
-		{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,streams", Doc: "The enabled rebalance protocols."},
 	}},
 	{noShare, []Property{
 		{Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false", Change: ClusterWide, Doc: "Whether dead-letter queue topics of share groups are created automatically."},

@@ -381,22 +381,22 @@ func coordinatorProperties() []Property {
 	return []Property{
 		{
 			Name: "group.min.session.timeout.ms", Type: Int, Default: "6000", Limit: atLeast(0),
-			Doc:   "The minimum session timeout that a consumer group member may request.",
+			Doc:   "The minimum session timeout that a member of the classic protocol may request.",
 			field: func(s *Settings) any { return &s.GroupMinSessionTimeout },
 		},
 		{
 			Name: "group.max.session.timeout.ms", Type: Int, Default: "1800000", Limit: atLeast(1),
-			Doc:   "The maximum session timeout that a consumer group member may request.",
+			Doc:   "The maximum session timeout that a member of the classic protocol may request.",
 			field: func(s *Settings) any { return &s.GroupMaxSessionTimeout },
 		},
 		{
 			Name: "group.initial.rebalance.delay.ms", Type: Int, Default: "3000", Limit: atLeast(0),
-			Doc:   "How long the first rebalance of an empty group waits for more members to join.",
+			Doc:   "How long the first rebalance of an empty classic group waits for more members to join.",
 			field: func(s *Settings) any { return &s.GroupInitialRebalanceDelay },
 		},
 		{
 			Name: "group.max.size", Type: Int, Default: "2147483647", Limit: atLeast(1),
-			Doc:   "The maximum number of members in a consumer group. Values above 10,000 act as 10,000.",
+			Doc:   "The maximum number of members in a classic group. Values above 10,000 act as 10,000.",
 			field: func(s *Settings) any { return &s.GroupMaxSize },
 		},
 		{

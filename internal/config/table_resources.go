@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	noConsumer = "The consumer group protocol of KIP-848 is not implemented" + shownOnly
-	noShare    = "Share groups are not implemented" + shownOnly
-	noStreams  = "Streams groups are not implemented" + shownOnly
-	noPush     = "Client metrics are not collected" + shownOnly
+	noRefresh = "Patterns are matched again whenever topics or ACLs change" + shownOnly
+	noShare   = "Share groups are not implemented" + shownOnly
+	noStreams = "Streams groups are not implemented" + shownOnly
+	noPush    = "Client metrics are not collected" + shownOnly
 )
 
 // groupProperties declares the settings of a group, in name order.
@@ -28,9 +28,9 @@ func groupProperties() []Property {
 		session    = "How long a member may miss heartbeats before it is removed from the group."
 	)
 	return []Property{
-		of("consumer", "assignment.interval.ms", "1000", atLeast(0), noConsumer, assignment),
-		of("consumer", "heartbeat.interval.ms", "5000", atLeast(1), noConsumer, heartbeat),
-		of("consumer", "session.timeout.ms", "45000", atLeast(1), noConsumer, session),
+		of("consumer", "assignment.interval.ms", "1000", atLeast(0), "", assignment),
+		of("consumer", "heartbeat.interval.ms", "5000", atLeast(1), "", heartbeat),
+		of("consumer", "session.timeout.ms", "45000", atLeast(1), "", session),
 		{
 			Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Change: PerGroup, NoEffect: noShare,
 			Doc: "Whether a share group copies the whole record to its dead-letter queue.",

@@ -35,7 +35,7 @@ func TestWhatPropertiesPromiseIsRead(t *testing.T) {
 	}
 	for _, p := range Properties() {
 		if p.field == nil {
-			check(t, p.Name, p.NoEffect, p.bounds != "" || read[p.Name])
+			check(t, p.Name, p.NoEffect, p.bounds != "" || read[p.Name] || readForGroups(read, p.Name))
 			continue
 		}
 		name := settings[p.field(&s)]
@@ -45,6 +45,14 @@ func TestWhatPropertiesPromiseIsRead(t *testing.T) {
 		}
 		check(t, p.Name, p.NoEffect, used)
 	}
+}
+
+// readForGroups reports whether the group coordinator reads a property. It omits the prefix "group.", and in code that
+// the group types share, also the type.
+func readForGroups(read map[string]bool, name string) bool {
+	name, ok := strings.CutPrefix(name, "group.")
+	kind, rest, _ := strings.Cut(name, ".")
+	return ok && (read[name] || read[rest] && read[kind+".heartbeat.interval.ms"])
 }
 
 func check(t *testing.T, what, noEffect string, used bool) {
@@ -84,7 +92,7 @@ func selectors(t *testing.T) map[string]bool {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no sources: %v", err)
 	}
-	selector, quoted := regexp.MustCompile(`\.([A-Z][A-Za-z0-9]*)`), regexp.MustCompile(`(?:[sS]etting|value)\("(?:plain\.)?([a-z.]+)"\)|\w, "([a-z.]+)"\)`)
+	selector, quoted := regexp.MustCompile(`\.([A-Z][A-Za-z0-9]*)`), regexp.MustCompile(`(?:[sS]etting|value|\.text|\.number|\.millis|\.property|Config\(\)\.Lookup)\("(?:plain\.)?([a-z.]+)"\)|\w, "([a-z.]+)"\)`)
 	read := map[string]bool{}
 	for _, f := range files {
 		if strings.HasSuffix(f, "_test.go") || filepath.Base(filepath.Dir(f)) == "config" {

@@ -131,7 +131,7 @@ func TestRandomFailures(t *testing.T) {
 			for range steps {
 				cmd := c.command()
 				next := c.carryOut(cmd, 1<<20)
-				if parts := c.carryOut(cmd, 205); describe(parts) != describe(next) {
+				if parts := c.carryOut(cmd, 125+featureBytes()); describe(parts) != describe(next) {
 					t.Fatalf("%v: in parts:\n%s\nat once:\n%s", cmd, describe(parts), describe(next))
 				}
 				checkPartitions(t, cmd, c.img, next)
@@ -226,4 +226,12 @@ func FuzzDecide(f *testing.F) {
 		}
 		img.Apply(11, recs)
 	})
+}
+
+// featureBytes bounds the size of the features in a registration, which has to fit into the smallest entry.
+func featureBytes() (n int) {
+	for _, f := range metadata.SupportedFeatures() {
+		n += len(f.Name) + 7
+	}
+	return n
 }

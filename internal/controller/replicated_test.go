@@ -208,7 +208,7 @@ func TestNothingCommittedIsLost(t *testing.T) {
 			}
 			next := c.carryOut(cmd, 1<<20)
 			if cmd.GetAlterPartition() == nil && cmd.GetAlterPartitionReassignments() == nil { // their refusals depend on the room
-				if parts := c.carryOut(cmd, 225); describe(parts) != describe(next) {
+				if parts := c.carryOut(cmd, 145+featureBytes()); describe(parts) != describe(next) {
 					t.Fatalf("seed %d: %v: in parts:\n%s\nat once:\n%s", seed, cmd, describe(parts), describe(next))
 				}
 			}

@@ -33,6 +33,7 @@
 // Runtime guards the table of shards with one mutex. A shard's state belongs to its goroutine (shard.run), which Load
 // starts on behalf of Run. The goroutine exits on Unload, on a Load for a newer epoch, or when Run returns. Submit
 // puts an event into the bounded mailbox and never blocks. Replies run on the shard's goroutine and must not block.
+// A Job runs on a separate goroutine, which the shard waits for before it drops the machine (jobs.go).
 package coordinator
 
 import (
@@ -116,6 +117,8 @@ type Now struct {
 	Millis int64
 	// Epoch is the leader epoch of the shard's partition, which is Kafka's coordinator epoch.
 	Epoch int32
+	// Stalled reports that the log cannot commit. An event that is not marked Writes should then return no records.
+	Stalled bool
 }
 
 // Reply sends a response. err is nil when all records that the response depends on are below the high watermark. Otherwise it
@@ -148,6 +151,11 @@ type Result struct {
 	Reads bool
 	// NoWait marks an event whose replies depend on no uncommitted record. They are called immediately.
 	NoWait bool
+	// Jobs run in the background.
+	Jobs []Job
+	// Then are further steps of the event. Each sees the records of those before it, and no other event runs in between.
+	// Their records may go into different batches, so each step must leave a consistent state.
+	Then []Step
 }
 
 // Machine is the state of one shard. All its methods run on the shard's goroutine. The state has two parts: one that is in the

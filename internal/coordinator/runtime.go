@@ -66,6 +66,7 @@ type Runtime[M Machine] struct {
 	o       Options[M]
 	metrics *metrics
 	loads   chan struct{} // has a token for each shard that reads its log
+	jobs    chan struct{} // has a token for each running Job
 
 	mu      sync.Mutex
 	ctx     context.Context //nolint:containedctx // the context of Run, which owns the goroutines that Load starts
@@ -81,6 +82,7 @@ func New[M Machine](o Options[M]) *Runtime[M] {
 		o:       o,
 		metrics: newMetrics(o.Topic, o.Registerer),
 		loads:   make(chan struct{}, o.Loads),
+		jobs:    make(chan struct{}, maxRunningJobs),
 		shards:  map[int32]*shard[M]{},
 	}
 }

@@ -39,6 +39,7 @@ type shard[M Machine] struct {
 	commits     int    // since the last audit
 	events      []Event[M]
 	timers      *timers
+	jobs        *jobs
 	// batches holds the batches that are not committed, in the order of the log. The first inFlight of them were
 	// appended. The last takes more records unless it is in flight.
 	batches  []*batch
@@ -237,6 +238,8 @@ func (s *shard[M]) load(ctx context.Context) error {
 // serve handles events until ctx is done or an append fails, and returns the cause.
 func (s *shard[M]) serve(ctx context.Context) error {
 	defer s.timers.stop()
+	s.jobs = newJobs(ctx, s.r.jobs)
+	defer s.jobs.stop()
 	now := s.now()
 	if err := s.carryOut(now, s.machine.Loaded(now)); err != nil {
 		return err
@@ -262,6 +265,11 @@ func (s *shard[M]) serve(ctx context.Context) error {
 				return err
 			}
 			s.commitTail()
+		case step := <-s.finishedJobs():
+			now := s.now()
+			if err := s.carryOut(now, step(now)); err != nil {
+				return err
+			}
 		case <-s.mail.ready:
 		case <-s.timers.next.C:
 		}
@@ -322,9 +330,8 @@ func (s *shard[M]) advance() error {
 	}
 }
 
-// carryOut carries out a result: it applies the records, adds them to a batch, sets the timers, and calls the replies or lets
-// them wait.
-func (s *shard[M]) carryOut(now Now, res Result) error {
+// record applies the records of a result, adds them to a batch, sets the timers, and calls the replies or lets them wait.
+func (s *shard[M]) record(now Now, res Result) error {
 	for _, tm := range res.Timers {
 		s.timers.set(now.Time, tm)
 	}
@@ -558,7 +565,7 @@ func (s *shard[M]) fail(err, closed error) {
 }
 
 func (s *shard[M]) now() Now {
-	return Now{Time: time.Now(), Millis: s.r.o.Clock.NowMillis(), Epoch: s.epoch}
+	return Now{Time: time.Now(), Millis: s.r.o.Clock.NowMillis(), Epoch: s.epoch, Stalled: !s.log.Commits()}
 }
 
 func release(replies []Reply, err error) {

@@ -22,6 +22,9 @@ const (
 	ShareVersion       = "share.version"
 )
 
+// GroupVersion is Kafka's feature for the consumer groups of KIP-848.
+const GroupVersion = "group.version"
+
 // MembershipVersion is the feature for growing and shrinking a cluster. Level 1 adds node states, the balancer, pinned
 // partitions, node roles, and voters that follow the racks.
 const MembershipVersion = "chronik.membership.version"
@@ -52,6 +55,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
+		{Name: GroupVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},
 	}
 }

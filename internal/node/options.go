@@ -229,6 +229,8 @@ func (n *Node) newGroups() *binding.Groups {
 		OffsetsRetention:      c.OffsetsRetention,
 		OffsetsRetentionCheck: c.OffsetsRetentionCheck,
 		MemberBytes:           memberMemory(n.memory, c.MemoryLimit),
+		Config:                n.live.Config,
+		Authorizer:            n.rights,
 	})
 }
 

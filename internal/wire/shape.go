@@ -75,6 +75,8 @@ var shapes = map[int16]string{
 	64: "i32",
 	65: "[str]",
 	66: "[str] [i64] i64@1 str@2",
+	68: "str str i32 str str i32 [str] str@1 str [{uuid [i32]}]",
+	69: "[str] i8",
 	74: "[i8]@1",
 	75: "[{str}] i32 ?{str i32}",
 }

@@ -3,13 +3,16 @@ package binding
 import (
 	"crypto/rand"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
@@ -25,35 +28,39 @@ type GroupSettings struct {
 
 	// MemberBytes bounds the memory of the members of all groups.
 	MemberBytes int64
+
+	// Config returns the configuration in force, which has the properties of the other group types.
+	Config func() *config.Config
+	// Authorizer limits the topics that a member's pattern matches. nil: ACLs are disabled.
+	Authorizer *acl.Settings
 }
 
-// These bound the members for which clients can make a broker hold memory.
-const (
-	maxGroupMembers   = 10_000 // of one group, whatever group.max.size says
-	maxPendingMembers = 10_000 // of all groups
-)
+// maxPendingMembers bounds the member ids of all groups that were handed out and not used yet.
+const maxPendingMembers = 10_000
 
 // Groups is the group coordinator of this broker: a Coordinator on __consumer_offsets that also removes the committed
 // offsets of deleted topics.
 type Groups struct {
 	*Coordinator[*group.Machine]
+	settings GroupSettings
 }
 
 // NewGroups returns a group coordinator without shards.
 func NewGroups(o Options, s GroupSettings) *Groups {
-	g := &Groups{}
+	g := &Groups{settings: s}
 	machine := group.Options{
 		MinSessionTimeout:     s.MinSessionTimeout,
 		MaxSessionTimeout:     s.MaxSessionTimeout,
 		InitialRebalanceDelay: s.InitialRebalanceDelay,
-		MaxSize:               min(int(s.MaxSize), maxGroupMembers),
+		MaxSize:               min(int(s.MaxSize), group.MaxMembers),
 		MaxMetadata:           int(s.MaxOffsetMetadata),
 		Retention:             s.OffsetsRetention,
 		RetentionCheck:        s.OffsetsRetentionCheck,
 		MaxRecordBytes:        o.Topic.MaxEventBytes(),
 		Account:               group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer),
 		Deleted:               g.isDeleted,
-		NewID:                 newMemberID,
+		NewID:                 NewMemberID,
+		View:                  g.view,
 		Logger:                o.Logger,
 		Metrics:               group.NewMetrics(o.Registerer),
 	}
@@ -66,8 +73,27 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 // earlier leaders. So a topic that is missing from the image was deleted.
 func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(topicID) == nil }
 
-// newMemberID returns a random UUID, which the coordinator appends to the client's id.
-func newMemberID() string {
+func (g *Groups) view() group.View {
+	v := &view{img: g.Image(), config: g.settings.Config()}
+	if g.settings.Authorizer != nil {
+		v.authorizer = g.settings.Authorizer.Authorizer(v.img.ACLs())
+	}
+	return v
+}
+
+// Enabled reports whether group.coordinator.rebalance.protocols lists a type of group.
+func (g *Groups) Enabled(t group.Type) bool {
+	protocols, _ := g.settings.Config().Lookup("group.coordinator.rebalance.protocols")
+	for name := range strings.SplitSeq(protocols.Text, ",") {
+		if strings.EqualFold(strings.TrimSpace(name), t.String()) {
+			return true
+		}
+	}
+	return false
+}
+
+// NewMemberID returns a random UUID.
+func NewMemberID() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // crypto/rand.Read does not fail
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80

@@ -19,7 +19,7 @@ type Account struct {
 	offsets              atomic.Int64 // bytes of committed offsets. They have a bound of their own, because they outlive members by days.
 	refused              prometheus.Counter
 	refusedOffsets       prometheus.Counter
-	warnedOf             [3]atomic.Pointer[time.Time] // when each kind of refusal was logged last
+	warnedOf             [warningKinds]atomic.Pointer[time.Time] // when each kind of refusal was logged last
 }
 
 // NewAccount returns an account for maxPending ids that were given out and not used yet, for maxBytes of members, and for as
@@ -30,7 +30,7 @@ func NewAccount(maxPending, maxBytes int64, reg prometheus.Registerer) *Account 
 		maxPending: maxPending, maxBytes: maxBytes,
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_group_refused_joins_total",
-			Help: "JoinGroup requests rejected because the broker reached its limit of pending member ids or of member memory.",
+			Help: "Joins rejected because the broker reached its limit of pending member ids or of member memory.",
 		}),
 		refusedOffsets: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_group_refused_offsets_total",
@@ -119,7 +119,7 @@ func (g *group) offsetBytes() int {
 	return n
 }
 
-// chargeOffsets adds bytes of offsets to the account. As in save, a machine that is loading does not count yet.
+// chargeOffsets adds bytes of offsets to the account. As in chargeMembers, a machine that is loading does not count yet.
 func (m *Machine) chargeOffsets(bytes int) {
 	if !m.loading {
 		m.o.Account.offsets.Add(int64(bytes))
@@ -157,6 +157,8 @@ const (
 	ofMembers = iota
 	ofIDs
 	ofOffsets
+	ofAssignments
+	warningKinds
 )
 
 // warns reports whether a refusal is to be logged.
@@ -210,12 +212,17 @@ func (g *group) removePending(id string) bool {
 	return true
 }
 
-// save keeps the value of a group's record. A machine that is loading does not count in the account, because it may be dropped
+// chargeMembers adds bytes of members to the account. A machine that is loading does not count in the account, because it may be dropped
 // without a call to Unload.
-func (m *Machine) save(g *group, value []byte) {
+func (m *Machine) chargeMembers(bytes int) {
 	if !m.loading {
-		g.account.bytes.Add(int64(len(value) - len(g.saved)))
+		m.o.Account.bytes.Add(int64(bytes))
 	}
+}
+
+// save keeps the value of a classic group's record.
+func (m *Machine) save(g *group, value []byte) {
+	m.chargeMembers(len(value) - len(g.saved))
 	g.saved = value
 }
 

@@ -30,7 +30,7 @@ func benchGroup(b *testing.B, n int) (m *Machine, now coordinator.Now, ids []str
 	}
 	for range n {
 		take(m.Join(now, JoinRequest{
-			Group: "g", Client: Client{"client", "/h"}, ProtocolType: "consumer", Protocols: []Protocol{{"range", make([]byte, 100)}},
+			Group: "g", Client: Client{"client", "/h"}, ProtocolType: "consumer", Protocols: []Protocol{{Name: "range", Metadata: make([]byte, 100)}},
 			SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
 		}, func(a JoinAnswer) { ids = append(ids, a.MemberID) }))
 	}

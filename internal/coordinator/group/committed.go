@@ -15,6 +15,9 @@ type undo struct {
 	hasMetadata bool   // the batch has a record of the group itself
 	metadata    []byte // the value of that record before the batch
 
+	hasModern bool   // the batch has a record of a modern group
+	listed    Listed // the group before the first such record
+
 	hasOffsets bool             // the batch has a record of an offset
 	offsets    []previousOffset // in the order of the records; not kept for inherited records
 
@@ -30,15 +33,18 @@ type previousOffset struct {
 // remember adds what an uncommitted record is about to overwrite to the journal.
 func (m *Machine) remember(key Key, r coordinator.Record) {
 	var u *undo
-	if key.Kind == KeyGroup {
+	if key.Kind != KeyOffset {
 		u = m.undoOf(key.Group, r.Position)
 		u.hasMetadata = true
+		if key.Kind == KeyModern && !u.hasModern {
+			u.hasModern, u.listed = true, m.groups[key.Group].listed()
+		}
 	} else {
 		tp := TopicPartition{key.Topic, key.Partition}
 		u = m.rememberOffset(key.Group, tp, r.Position)
 		u.endsPending = u.endsPending || r.Value == nil && m.groups[key.Group].hasPending(tp)
 	}
-	u.deletes = u.deletes || r.Value == nil
+	u.deletes = u.deletes || r.Value == nil && key.Name == "" // a member's tombstone leaves the group in place
 }
 
 // undoOf returns a group's journal entry for a position, and creates it if necessary.
@@ -67,9 +73,14 @@ func (m *Machine) rememberOffset(id string, tp TopicPartition, p coordinator.Pos
 }
 
 // Committed implements coordinator.Machine.
-func (m *Machine) Committed(upTo coordinator.Position) { m.journal.Commit(upTo) }
+func (m *Machine) Committed(upTo coordinator.Position) {
+	m.committed = upTo
+	m.journal.Commit(upTo)
+}
 
-func (g *group) hasRecords() bool { return g.saved != nil || len(g.offsets) > 0 || len(g.pending) > 0 }
+func (g *group) hasRecords() bool {
+	return g.saved != nil || g.modern() != nil || len(g.offsets) > 0 || len(g.pending) > 0
+}
 
 // uncommitted is the list of a group's uncommitted changes, oldest first.
 type uncommitted []coordinator.JournalEntry[undo]
@@ -86,6 +97,21 @@ func (u uncommitted) inherited() *undo {
 
 func (u uncommitted) hasMetadata() bool {
 	return slices.ContainsFunc(u, func(e coordinator.JournalEntry[undo]) bool { return e.Undo.hasMetadata })
+}
+
+func (u uncommitted) hasModern() bool {
+	return slices.ContainsFunc(u, func(e coordinator.JournalEntry[undo]) bool { return e.Undo.hasModern })
+}
+
+// committedModern returns a modern group's entry in a list as of the high watermark. The type is Classic if there was no
+// such group.
+func (m *Machine) committedModern(id string) Listed {
+	for _, change := range m.uncommitted(id) {
+		if change.Undo.hasModern {
+			return change.Undo.listed
+		}
+	}
+	return m.groups[id].listed()
 }
 
 func (u uncommitted) hasOffsets() bool {
@@ -144,7 +170,7 @@ func (m *Machine) describeCommitted(id string) Description {
 	}
 	before := &changes[0].Undo
 	switch {
-	case !before.existed && (g == nil || len(g.members) == 0):
+	case !before.existed && (g == nil || len(g.members) == 0), m.committedModern(id).Type != Classic:
 		return Description{Err: ErrGroupNotFound, Group: id, State: Dead}
 	case !changes.hasMetadata() && g != nil:
 		return m.describe(id)

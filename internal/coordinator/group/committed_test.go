@@ -205,7 +205,7 @@ func TestMembersDoNotSeeUncommittedMetadata(t *testing.T) {
 		}
 	}
 	s.write(s.m.Join(s.now, JoinRequest{
-		Group: "g", ProtocolType: "consumer", Protocols: []Protocol{{"range", nil}},
+		Group: "g", ProtocolType: "consumer", Protocols: []Protocol{{Name: "range", Metadata: nil}},
 		SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
 	}, func(JoinAnswer) {}))
 	s.write(s.m.Expire(s.now, timerID{kind: joinTimer, group: "g"}))

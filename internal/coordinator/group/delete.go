@@ -18,7 +18,7 @@ func (m *Machine) delete(id string, res *coordinator.Result) error {
 	switch {
 	case g == nil:
 		return ErrGroupNotFound
-	case g.state != Empty:
+	case !g.empty():
 		return ErrNonEmptyGroup
 	}
 	records := make([]coordinator.Record, 0, len(g.offsets)+1)
@@ -30,9 +30,7 @@ func (m *Machine) delete(id string, res *coordinator.Result) error {
 			records = append(records, offsetTombstone(id, tp))
 		}
 	}
-	if g.saved != nil {
-		records = append(records, groupTombstone(id))
-	}
+	records = append(records, g.tombstones()...)
 	if res.Records = m.fitting(records); len(res.Records) < len(records) {
 		return ErrDeletionUnfinished
 	}
@@ -69,7 +67,7 @@ func (m *Machine) deleteOffsets(groupID string, partitions []TopicPartition, res
 	a := CommitAnswer{Errs: make([]error, len(partitions)), Found: make([]bool, len(partitions))}
 	topics, known := g.subscribedTopics()
 	for i, tp := range partitions {
-		if _, subscribed := topics[tp.Topic]; g.state != Empty && (subscribed || !known) {
+		if _, subscribed := topics[tp.Topic]; !g.empty() && (subscribed || !known) {
 			a.Errs[i] = ErrSubscribed
 			continue
 		}

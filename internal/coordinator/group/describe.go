@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 )
 
-// Describe describes one group. A group that does not exist is Dead, with ErrGroupNotFound.
+// Describe describes one group. A group that does not exist or is not classic is Dead, with ErrGroupNotFound.
 func (m *Machine) Describe(_ coordinator.Now, id string, answer func(Description)) coordinator.Result {
 	d := m.describe(id)
 	reply := func(err error) {
@@ -26,8 +26,8 @@ func (m *Machine) Describe(_ coordinator.Now, id string, answer func(Description
 
 func (m *Machine) describe(id string) Description {
 	g := m.groups[id]
-	if g == nil {
-		return Description{Err: ErrGroupNotFound, Group: id, State: Dead}
+	if g == nil || g.modern() != nil {
+		return Description{Err: errNotOfType(g, Classic), Group: id, State: Dead}
 	}
 	d := Description{Group: id, State: g.state, ProtocolType: g.protocolType}
 	if g.state == Stable {
@@ -47,8 +47,7 @@ func (m *Machine) describe(id string) Description {
 func (m *Machine) List(_ coordinator.Now, answer func(ListAnswer)) coordinator.Result {
 	var a ListAnswer
 	for _, id := range m.sorted() {
-		g := m.groups[id]
-		a.Groups = append(a.Groups, Listed{Group: id, ProtocolType: g.protocolType, State: g.state})
+		a.Groups = append(a.Groups, m.groups[id].listed())
 	}
 	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) {
 		switch {
@@ -69,7 +68,9 @@ func (m *Machine) listCommitted() ListAnswer {
 		if m.uncommitted(id).existenceUnknown() {
 			return ListAnswer{Err: coordinator.ErrUncommitted}
 		}
-		if d := m.describeCommitted(id); d.Err == nil {
+		if l := m.committedModern(id); l.Type != Classic {
+			a.Groups = append(a.Groups, l)
+		} else if d := m.describeCommitted(id); d.Err == nil {
 			a.Groups = append(a.Groups, Listed{Group: id, ProtocolType: d.ProtocolType, State: d.State})
 		}
 	}

@@ -1,6 +1,11 @@
 package group
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
+)
 
 // Refusals of the state machine. The broker maps them to Kafka's error codes.
 var (
@@ -9,11 +14,11 @@ var (
 	// ErrGroupNotFound says that there is no such group.
 	ErrGroupNotFound = errors.New("the group does not exist")
 	// ErrUnknownMember says that the member is not in the group: it must join again.
-	ErrUnknownMember = errors.New("unknown member id; rejoin the group")
+	ErrUnknownMember = membership.ErrUnknownMember
 	// ErrMemberIDRequired carries a member id that a first-time member must join again with.
 	ErrMemberIDRequired = errors.New("the member must rejoin with its assigned member id")
 	// ErrFencedInstance says that another process has joined with the same group instance id since.
-	ErrFencedInstance = errors.New("fenced by a newer member with the same group.instance.id")
+	ErrFencedInstance = membership.ErrFencedInstance
 	// ErrIllegalGeneration says that the generation is not the group's current one.
 	ErrIllegalGeneration = errors.New("the generation id is not the group's current generation")
 	// ErrInconsistentProtocol says that the member has no protocol in common with the group.
@@ -39,4 +44,24 @@ var (
 	ErrSubscribed = errors.New("the group is subscribed to the topic; stop or unsubscribe its consumers first")
 	// ErrDeletionUnfinished says that a group has more offsets than one batch can delete: some are deleted, the rest goes when the request is repeated.
 	ErrDeletionUnfinished = errors.New("the group has more offsets than one request can delete; repeat the request to delete the rest")
+)
+
+// Errors of modern groups.
+var (
+	// ErrInvalidRequest rejects a heartbeat with missing or contradictory fields.
+	ErrInvalidRequest = errors.New("invalid heartbeat")
+	// ErrFencedEpoch rejects a heartbeat with a wrong member epoch.
+	ErrFencedEpoch = membership.ErrFencedEpoch
+	// ErrStaleEpoch rejects a request for offsets with a wrong member epoch.
+	ErrStaleEpoch = membership.ErrStaleEpoch
+	// ErrUnreleasedInstance rejects a static member whose predecessor has not left.
+	ErrUnreleasedInstance = membership.ErrUnreleasedInstance
+	// ErrInvalidPattern rejects a subscription pattern that is malformed or too large.
+	ErrInvalidPattern = consumer.ErrInvalidPattern
+	// ErrUnsupportedAssignor rejects an assignor that group.consumer.assignors does not list.
+	ErrUnsupportedAssignor = errors.New("unsupported assignor")
+	// ErrGroupLimit rejects a change with which the group would have too many members, or exceed one batch.
+	ErrGroupLimit = errors.New("the group is too large")
+	// ErrCommitVersion rejects an offset commit whose version has no member epoch.
+	ErrCommitVersion = errors.New("members of this group protocol must use OffsetCommit version 9 or higher")
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
-// group is one group. Only saved, offsets and pending are in the log, and only Apply changes them.
+// group is one group. Only saved, offsets, pending and types are in the log, and only Apply changes them.
 type group struct {
 	id      string
 	account *Account
@@ -20,6 +20,11 @@ type group struct {
 	pending map[TopicPartition][]pendingOffset // of open transactions, in the order of their records
 	loaded  Metadata                           // the parsed value of saved, only between Apply and Loaded
 
+	// types has the state of a modern group. Only while the log is loaded can a group have records of several types.
+	types    [typeCount]modern
+	lastType Type // of the last loaded record
+
+	// The remaining fields are the state of a classic group. A modern group uses only pendingJoin.
 	state       State
 	initial     bool  // PreparingRebalance was entered from Empty
 	stateMillis int64 // the wall clock when state was entered; -1: not known
@@ -293,8 +298,10 @@ func (g *group) joinMembers() []JoinMember {
 }
 
 // metadata returns the member's metadata for a protocol.
-func (mb *member) metadata(protocol string) []byte {
-	for _, p := range mb.protocols {
+func (mb *member) metadata(protocol string) []byte { return protocolMetadata(mb.protocols, protocol) }
+
+func protocolMetadata(protocols []Protocol, protocol string) []byte {
+	for _, p := range protocols {
 		if p.Name == protocol {
 			return p.Metadata
 		}
@@ -336,6 +343,9 @@ const consumerProtocol = "consumer"
 // subscribedTopics reads the topics of the generation from the members' metadata. It returns false if the group's protocol does
 // not have them. The result is not cached: a set of short names takes ten times as much memory as the metadata.
 func (g *group) subscribedTopics() (map[string]struct{}, bool) {
+	if state := g.modern(); state != nil {
+		return state.subscribedTopics()
+	}
 	if g.protocolType != consumerProtocol || g.generation == 0 {
 		return nil, false
 	}

@@ -18,6 +18,8 @@ func (m *Machine) Join(now coordinator.Now, req JoinRequest, answer func(JoinAns
 		return res
 	}
 	switch {
+	case g.modern() != nil:
+		return m.joinModern(now, g, req, answer)
 	case !m.hasRoomFor(g, req):
 		g.remove(req.MemberID, &res)
 		replyJoin(answer, JoinAnswer{Err: ErrGroupFull, Generation: -1}, &res)

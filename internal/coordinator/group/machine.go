@@ -37,6 +37,8 @@ type Options struct {
 	Account *Account
 	// Deleted reports whether the topic of a committed offset was deleted. nil: that is not known.
 	Deleted func(topicID [16]byte) bool
+	// View returns the current topics, ACLs and settings. Classic groups do not use it.
+	View func() View
 	// NewID returns a fresh unique string, the random part of a member id.
 	NewID func() string
 	// Logger; nil: discard.
@@ -52,6 +54,7 @@ type Machine struct {
 	groups             map[string]*group
 	transactions       map[int64]map[pendingKey]struct{} // the pending offsets of each producer id
 	journal            coordinator.Journal[string, undo] // by group id
+	committed          coordinator.Position              // the last committed position
 	loading            bool                              // until Loaded
 	lastRetentionCheck coordinator.Now                   // the last search for expired offsets
 	deleted            []DeletedTopic                    // that may still have offsets, until the deletionTimer
@@ -95,6 +98,7 @@ const (
 	syncTimer                       // the end of a group's wait for SyncGroups
 	retentionTimer                  // the next search for expired offsets
 	deletionTimer                   // more offsets of deleted topics
+	modernTimer                     // a member of a modern group, or the group itself
 )
 
 // Apply implements coordinator.Machine.
@@ -111,7 +115,7 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
-	if key.Kind != KeyOffset && key.Kind != KeyGroup {
+	if key.Kind == KeyOther {
 		return nil
 	}
 	if r.Transaction != nil && key.Kind == KeyOffset && r.Value != nil {
@@ -120,10 +124,14 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	if r.Position != coordinator.Committed {
 		m.remember(key, r)
 	}
-	if key.Kind == KeyOffset {
+	switch key.Kind {
+	case KeyOffset:
 		return m.applyOffset(key, r.Value)
+	case KeyModern:
+		return m.applyModern(key, r)
+	default:
+		return m.applyGroup(key, r.Value)
 	}
-	return m.applyGroup(key, r.Value)
 }
 
 func (m *Machine) applyOffset(key Key, value []byte) error {
@@ -176,7 +184,7 @@ func (m *Machine) applyGroup(key Key, value []byte) error {
 	}
 	g := m.ensure(key.Group)
 	m.save(g, value)
-	g.loaded = md
+	g.loaded, g.lastType = md, Classic
 	return nil
 }
 
@@ -187,7 +195,11 @@ func (m *Machine) Loaded(now coordinator.Now) coordinator.Result {
 	for _, id := range m.sorted() {
 		g := m.groups[id]
 		g.account.offsets.Add(int64(g.offsetBytes()))
-		m.restore(now, g, &res)
+		m.chargeMembers(len(g.saved))
+		if m.restoreModern(g, &res) && g.saved != nil {
+			m.restore(now, g, g.loaded, &res)
+		}
+		g.loaded = Metadata{}
 	}
 	if m.lastRetentionCheck = now; m.o.RetentionCheck > 0 {
 		res.Timers = append(res.Timers, coordinator.Timer{ID: timerID{kind: retentionTimer}, After: m.o.RetentionCheck})
@@ -197,13 +209,7 @@ func (m *Machine) Loaded(now coordinator.Now) coordinator.Result {
 }
 
 // restore sets the state of a group that is not in the log from its record.
-func (m *Machine) restore(now coordinator.Now, g *group, res *coordinator.Result) {
-	md := g.loaded
-	g.loaded = Metadata{}
-	if g.saved == nil {
-		return
-	}
-	g.account.bytes.Add(int64(len(g.saved)))
+func (m *Machine) restore(now coordinator.Now, g *group, md Metadata, res *coordinator.Result) {
 	g.protocolType, g.generation, g.protocol, g.leader = md.ProtocolType, md.Generation, md.Protocol, md.Leader
 	g.stateMillis = md.StateMillis
 	for _, mm := range md.Members {
@@ -211,7 +217,7 @@ func (m *Machine) restore(now coordinator.Now, g *group, res *coordinator.Result
 			id: mm.ID, instance: mm.InstanceID, client: mm.Client,
 			session:    time.Duration(mm.SessionMillis) * time.Millisecond,
 			rebalance:  time.Duration(mm.RebalanceMillis) * time.Millisecond,
-			protocols:  []Protocol{{md.Protocol, mm.Subscription}},
+			protocols:  []Protocol{{Name: md.Protocol, Metadata: mm.Subscription}},
 			assignment: mm.Assignment,
 		}
 		if g.members[mb.id] != nil {
@@ -224,8 +230,11 @@ func (m *Machine) restore(now coordinator.Now, g *group, res *coordinator.Result
 	if g.state = md.state(); g.state == CompletingRebalance {
 		m.awaitSync(now, g, res)
 	}
-	if m.o.MaxSize > 0 && len(g.members) > m.o.MaxSize {
+	switch {
+	case m.o.MaxSize > 0 && len(g.members) > m.o.MaxSize:
 		m.prepare(now, g, "the group exceeds group.max.size", res)
+	case md.NeedsRebalance && len(g.members) > 0:
+		m.prepare(now, g, "the group was downgraded from a consumer group", res)
 	}
 }
 
@@ -265,6 +274,10 @@ func (m *Machine) Expire(now coordinator.Now, id any) coordinator.Result {
 		m.expireJoin(now, g, &res)
 	case syncTimer:
 		m.expireSync(now, g, &res)
+	case modernTimer:
+		if state := g.modern(); state != nil {
+			return state.expire(now, t.member)
+		}
 	}
 	m.dropIfUnused(g)
 	return res
@@ -279,12 +292,17 @@ func (m *Machine) Unload() []coordinator.Reply {
 		if !m.loading {
 			g.account.offsets.Add(-int64(g.offsetBytes()))
 		}
+		for _, state := range g.types {
+			if state != nil {
+				m.chargeMembers(-state.bytes())
+				replies = append(replies, state.close()...)
+			}
+		}
 		g.account.pending.Add(-int64(len(g.pendingJoin)))
 		for _, mb := range g.order {
 			g.account.bytes.Add(-int64(mb.bytes()))
 			if join := mb.join; join != nil {
-				member := mb.id
-				replies = append(replies, func(err error) { join(JoinAnswer{Err: err, MemberID: member, Generation: -1}) })
+				replies = append(replies, failJoin(mb.id, join))
 			}
 			if sync := mb.sync; sync != nil {
 				replies = append(replies, func(err error) { sync(SyncAnswer{Err: err}) })
@@ -355,6 +373,11 @@ func (m *Machine) Dump() string {
 			}
 		}
 		b.WriteByte('\n')
+		for _, state := range g.types {
+			if state != nil {
+				state.dump(&b)
+			}
+		}
 		for _, c := range g.sortedOffsets(nil) {
 			fmt.Fprintf(&b, "  offset %s-%d=%d epoch=%d metadata=%q at=%d expires=%d topic-id=%x\n",
 				c.Topic, c.Partition, c.Offset, c.LeaderEpoch, c.Metadata, c.CommitMillis, c.ExpireMillis, c.TopicID)

@@ -38,6 +38,7 @@ type bench struct {
 	dumps  map[int]string // the machine's Dump, by length of the log
 	sparse bool           // the test makes the dumps itself
 	timers []benchTimer
+	jobs   []coordinator.Job // until runJobs
 	ids    int
 	out    []string
 }
@@ -71,7 +72,7 @@ func (b *bench) reload(why error) {
 			reply(why)
 		}
 	}
-	b.timers = nil
+	b.timers, b.jobs = nil, nil
 	b.m = New(b.o)
 	for _, r := range b.log {
 		lent := coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Transaction: r.Transaction}
@@ -103,6 +104,10 @@ func (b *bench) take(res coordinator.Result) {
 	}
 	if !b.sparse {
 		b.dumps[len(b.log)] = b.m.Dump()
+	}
+	b.jobs = append(b.jobs, res.Jobs...)
+	for _, step := range res.Then {
+		b.take(step(b.when()))
 	}
 }
 
@@ -336,7 +341,7 @@ func (b *bench) join(group, member, name string, a args) {
 		RequireMemberID: version >= 4, CanSkipAssignment: version >= 9, Reason: a.str("reason", ""),
 	}
 	for _, p := range a.pairs("protocols", "range:") {
-		req.Protocols = append(req.Protocols, Protocol{p[0], metadataOf(p[1])})
+		req.Protocols = append(req.Protocols, Protocol{Name: p[0], Metadata: metadataOf(p[1])})
 	}
 	b.take(b.m.Join(b.when(), req, func(j JoinAnswer) {
 		if j.Err != nil {

@@ -190,7 +190,7 @@ func (m *model) joinTo(id string, g *modelGroup) {
 	joined := make([]string, len(members))
 	for i, member := range members {
 		req := JoinRequest{
-			Group: id, MemberID: member, ProtocolType: g.protocol, Protocols: []Protocol{{"range", metadataOf("@" + topics[1:])}},
+			Group: id, MemberID: member, ProtocolType: g.protocol, Protocols: []Protocol{{Name: "range", Metadata: metadataOf("@" + topics[1:])}},
 			SessionTimeout: 30 * time.Minute, RebalanceTimeout: time.Minute, Client: Client{"c", "/h"},
 		}
 		m.take(m.m.Join(m.when(), req, func(a JoinAnswer) {
@@ -222,7 +222,7 @@ func (m *model) strayID(id string, g *modelGroup) {
 		return
 	}
 	req := JoinRequest{
-		Group: id, ProtocolType: "consumer", Protocols: []Protocol{{"range", nil}}, Client: Client{"stray", "/h"},
+		Group: id, ProtocolType: "consumer", Protocols: []Protocol{{Name: "range", Metadata: nil}}, Client: Client{"stray", "/h"},
 		SessionTimeout: 30 * time.Minute, RebalanceTimeout: time.Minute, RequireMemberID: true,
 	}
 	m.take(m.m.Join(m.when(), req, func(a JoinAnswer) {

@@ -73,10 +73,12 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 		return nil
 	case g == nil:
 		return ErrGroupNotFound
-	case req.Generation < 0 && g.state == Empty:
+	case req.Generation < 0 && g.empty():
 		return nil
 	case req.Transaction != nil && req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil:
 		return nil // a producer before KIP-447 does not know its consumer's membership
+	case g.modern() != nil:
+		return g.modern().mayCommit(&req)
 	}
 	if err := g.check(req.MemberID, req.InstanceID); err != nil {
 		return err
@@ -94,6 +96,11 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 // Fetch handles an OffsetFetch of one group. A partition without a committed offset, or a group that does not exist,
 // gets offset -1. The response waits for the group's commits in flight, and omits them if they stall.
 func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAnswer)) coordinator.Result {
+	if state := m.groups[req.Group].modern(); state != nil && req.Member != nil {
+		if err := state.mayFetch(*req.Member); err != nil {
+			return reject(req.Group, err, func(err error) { answer(FetchAnswer{Err: err}) })
+		}
+	}
 	a := m.fetch(req, m.latestOffsets(req.Group))
 	reply := func(err error) {
 		// The offsets before an uncommitted marker are not stable: their transaction may have been acknowledged.
@@ -224,9 +231,9 @@ func (m *Machine) expiredOf(now coordinator.Now, g *group) []coordinator.Record 
 			records = append(records, offsetTombstone(g.id, c.TopicPartition))
 		}
 	}
-	unused := g.state == Empty && len(g.members) == 0 && len(g.pendingJoin) == 0 && len(g.pending) == 0
-	if unused && g.saved != nil && len(records) == len(g.offsets) {
-		records = append(records, groupTombstone(g.id))
+	unused := g.empty() && len(g.pendingJoin) == 0 && len(g.pending) == 0
+	if unused && len(records) == len(g.offsets) {
+		records = append(records, g.tombstones()...)
 	}
 	return records
 }
@@ -248,7 +255,13 @@ func (m *Machine) due(now coordinator.Now, c Committed, since int64) bool {
 // expiry returns the function that says when the retention of an offset begins, nil if the group's offsets do not expire.
 func (g *group) expiry(knowsTopics bool) func(Committed) int64 {
 	byCommit := func(c Committed) int64 { return c.CommitMillis }
-	switch {
+	switch state := g.modern(); {
+	case state != nil && g.empty():
+		return func(c Committed) int64 { return max(state.summary().targetMillis, c.CommitMillis) }
+	case state != nil && (!knowsTopics || state.state() != Stable):
+		return nil
+	case state != nil:
+		return byCommit // except for subscribed topics
 	case g.protocolType == "":
 		return byCommit // a simple group
 	case g.state == Empty && g.stateMillis >= 0:
@@ -268,13 +281,16 @@ func (m *Machine) full(size int) bool {
 	return m.o.MaxRecordBytes > 0 && size > m.o.MaxRecordBytes
 }
 
-// fitting returns as many of the records as fit into one batch. A group's own tombstone is the last record, so it is written
-// with the last of its offsets.
+// fitting returns as many of the records as fit into one batch. A group's own tombstones are the last records, and are
+// written together or not at all.
 func (m *Machine) fitting(records []coordinator.Record) []coordinator.Record {
 	size := 0
 	for i := range records {
 		if size += coordinator.Size(records[i : i+1]); m.full(size) {
-			return records[:i]
+			return slices.DeleteFunc(records[:i], func(r coordinator.Record) bool {
+				key, _ := ParseKey(r.Key)
+				return key.Kind != KeyOffset
+			})
 		}
 	}
 	return records

@@ -329,9 +329,9 @@ func (w *world) member(ctx context.Context, n int) {
 		instance = &s
 	}
 	version := 3 + 3*n%9
-	protocols := []Protocol{{"range", []byte(fmt.Sprint(n))}}
+	protocols := []Protocol{{Name: "range", Metadata: []byte(fmt.Sprint(n))}}
 	if w.chance(0.5) {
-		protocols = append(protocols, Protocol{"sticky", []byte("s")})
+		protocols = append(protocols, Protocol{Name: "sticky", Metadata: []byte("s")})
 	}
 	for ctx.Err() == nil {
 		began, without := time.Now(), w.log.withoutReplicas()

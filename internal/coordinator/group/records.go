@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
@@ -18,12 +19,26 @@ const Topic = metadata.OffsetsTopic
 // KeyKind is the kind of a record of __consumer_offsets.
 type KeyKind uint8
 
-// The kinds of keys. Records of consumer, share and streams groups (key versions from 3 on) are KeyOther, and ignored.
+// The kinds of keys. Records of unknown types are KeyOther, and ignored.
 const (
 	KeyOther KeyKind = iota
 	KeyOffset
-	KeyGroup
+	KeyGroup  // the record of a classic group
+	KeyModern // any record of a group of another type
 )
+
+// modernKeys has the keys of modern groups, by version. Each has the group id, and a named key has a second string.
+var modernKeys = map[int16]struct {
+	typ   Type
+	named bool
+}{
+	consumer.KeyGroup:       {Consumer, false},
+	consumer.KeyProfile:     {Consumer, true},
+	consumer.KeyTargetEpoch: {Consumer, false},
+	consumer.KeyTarget:      {Consumer, true},
+	consumer.KeyCurrent:     {Consumer, true},
+	consumer.KeyPattern:     {Consumer, true},
+}
 
 // Key is the key of a record.
 type Key struct {
@@ -32,6 +47,8 @@ type Key struct {
 	Group     string
 	Topic     string // KeyOffset
 	Partition int32  // KeyOffset
+	Type      Type   // KeyModern
+	Name      string // KeyModern: the member id or the pattern, if the key has one
 }
 
 // Highest versions of values that can be read, and the ones that are written.
@@ -41,6 +58,7 @@ const (
 	offsetValue, offsetValueExpiring         = 4, 1
 	groupValue, groupValueAwaiting           = 3, 4
 	tagAwaitsSync                     uint32 = 0x4348
+	tagNeedsRebalance                 uint32 = 0x4349
 )
 
 // errShort refuses a key or value without a version.
@@ -57,7 +75,7 @@ func ParseKey(b []byte) (Key, error) {
 		if err := k.ReadFrom(b); err != nil {
 			return Key{}, fmt.Errorf("key of a committed offset, version %d: %w", version, err)
 		}
-		return Key{KeyOffset, version, k.Group, k.Topic, k.Partition}, nil
+		return Key{Kind: KeyOffset, Version: version, Group: k.Group, Topic: k.Topic, Partition: k.Partition}, nil
 	case groupKeyVersion:
 		var k kmsg.GroupMetadataKey
 		if err := k.ReadFrom(b); err != nil {
@@ -65,8 +83,33 @@ func ParseKey(b []byte) (Key, error) {
 		}
 		return Key{Kind: KeyGroup, Version: version, Group: k.Group}, nil
 	default:
+		return parseModernKey(version, b[2:])
+	}
+}
+
+func parseModernKey(version int16, b []byte) (Key, error) {
+	layout, known := modernKeys[version]
+	if !known {
 		return Key{Kind: KeyOther, Version: version}, nil
 	}
+	r := wire.Reader{B: b}
+	key := Key{Kind: KeyModern, Version: version, Type: layout.typ, Group: string(r.String(false))}
+	if layout.named {
+		key.Name = string(r.String(false))
+	}
+	if r.Err() != nil {
+		return Key{}, fmt.Errorf("key of a %v group, version %d: %w", layout.typ, version, r.Err())
+	}
+	return key, nil
+}
+
+func modernKey(version int16, group, name string) []byte {
+	b := binary.BigEndian.AppendUint16(make([]byte, 0, 6+len(group)+len(name)), uint16(version))
+	b = append(binary.BigEndian.AppendUint16(b, uint16(len(group))), group...)
+	if modernKeys[version].named {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(name))), name...)
+	}
+	return b
 }
 
 // ParseOffset reads the value of a committed offset. Topic and Partition stay empty: they are in the key.
@@ -97,7 +140,9 @@ type Metadata struct {
 	StateMillis  int64  // when the group entered its state; -1: not known
 	// AwaitsSync: the members of the generation are known, their assignments are not yet.
 	AwaitsSync bool
-	Members    []MetadataMember
+	// NeedsRebalance: the group was downgraded from a consumer group, and its assignments may be incomplete.
+	NeedsRebalance bool
+	Members        []MetadataMember
 }
 
 // MetadataMember is a member in a group's record.
@@ -122,7 +167,10 @@ func ParseMetadata(b []byte) (Metadata, error) {
 	if v.Version >= 2 {
 		md.StateMillis = v.CurrentStateTimestamp
 	}
-	v.UnknownTags.Each(func(tag uint32, _ []byte) { md.AwaitsSync = md.AwaitsSync || tag == tagAwaitsSync })
+	v.UnknownTags.Each(func(tag uint32, _ []byte) {
+		md.AwaitsSync = md.AwaitsSync || tag == tagAwaitsSync
+		md.NeedsRebalance = md.NeedsRebalance || tag == tagNeedsRebalance
+	})
 	for _, m := range v.Members {
 		mm := MetadataMember{
 			ID: m.MemberID, InstanceID: m.InstanceID, Client: Client{m.ClientID, m.ClientHost},
@@ -198,6 +246,10 @@ func groupRecord(group string, md Metadata) coordinator.Record {
 	if md.AwaitsSync {
 		v.Version = groupValueAwaiting
 		v.UnknownTags.Set(tagAwaitsSync, []byte{})
+	}
+	if md.NeedsRebalance {
+		v.Version = groupValueAwaiting
+		v.UnknownTags.Set(tagNeedsRebalance, []byte{})
 	}
 	for _, m := range md.Members {
 		v.Members = append(v.Members, kmsg.GroupMetadataValueMember{

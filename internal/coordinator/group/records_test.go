@@ -123,7 +123,7 @@ func TestUnknownAndUnreadableRecords(t *testing.T) {
 	m := New(Options{})
 	pass := []coordinator.Record{
 		{Key: nil, Value: []byte("x")},                                                                                   // no coordinator writes records without a key
-		{Key: unhex(t, "0003 0001 67"), Value: unhex(t, "0000")},                                                         // a consumer group's (KIP-848)
+		{Key: unhex(t, "0004 0001 67"), Value: unhex(t, "0000")},                                                         // partition metadata, which only Kafka 4.0 writes
 		{Key: unhex(t, "000b 0001 67"), Value: nil},                                                                      // a share group's
 		{Key: unhex(t, "0001 0001 67 0001 74 00000003"), Value: nil},                                                     // a tombstone of nothing
 		{Key: unhex(t, "0002 0001 67"), Value: nil},                                                                      // and of no group

@@ -23,6 +23,9 @@ func (m *Machine) heartbeat(now coordinator.Now, req HeartbeatRequest, res *coor
 	if req.Group == "" {
 		return ErrInvalidGroupID
 	}
+	if c := m.consumerGroup(req.Group); c != nil {
+		return c.classicHeartbeat(now, req, res)
+	}
 	g := m.groups[req.Group]
 	if g == nil {
 		return ErrUnknownMember
@@ -58,8 +61,11 @@ func (m *Machine) leave(now coordinator.Now, groupID string, leavers []Leaver, r
 	if groupID == "" {
 		return LeaveAnswer{Err: ErrInvalidGroupID}
 	}
-	a := LeaveAnswer{Errs: make([]error, len(leavers))}
 	g := m.groups[groupID]
+	if state := g.modern(); state != nil {
+		return LeaveAnswer{Errs: state.evict(now, leavers, res)}
+	}
+	a := LeaveAnswer{Errs: make([]error, len(leavers))}
 	left, members := 0, 0
 	for i, l := range leavers {
 		if g == nil {

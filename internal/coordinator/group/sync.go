@@ -10,6 +10,10 @@ import (
 // Sync handles a SyncGroup. answer is called once, when the leader's assignments are in the log, or with an error.
 func (m *Machine) Sync(now coordinator.Now, req SyncRequest, answer func(SyncAnswer)) coordinator.Result {
 	res := coordinator.Result{Key: req.Group}
+	if c := m.consumerGroup(req.Group); c != nil {
+		replySync(answer, c.classicSync(now, req, &res), &res)
+		return res
+	}
 	g, err := m.checkSync(req)
 	if err != nil {
 		replySync(answer, SyncAnswer{Err: err}, &res)
@@ -50,6 +54,8 @@ func (m *Machine) checkSync(req SyncRequest) (*group, error) {
 	switch {
 	case req.Generation != g.generation:
 		return nil, ErrIllegalGeneration
+	case g.state == PreparingRebalance && req.Protocol != nil && *req.Protocol != g.protocol && g.supported[*req.Protocol] == len(g.members):
+		return nil, ErrRebalanceInProgress // before a downgrade, each member was told the protocol that it prefers
 	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType, req.Protocol != nil && *req.Protocol != g.protocol:
 		return nil, ErrInconsistentProtocol
 	case g.state == PreparingRebalance:

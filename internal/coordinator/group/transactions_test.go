@@ -75,7 +75,7 @@ func TestCompactionDoesNotChangeTransactionalOffsets(t *testing.T) {
 		got := map[Key]int64{}
 		for id, g := range b.m.groups {
 			for tp, c := range g.offsets {
-				got[Key{KeyOffset, offsetKeyVersion, id, tp.Topic, tp.Partition}] = c.Offset
+				got[Key{Kind: KeyOffset, Version: offsetKeyVersion, Group: id, Topic: tp.Topic, Partition: tp.Partition}] = c.Offset
 			}
 		}
 		if want := compacted(t, b.log); !maps.Equal(got, want) {

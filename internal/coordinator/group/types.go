@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 )
 
 // Client is the client that has sent a request.
@@ -13,10 +14,7 @@ type Client struct {
 }
 
 // Protocol is an assignment strategy that a member supports, with its metadata for it.
-type Protocol struct {
-	Name     string
-	Metadata []byte
-}
+type Protocol = consumer.Protocol
 
 // JoinRequest asks to become, or remain, a member of a group.
 type JoinRequest struct {
@@ -105,7 +103,9 @@ type Offset struct {
 type CommitRequest struct {
 	Group, MemberID string
 	InstanceID      *string
-	Generation      int32
+	Generation      int32 // or the member epoch
+	// ClassicOnly is set for request versions whose clients do not know member epochs.
+	ClassicOnly bool
 	// RetentionMillis is how long the offsets are kept; -1: as the broker is configured.
 	RetentionMillis int64
 	Offsets         []Offset
@@ -145,6 +145,14 @@ type FetchRequest struct {
 	Partitions []TopicPartition
 	// RequireStable asks which of the offsets an open transaction may change.
 	RequireStable bool
+	// Member is the sender, if it is a member of a modern group.
+	Member *MemberEpoch
+}
+
+// MemberEpoch identifies a member in one of its epochs.
+type MemberEpoch struct {
+	ID    string
+	Epoch int32
 }
 
 // FetchAnswer answers a FetchRequest: in the order asked, or with All sorted by topic and partition.
@@ -177,6 +185,7 @@ type Description struct {
 // Listed is a group in a list.
 type Listed struct {
 	Group, ProtocolType string
+	Type                Type
 	State               State
 }
 
@@ -196,6 +205,8 @@ const (
 	CompletingRebalance
 	Stable
 	Dead
+	Assigning   // a modern group waits for its target assignment
+	Reconciling // the members of a modern group move toward their targets
 )
 
 // String returns Kafka's name of the state.
@@ -209,6 +220,10 @@ func (s State) String() string {
 		return "CompletingRebalance"
 	case Stable:
 		return "Stable"
+	case Assigning:
+		return "Assigning"
+	case Reconciling:
+		return "Reconciling"
 	default:
 		return "Dead"
 	}

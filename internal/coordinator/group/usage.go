@@ -17,7 +17,7 @@ func (m *Machine) Usage(limit int) (list []Usage, leftOut int) {
 	for _, id := range m.sortedWithDeleted() {
 		u := Usage{Group: id}
 		if g := m.groups[id]; g != nil {
-			u.Members = len(g.members)
+			u.Members = g.size()
 		}
 		offsets, known := m.committedOffsets(id)
 		changes := m.uncommitted(id)

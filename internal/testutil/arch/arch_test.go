@@ -23,6 +23,7 @@ var levels = map[string]int{
 	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/txn/v1": 0,
 	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
 
+	"internal/coordinator/group/membership": 0, "internal/coordinator/group/consumer": 2,
 	"internal/coordinator/group/assign": 0,
 
 	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1, "internal/storage/txnindex": 1,
@@ -76,7 +77,7 @@ var outside = []struct {
 	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

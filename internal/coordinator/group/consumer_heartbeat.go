@@ -1,0 +1,143 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
+)
+
+// ConsumerRequest is a ConsumerGroupHeartbeat. Fields that are nil are unchanged since the member's last request.
+type ConsumerRequest struct {
+	Sender
+	Principal         string
+	Topics            []string
+	Pattern, Assignor *string
+	Owned             consumer.Set
+}
+
+// ConsumerAnswer is the response to a ConsumerRequest.
+type ConsumerAnswer struct {
+	Err        error
+	Epoch      int32
+	Interval   time.Duration
+	Assignment consumer.Set // nil: unchanged
+}
+
+type consumerHeartbeat = heartbeat[consumer.TopicID, consumer.Subscription]
+
+// Validate checks what does not depend on the group. Parsing a pattern takes time, so the caller of
+// Machine.ConsumerHeartbeat does this before it submits the event.
+func (req *ConsumerRequest) Validate() error {
+	if err := req.validate(); err != nil {
+		return err
+	}
+	switch joins := req.Epoch == membership.JoinEpoch; {
+	case joins && (req.Owned == nil || len(req.Owned) > 0):
+		return fmt.Errorf("%w: a joining member must send an empty list of owned partitions", ErrInvalidRequest)
+	case joins && req.Topics == nil && req.Pattern == nil:
+		return fmt.Errorf("%w: a joining member must send topic names or a pattern", ErrInvalidRequest)
+	case req.Pattern != nil && req.Epoch >= 0:
+		return consumer.CheckPattern(*req.Pattern)
+	}
+	return nil
+}
+
+// subscription implements heartbeat.update.
+func (req *ConsumerRequest) subscription(old consumer.Subscription) (s consumer.Subscription, reassign bool) {
+	if req.Epoch != membership.JoinEpoch { // a static member inherits no subscription from its predecessor
+		s.Topics, s.Pattern, s.Assignor = old.Topics, old.Pattern, old.Assignor
+	}
+	if req.Topics != nil {
+		s.Topics = consumer.SortedNames(req.Topics)
+	}
+	if req.Pattern != nil {
+		s.Pattern = *req.Pattern
+	}
+	if req.Assignor != nil {
+		s.Assignor = *req.Assignor
+	}
+	if s.Pattern != "" {
+		s.Principal = req.Principal
+	}
+	return s, !s.SameTopics(old)
+}
+
+// ConsumerHeartbeat handles a valid ConsumerGroupHeartbeat. A join creates the group, or converts a classic one.
+func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, answer func(ConsumerAnswer)) coordinator.Result {
+	fail := func(err error) { answer(ConsumerAnswer{Err: err}) }
+	if req.Assignor != nil {
+		if enabled := m.settings(req.Group).assignors(); !slices.Contains(enabled, *req.Assignor) {
+			return reject(req.Group, fmt.Errorf("%w: use one of %s instead of %q", ErrUnsupportedAssignor, strings.Join(enabled, ", "), *req.Assignor), fail)
+		}
+	}
+	if c := m.consumerGroup(req.Group); c != nil {
+		return c.heartbeat(now, c.newHeartbeat(&req, answer))
+	}
+	g := m.groups[req.Group]
+	if req.Epoch != membership.JoinEpoch || g.modern() != nil {
+		return reject(req.Group, errNotOfType(g, Consumer), fail)
+	}
+	draft := newConsumerGroup(m, req.Group)
+	h := draft.newHeartbeat(&req, answer)
+	retry := func(now coordinator.Now) coordinator.Result { return m.ConsumerHeartbeat(now, req, answer) }
+	if g == nil || len(g.members) == 0 {
+		return draft.create(now, h, retry)
+	}
+	return draft.upgrade(now, g, h, retry)
+}
+
+func (s settings) assignors() []string { return consumer.Assignors(s.text("consumer.assignors")) }
+
+func (c *consumerGroup) newHeartbeat(req *ConsumerRequest, answer func(ConsumerAnswer)) *consumerHeartbeat {
+	return &consumerHeartbeat{
+		Sender: req.Sender,
+		owned:  req.Owned,
+		full:   req.RebalanceTimeout >= 0 && (req.Topics != nil || req.Pattern != nil) && req.Owned != nil,
+		update: req.subscription,
+		admit:  func(s consumer.Subscription) (int, error) { return c.admitSubscription(req.MemberID, s) },
+		// A static member of the classic protocol does not announce its shutdown.
+		preempts: func(holder consumer.Subscription) bool { return holder.Classic != nil },
+		fail:     func(err error) { answer(ConsumerAnswer{Err: err}) },
+		respond: func(_ coordinator.Now, o outcome[consumer.TopicID], res *coordinator.Result) {
+			a := ConsumerAnswer{Epoch: o.epoch, Assignment: o.assignment}
+			if o.epoch >= 0 {
+				a.Interval = c.m.settings(c.id).millis("consumer.heartbeat.interval.ms")
+			}
+			res.Replies = append(res.Replies, func(err error) {
+				if err != nil {
+					a = ConsumerAnswer{Err: err}
+				}
+				answer(a)
+			})
+		},
+	}
+}
+
+// admitSubscription implements heartbeat.admit. It rejects a subscription with which an assignment might not fit into
+// one batch. The topics of a new pattern are not known yet; storeTarget checks those.
+func (c *consumerGroup) admitSubscription(memberID string, s consumer.Subscription) (memory int, err error) {
+	view, subscribers := c.m.o.View(), c.subscribers()
+	for _, topic := range slices.Concat(s.Topics, c.matches[s.Pattern]) {
+		if subscribers[topic]++; subscribers[topic] == 1 {
+			t, _ := view.TopicByName(topic)
+			memory += consumer.CensusEntryBytes + membership.PartitionBytes*int(t.Partitions)
+		}
+	}
+	if mb := c.Member(memberID); mb != nil {
+		for _, topic := range slices.Concat(mb.Profile.Spec.Topics, c.matches[mb.Profile.Spec.Pattern]) {
+			subscribers[topic]--
+		}
+	}
+	size := c.keyBytes(memberID)
+	for topic, members := range subscribers {
+		if t, ok := view.TopicByName(topic); ok && members > 0 {
+			size += consumer.TopicEntryBytes*min(members, int(t.Partitions)) + 4*int(t.Partitions)
+		}
+	}
+	return memory, c.checkBatch("its assignment", size)
+}
