@@ -80,6 +80,7 @@ groups:
         expr: |
           (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))
           / (rate(chronik_log_fsync_seconds_count[5m]) + rate(chronik_log_volume_sync_seconds_count[5m])) > 0.1
+          or rate(chronik_log_wal_sync_seconds_sum[5m]) / rate(chronik_log_wal_sync_seconds_count[5m]) > 0.1
         for: 5m
         labels: {severity: ticket}
         annotations: {summary: "An fsync takes {{ $value | humanizeDuration }} on {{ $labels.instance }}, which delays every producer"}

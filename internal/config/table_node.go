@@ -282,7 +282,8 @@ func memoryProperties() []Property {
 			Doc: "The maximum memory in bytes for client requests and responses, including data that is being decoded and " +
 				"responses that clients have not read. Requests wait for this memory, and a client that holds some without " +
 				"making progress is disconnected while others wait. -1 means 64 MiB. The value is capped at a quarter of " +
-				"memory.limit and is at least 8 MiB. One larger request at a time may exceed it. Consumer group members and " +
+				"memory.limit and is at least 8 MiB. A sixteenth of it, at most 16 MiB, caches recently appended records. " +
+				"One larger request at a time may exceed it. Consumer group members and " +
 				"committed offsets may each use half as much in addition, or their share of memory.limit if that is larger.",
 			field: func(s *Settings) any { return &s.QueuedMaxRequestBytes },
 		},

@@ -29,6 +29,9 @@ const GroupVersion = "group.version"
 // partitions, node roles, and voters that follow the racks.
 const MembershipVersion = "chronik.membership.version"
 
+// StorageVersion is the feature for the files of a data directory. Level 1 adds the shared write-ahead log.
+const StorageVersion = "chronik.storage.version"
+
 // The levels of metadata.version. A new record or field needs a new level, and is written only when the cluster has reached that level.
 const (
 	// LevelBase is the level of clusters without a FeatureLevel record: 4.2-IV1.
@@ -55,6 +58,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
+		{Name: StorageVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},
 	}

@@ -1,6 +1,10 @@
 package node
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+)
 
 func TestMemberMemory(t *testing.T) {
 	for _, x := range []struct{ bytes, limit, want int64 }{
@@ -29,5 +33,14 @@ func TestClientMemory(t *testing.T) {
 		if got := clientMemory(x.bytes, x.limit).Limit(); got != x.want {
 			t.Errorf("queued.max.request.bytes=%d, memory.limit=%d: %d, want %d", x.bytes, x.limit, got, x.want)
 		}
+	}
+}
+
+func TestTheTailCacheCountsInTheAccount(t *testing.T) {
+	account := clientMemory(-1, 0)
+	for account.TryTake(1<<20, 0, memory.Small) {
+	}
+	if tail := tailMemory(account); tail == 0 || account.Used()+tail != account.Limit() {
+		t.Errorf("clients got %d bytes and the tail cache %d, of %d", account.Used(), tail, account.Limit())
 	}
 }

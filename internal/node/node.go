@@ -190,6 +190,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if n.replicas, err = replica.New(n.replicaOptions()); err != nil {
 		return err
 	}
+	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
 	if n.storage, err = storage.OpenDirectory(n.storageOptions()); err != nil {
 		return err
 	}
@@ -198,7 +199,6 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if n.users, err = n.initialUsers(); err != nil {
 		return err
 	}
-	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {

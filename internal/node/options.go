@@ -142,6 +142,7 @@ func (n *Node) storageOptions() storage.DirectoryOptions {
 		WatermarkInterval:  c.WatermarkCheckpoint,
 		ProducerExpiration: c.ProducerIDExpiration,
 		Cleaner:            cleanerOptions(c),
+		TailBytes:          tailMemory(n.memory),
 	}
 }
 
@@ -362,8 +363,13 @@ func clientMemory(bytes, limit int64) *memory.Account {
 	if limit > 0 {
 		bytes = min(bytes, limit/4)
 	}
-	return memory.New(max(bytes, minMemory))
+	account := memory.New(max(bytes, minMemory))
+	account.SetAside(tailMemory(account))
+	return account
 }
+
+// tailMemory returns the part of the account that holds recently appended records.
+func tailMemory(clients *memory.Account) int64 { return min(clients.Limit()/16, 16<<20) }
 
 // memberMemory returns the memory that the members of consumer groups may take; their committed offsets may take as much again. The number
 // of members grows with the cluster and not with the traffic, so this is a share of the node's memory, if that is known. It is never less

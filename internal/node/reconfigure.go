@@ -29,6 +29,9 @@ func newReconfigurer(n *Node) *reconfigurer {
 
 // OnImage implements metadata.Subscriber.
 func (r *reconfigurer) OnImage(img *metadata.Image, d *metadata.Delta) {
+	if img.FeatureLevel(metadata.StorageVersion) >= 1 {
+		r.n.storage.EnableWAL()
+	}
 	own := strconv.Itoa(int(r.n.cfg.NodeID))
 	nodes := 0
 	if img.Replicates() {

@@ -17,6 +17,9 @@ const maxMisses = 16
 // busyBytes is how many bytes of records in a message show that more are likely to be on their way.
 const busyBytes = 32 << 10
 
+// copyBelow is the length below which cached records are copied into a message instead of being sent from their file.
+const copyBelow = 16 << 10
+
 // write answers when the follower is ready and there is something to tell.
 func (s *stream) write(ctx context.Context) error {
 	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
@@ -218,28 +221,51 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	return a, records, false
 }
 
-// send writes a message and its records, which go from their files to the socket.
+// send writes a message and its records, in one call if they are small and in memory. Other records go from their
+// files to the socket.
 func (s *stream) send(m *replicav1.Records, slices []storage.Slice) error {
 	b, err := appendMessage(s.head[:0], m)
-	if err == nil {
-		s.head = kept(b)
-		_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-		_, err = s.out.Write(b, len(slices) > 0, true)
-	}
 	for _, r := range slices {
-		if err != nil { // that of another log, or of the connection
+		cached := false
+		if r.Len < copyBelow {
+			b, cached = r.AppendCached(b)
+		}
+		if err == nil && (!cached || len(b) > keptMessage/2) {
+			err, b = s.writeBytes(b, !cached), b[:0]
+		}
+		if cached || err != nil { // the error of another log, or of the connection
 			r.Release()
 			continue
 		}
-		for sent := 0; sent < r.Len && err == nil; sent += sendPiece {
-			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-			_, err = s.out.SendFile(listener.FileRange{File: r.File, Off: r.Off + int64(sent), N: min(sendPiece, r.Len-sent)}, true)
-		}
-		if err != nil && listener.Unreadable(err) {
-			r.Sent(err) // the next message has no more of the log than can be read
-		} else {
-			r.Release()
-		}
+		err = s.sendFile(r)
+	}
+	if err == nil {
+		err = s.writeBytes(b, false)
+	}
+	s.head = kept(b)
+	return err
+}
+
+// writeBytes writes p. With more, the socket waits for the next write to fill its packet.
+func (s *stream) writeBytes(p []byte, more bool) error {
+	if len(p) == 0 {
+		return nil
+	}
+	_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+	_, err := s.out.Write(p, more, true)
+	return err
+}
+
+// sendFile sends records from their file, and releases them.
+func (s *stream) sendFile(r storage.Slice) (err error) {
+	for sent := 0; sent < r.Len && err == nil; sent += sendPiece {
+		_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		_, err = s.out.SendFile(listener.FileRange{File: r.File, Off: r.Off + int64(sent), N: min(sendPiece, r.Len-sent)}, true)
+	}
+	if err != nil && listener.Unreadable(err) {
+		r.Sent(err) // the next message has no more of the log than can be read
+	} else {
+		r.Release()
 	}
 	return err
 }

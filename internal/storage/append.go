@@ -329,6 +329,7 @@ func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
 		return l.fenceLocked("write", errors.Join(err, fmt.Errorf("truncate after a failed write: %w", cut)))
 	}
 	s.cuts++
+	l.mu.flush.writeBack = true
 	l.needsSyncLocked(s) // else a crash could bring back the bytes that were cut, in a segment that is sealed by then
 	if vfs.OutOfSpace(err) {
 		return l.temporaryFailure("write", err)
@@ -341,7 +342,7 @@ func (l *Log) acceptLocked(s *segment, o *LogOptions) {
 	w := &l.mu.write
 	l.needsSyncLocked(s)
 	l.confirmProducersLocked(s)
-	s.addBatches(w.metas, int64(o.IndexIntervalBytes))
+	s.addBatches(w.metas, int64(o.IndexIntervalBytes), l.cacheLocked(s))
 	for i := range w.metas {
 		if m := &w.metas[i]; m.epoch > l.LatestEpoch() {
 			l.beginEpochLocked(m.epoch, max(m.base, l.offsets.start.Load()))
@@ -398,6 +399,10 @@ func (l *Log) rollLocked(base, now int64) error {
 	l.mu.active.begun, l.mu.active.jitter = now, rand.Float64()
 	l.setSegments(append(l.segmentsCopy(), s))
 	l.dir.metrics.rolls.Inc()
+	if l.mu.flush.inWAL { // compaction waits until the sealed segment is synced
+		l.mu.flush.writeBack = true
+		l.dir.committer.enqueue(l)
+	}
 	return nil
 }
 

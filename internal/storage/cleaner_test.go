@@ -30,19 +30,19 @@ type cleanable struct {
 	epoch int32 // of the leader that appends
 }
 
-func newCleanable(t *testing.T, o LogOptions, c CleanerOptions) *cleanable {
+func newCleanable(t *testing.T, o LogOptions, c CleanerOptions, change ...func(*DirectoryOptions)) *cleanable {
 	t.Helper()
 	mem := vfs.NewMem()
 	faults := vfs.NewFaults(mem)
-	l := newCleanableOn(t, faults, o, c)
+	l := newCleanableOn(t, faults, o, c, change...)
 	l.mem, l.fs = mem, faults
 	return l
 }
 
-func newCleanableOn(t *testing.T, fsys vfs.FS, o LogOptions, c CleanerOptions) *cleanable {
+func newCleanableOn(t *testing.T, fsys vfs.FS, o LogOptions, c CleanerOptions, change ...func(*DirectoryOptions)) *cleanable {
 	t.Helper()
 	l := &cleanable{t: t, clock: clock.NewManual(1_700_000_000_000)}
-	d := memDirectory(t, fsys, func(d *DirectoryOptions) { d.Clock, d.Cleaner = l.clock, c })
+	d := memDirectory(t, fsys, append(change, func(d *DirectoryOptions) { d.Clock, d.Cleaner = l.clock, c })...)
 	o.Compacted, o.IndexIntervalBytes = true, 100
 	if o.SegmentBytes == 0 {
 		o.SegmentBytes = 400

@@ -22,9 +22,10 @@ func (d *Directory) Close(ctx context.Context) error {
 		}
 		return fmt.Errorf("close %s: %w", d.path, ErrNotRecovered)
 	}
+	defer func() { d.committer.walFailed(d.wal.Close()) }() // if it stays, the next start replays it
 	for _, l := range logs {
 		l.mu.Lock()
-		l.mu.stopped = true
+		l.mu.stopped, l.mu.flush.writeBack = true, true
 		l.mu.Unlock()
 	}
 	if err := d.Flush(ctx); err != nil {

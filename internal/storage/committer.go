@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,20 +26,24 @@ const flushAgain = 100 * time.Millisecond
 // wait for the next one, so that rounds gather batches without a timer.
 //
 // Two simpler designs were slower when measured: a sync in each append (a half to a fifth of the throughput), and workers
-// without rounds (more syncs with less in each). A write-ahead log shared by all logs could replace this part; no other part
-// knows how bytes become durable.
+// without rounds (more syncs with less in each). Small appends to several logs share one sync of the write-ahead
+// log instead (wal_commit.go).
 //
 // A log with write caching asks for a flush when it has much unflushed, or after a while: until then it is in deferred.
 type committer struct {
-	dir        *Directory
-	threads    int
-	volumeSync volumeSync
-	wake       chan struct{} // capacity 1: a round is due, or deferred has changed
+	dir          *Directory
+	threads      int
+	volumeSync   volumeSync
+	sharingLasts time.Duration
+	walEnabled   atomic.Bool
+	wake         chan struct{} // capacity 1: a round is due, or deferred has changed
 
 	// round is held for a round. Run's goroutine, Flush and Close do rounds.
-	round ioMutex
-	jobs  []flushJob // of the round
-	moved []*Log
+	round  ioMutex
+	jobs   []*flushJob // reused by each round
+	moved  []*Log
+	entry  []byte    // the data of one WAL entry
+	shared time.Time // of the last round with several small jobs
 
 	mu       sync.Mutex
 	queue    []*Log        // asked for a flush
@@ -101,12 +104,17 @@ func (c *committer) enqueue(l *Log) {
 	if l.flush.queued.Load() {
 		return
 	}
+	c.add(l)
+	c.signal()
+}
+
+// add is enqueue without starting a round.
+func (c *committer) add(l *Log) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	if !l.flush.queued.Swap(true) {
 		c.queue = append(c.queue, l)
 	}
-	c.mu.Unlock()
-	c.signal()
 }
 
 // enqueueAt puts the log into the first round after due, a time since the directory was opened. That replaces the time of an earlier call.
@@ -142,7 +150,11 @@ func (c *committer) run(ctx context.Context) {
 		if c.takeDue() {
 			c.signal()
 		}
-		if next, ok := c.nextDue(); ok {
+		next, ok := c.nextDue()
+		if writeBack, held := c.dir.wal.NextDue(); held && (!ok || writeBack < next) {
+			next, ok = writeBack, true
+		}
+		if ok {
 			timer.Reset(next)
 		} else {
 			timer.Stop()
@@ -203,6 +215,7 @@ func (c *committer) nextDue() (time.Duration, bool) {
 
 // doRound flushes the logs in the queue; the caller holds round.
 func (c *committer) doRound() {
+	c.enqueueWriteBacks()
 	c.mu.Lock()
 	logs := c.queue
 	c.queue = c.spare[:0]
@@ -213,28 +226,26 @@ func (c *committer) doRound() {
 	c.spare = logs[:0]
 	c.mu.Unlock()
 	c.endWaits()
+	c.walFailed(c.dir.wal.Reclaim())
 }
 
 // flushAll flushes the given logs and publishes their flushed offsets.
 func (c *committer) flushAll(logs []*Log) {
-	c.jobs = slices.Grow(c.jobs[:0], len(logs)) // jobs do not move: they point into themselves
+	for len(c.jobs) < len(logs) {
+		c.jobs = append(c.jobs, new(flushJob))
+	}
+	jobs := c.jobs[:0]
 	for _, l := range logs {
 		l.flush.queued.Store(false) // before beginFlush: a later append asks again
-		c.jobs = c.jobs[:len(c.jobs)+1]
-		if !l.beginFlush(&c.jobs[len(c.jobs)-1]) {
-			c.jobs = c.jobs[:len(c.jobs)-1]
+		if l.beginFlush(c.jobs[len(jobs)]) {
+			jobs = c.jobs[:len(jobs)+1]
 		}
 	}
-	if len(c.jobs) == 0 {
+	if len(jobs) == 0 {
 		return
 	}
-	if !c.syncVolume(c.jobs) {
-		began := time.Now()
-		c.syncFiles(c.jobs)
-		c.volumeSync.tookFiles(len(c.jobs), time.Since(began))
-	}
-	for i := range c.jobs {
-		job := &c.jobs[i]
+	c.sync(jobs)
+	for _, job := range jobs {
 		if job.log.endFlush(job) {
 			c.moved = append(c.moved, job.log)
 			c.dir.flushed.set(job.log, job.to.offset, job.truncations)
@@ -247,31 +258,41 @@ func (c *committer) flushAll(logs []*Log) {
 			c.enqueueAt(job.log, time.Since(c.dir.opened)+flushAgain)
 		case job.err != nil:
 			job.log.announce()
+		default:
+			c.dir.checkpoints.enqueue(job.log)
 		}
+		*job = flushJob{}
 	}
 	c.dir.metrics.rounds.Inc()
 	if len(c.moved) > 0 {
 		c.dir.flushed.write()
-		c.dir.checkpoints.enqueueAll(c.moved)
 		if c.dir.onFlush != nil {
 			c.dir.onFlush(c.moved)
 		}
 	}
 	clear(c.moved)
-	clear(c.jobs)
 	c.moved = c.moved[:0]
+}
+
+// syncSegments makes jobs durable in their segment files; the caller holds round.
+func (c *committer) syncSegments(jobs []*flushJob) {
+	if !c.syncVolume(jobs) {
+		began := time.Now()
+		c.syncFiles(jobs)
+		c.volumeSync.tookFiles(len(jobs), time.Since(began))
+	}
 }
 
 // syncVolume makes all jobs durable with one sync of the file system. It reports false if that is not worthwhile, or if the
 // sync has failed: then the syncs of single files show which log has lost data. The files are held open meanwhile, because the
 // kernel reports a failed write for certain only to descriptors that were open at the time.
-func (c *committer) syncVolume(jobs []flushJob) bool {
+func (c *committer) syncVolume(jobs []*flushJob) bool {
 	began := time.Now()
 	if !c.volumeSync.worthwhile(len(jobs), began) {
 		return false
 	}
-	for i := range jobs {
-		if job := &jobs[i]; job.open() && !job.liesOn(c.volumeSync.volume) {
+	for _, job := range jobs {
+		if job.open() && !job.liesOn(c.volumeSync.volume) {
 			job.sync()
 		}
 	}
@@ -287,7 +308,7 @@ func (c *committer) syncVolume(jobs []flushJob) bool {
 }
 
 // syncParent makes the directories of new logs durable, all with one call.
-func (c *committer) syncParent(jobs []flushJob) error {
+func (c *committer) syncParent(jobs []*flushJob) error {
 	for i := range jobs {
 		if jobs[i].newLog {
 			return c.dir.fs.SyncDir(c.dir.path)
@@ -297,10 +318,10 @@ func (c *committer) syncParent(jobs []flushJob) error {
 }
 
 // syncFiles makes each job durable by itself, at most threads at once.
-func (c *committer) syncFiles(jobs []flushJob) {
+func (c *committer) syncFiles(jobs []*flushJob) {
 	created := c.syncParent(jobs)
 	parallel(c.threads, len(jobs), func(i int) {
-		if job := &jobs[i]; job.newLog && created != nil {
+		if job := jobs[i]; job.newLog && created != nil {
 			job.fail("sync the data directory", created)
 		} else {
 			job.sync()
@@ -310,7 +331,7 @@ func (c *committer) syncFiles(jobs []flushJob) {
 
 // syncBeside makes jobs durable that belong to no round. A sync of the volume waits for its turn between two rounds: its error is
 // reported once, and concerns them all.
-func (c *committer) syncBeside(jobs []flushJob) {
+func (c *committer) syncBeside(jobs []*flushJob) {
 	if len(jobs) >= c.volumeSync.minLogs {
 		c.round.Lock()
 		synced := c.syncVolume(jobs)

@@ -17,6 +17,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/tailcache"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
 // Directory is one data directory: its logs, their committer, and the background work.
@@ -55,6 +57,8 @@ type Directory struct {
 	strayDelay      time.Duration
 
 	committer   committer
+	wal         *wal.Log
+	tails       *tailcache.Cache
 	checkpoints checkpointer
 	remover     remover
 	cleaner     cleaner
@@ -115,8 +119,9 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 		d.logger = slog.New(slog.DiscardHandler)
 	}
 	d.files.max = cmp.Or(o.MaxOpenFiles, filesKeptOpen(vfs.FileLimit()))
+	d.initWAL(&o)
 	d.trails.parts = make([]*trailMarks, trailParts)
-	d.committer = committer{dir: d, threads: d.flushThreads, wake: make(chan struct{}, 1), round: newIOMutex()}
+	d.committer = committer{dir: d, threads: d.flushThreads, sharingLasts: sharingLasts, wake: make(chan struct{}, 1), round: newIOMutex()}
 	var err error
 	if d.committer.volumeSync, err = openVolumeSync(d.fs, d.path, cmp.Or(o.VolumeSyncLogs, defaultVolumeSyncLogs)); err != nil {
 		return nil, err
@@ -176,7 +181,7 @@ func (d *Directory) loadCheckpoint() error {
 
 // Run does the background work until ctx ends, and returns when all its goroutines have ended:
 //
-//   - committer: rounds of flushes (committer.go, volume_sync.go). It alone raises flushed offsets, and calls OnFlush. During a round up
+//   - committer: rounds of flushes (committer.go, wal_commit.go, volume_sync.go). It alone raises flushed offsets, and calls OnFlush. During a round up
 //     to FlushThreads-1 helpers sync files beside it.
 //   - checkpointer: the recovery points, and what must be written before them (checkpointer.go).
 //   - retention: deletes old segments and forgets silent producers (retention.go).
@@ -210,9 +215,7 @@ func (d *Directory) Logs() []*Log {
 		for _, l := range d.logs {
 			d.sorted = append(d.sorted, l)
 		}
-		slices.SortFunc(d.sorted, func(a, b *Log) int {
-			return cmp.Or(cmp.Compare(a.id.Topic, b.id.Topic), cmp.Compare(a.id.Partition, b.id.Partition))
-		})
+		slices.SortFunc(d.sorted, func(a, b *Log) int { return a.id.compare(b.id) })
 	}
 	return d.sorted
 }
@@ -330,6 +333,9 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 		return nil, fmt.Errorf("%w: %s", ErrExists, id)
 	}
 	err := d.flushed.begin(l)
+	if err == nil {
+		err = d.forgetWAL(id) // of an earlier log with this name
+	}
 	if err == nil {
 		err = d.fs.Mkdir(path)
 	}

@@ -24,6 +24,11 @@
 //     acknowledged to clients.
 //   - The recovery point: below it, the indexes, the epochs and the producer state are durable too.
 //
+// A flush syncs the segment, or copies small appends from the tail cache to the write-ahead log (WAL) that all
+// logs share (wal_commit.go). Such a segment is synced in a later round, and the recovery point waits for that.
+// Recovery first replays the WAL into the segments (wal_replay.go). So any code that changes the bytes of a
+// segment file, or reuses its name, must revoke the log's WAL entries first.
+//
 // One file holds the recovery points of all logs. It is written and synced once per second while logs grow.
 //
 // Recovery trusts the data below the recovery point, and reads and verifies each batch above it. The log ends
@@ -53,8 +58,8 @@
 //  2. The log's mu, which is held across the write of an append but never across a sync.
 //  3. A segment's mu, which is never held across I/O.
 //
-// The committer, the checkpointer, the remover and the file cache each have a leaf lock: no other lock is
-// acquired under it.
+// The committer, the checkpointer, the remover, the WAL and the caches each have a leaf lock: no other lock
+// is acquired under it.
 //
 // # Tests
 //

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 )
 
 // flushJob is a log's part in a round: its unflushed data when the round began.
@@ -20,6 +21,9 @@ type flushJob struct {
 	filesMade   uint64 // names that the sync of the directory covers
 	newFiles    bool
 	newLog      bool
+	cached      tailcache.Ref // ends at to
+	writeBack   bool          // the segments must be synced
+	inWAL       bool          // the WAL has the bytes, and the segment is not synced
 
 	op  string
 	err error
@@ -47,20 +51,30 @@ func (l *Log) beginFlush(job *flushJob) bool {
 	if l.Err() != nil || l.mu.truncating || l.mu.flush.unflushed == 0 && len(l.mu.flush.unsynced) == 0 {
 		return false
 	}
+	if l.mu.flush.unflushed == 0 && l.mu.flush.inWAL && !l.mu.flush.writeBack {
+		return false
+	}
 	active := l.active()
 	size, end := active.extent()
 	*job = flushJob{
 		log: l, to: point{offset: end, base: active.base, pos: size},
 		bytes: l.mu.flush.unflushed, records: l.mu.flush.records, truncations: l.tail.truncations.Load(),
 		filesMade: l.mu.flush.filesMade, newFiles: l.mu.flush.filesMade != l.mu.flush.filesSynced, newLog: l.mu.flush.newLog,
+		cached: active.tail.cached, writeBack: l.mu.flush.writeBack,
 	}
-	job.files = job.one[:0]
-	for _, s := range l.mu.flush.unsynced {
+	l.mu.flush.writeBack = false
+	job.addUnsyncedLocked()
+	return true
+}
+
+// addUnsyncedLocked sets the job's files to the log's unsynced segments.
+func (j *flushJob) addUnsyncedLocked() {
+	j.files = j.one[:0]
+	for _, s := range j.log.mu.flush.unsynced {
 		f := flushFile{segment: s, cuts: s.cuts}
 		f.size, _ = s.extent()
-		job.files = append(job.files, f)
+		j.files = append(j.files, f)
 	}
-	return true
 }
 
 // open opens the job's files, unless they are open.
@@ -146,16 +160,20 @@ func (l *Log) endFlush(j *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	j.release()
-	if tooManyFiles(j.err) {
-		return false // nothing was synced, and nothing lost
-	}
-	if j.err != nil {
+	if j.err != nil && !tooManyFiles(j.err) {
 		_ = l.fenceLocked(j.op, j.err) // which does nothing if the log was deleted meanwhile
 		return false
 	}
-	if l.Err() != nil || l.tail.truncations.Load() != j.truncations {
-		return false // the log has failed; or it was truncated, which flushes it
+	if j.err != nil || l.Err() != nil || l.tail.truncations.Load() != j.truncations {
+		l.mu.flush.writeBack = l.mu.flush.writeBack || j.writeBack
+		return false // the flush is retried; or the log has failed; or it was truncated, which flushes it
 	}
+	l.mu.flush.unflushed -= j.bytes
+	l.mu.flush.records -= j.records
+	if j.inWAL {
+		return l.raiseFlushed(j.to.offset)
+	}
+	l.releaseWALLocked()
 	for i := range j.files {
 		f := &j.files[i]
 		f.segment.synced = f.size
@@ -164,8 +182,6 @@ func (l *Log) endFlush(j *flushJob) bool {
 		}
 	}
 	l.mu.flush.unsynced = stillUnsynced(l.mu.flush.unsynced)
-	l.mu.flush.unflushed -= j.bytes
-	l.mu.flush.records -= j.records
 	l.mu.flush.filesSynced = j.filesMade
 	l.mu.flush.newLog = l.mu.flush.newLog && !j.newLog
 	l.mu.flush.durable = j.to

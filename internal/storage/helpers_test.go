@@ -247,6 +247,12 @@ func (d *Directory) round() {
 	d.committer.round.Unlock()
 }
 
+// alwaysUseWAL enables the WAL, also for rounds of a single log.
+func (d *Directory) alwaysUseWAL() {
+	d.EnableWAL()
+	d.committer.sharingLasts = math.MaxInt64
+}
+
 // sweepUp lets the remover remove the files that are due.
 func (d *Directory) sweepUp() {
 	due, _ := d.remover.take()

@@ -114,7 +114,7 @@ type Log struct {
 
 		// flush is the work of the next flush.
 		flush struct {
-			unsynced    []*segment // segments with bytes that no flush has covered, oldest first
+			unsynced    []*segment // segments with bytes that no sync has covered, oldest first
 			unflushed   int64      // bytes since the last flush
 			records     int64      // records since the last flush
 			bytes       int64      // bytes since the log was last in a round of the committer
@@ -122,7 +122,9 @@ type Log struct {
 			filesMade   uint64     // names ever created in the log's directory
 			filesSynced uint64     // how many of those names are durable
 			newLog      bool       // the log's directory and partition.metadata are not durable
-			durable     point      // the flushed offset and its position
+			durable     point      // the segments are synced up to here; the WAL has the rest below the flushed offset
+			inWAL       bool       // the WAL holds entries of the log
+			writeBack   bool       // the next flush must sync the segments
 		}
 
 		// checkpoint is the work of the next checkpoint.

@@ -198,8 +198,12 @@ func (m *machine) open(o DirectoryOptions) error {
 	o.Clean, o.BootID = clean, fmt.Sprintf("boot-%d", m.boot)
 	o.Defaults.IndexIntervalBytes = testInterval
 	o.FlushThreads, o.RecoveryThreads, o.MaxOpenFiles, o.VolumeSyncLogs = 1, 1, 1+m.rng.IntN(8), 1+m.rng.IntN(5)
+	o.TailBytes, o.WALBytes = 16<<(10+m.rng.IntN(4)), 32<<(10+m.rng.IntN(2))
 	if m.dir, err = OpenDirectory(o); err != nil {
 		return err
+	}
+	if m.rng.IntN(4) > 0 {
+		m.dir.alwaysUseWAL()
 	}
 	return m.dir.Recover(context.Background())
 }

@@ -6,10 +6,12 @@ import (
 
 // metrics are those of a directory. No label has a value for each topic or partition.
 type metrics struct {
-	fsync      prometheus.Histogram
-	volumeSync prometheus.Histogram
-	rounds     prometheus.Counter
-	checkpoint prometheus.Histogram
+	fsync       prometheus.Histogram
+	volumeSync  prometheus.Histogram
+	walSync     prometheus.Histogram
+	walFailures prometheus.Counter
+	rounds      prometheus.Counter
+	checkpoint  prometheus.Histogram
 
 	appendedBatches prometheus.Counter
 	appendedBytes   prometheus.Counter
@@ -56,6 +58,8 @@ func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
 	m := &metrics{
 		fsync:           seconds("fsync_seconds", "Duration of fdatasync calls on segment files."),
 		volumeSync:      seconds("volume_sync_seconds", "Duration of file system syncs (syncfs), which replace one fdatasync per log."),
+		walSync:         seconds("wal_sync_seconds", "Duration of write-ahead log commits, which replace one fdatasync per log."),
+		walFailures:     counter("wal_failures_total", "I/O errors of the write-ahead log. Segments are flushed directly until it is recreated."),
 		rounds:          counter("flush_rounds_total", "Flush rounds run by the committer."),
 		checkpoint:      seconds("checkpoint_seconds", "Duration of recovery point checkpoint writes."),
 		appendedBatches: counter("appended_batches_total", "Record batches appended."),
@@ -105,7 +109,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 			return float64(n)
 		}
 	}
-	r.MustRegister(m.fsync, m.volumeSync, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
+	r.MustRegister(m.fsync, m.volumeSync, m.walSync, m.walFailures, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
 		m.readErrors, m.corruptions, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
 		gauge("partitions", "Logs in the data directory.", sum(func(*Log) int64 { return 1 })),
 		gauge("partitions_offline", "Logs that reject appends because of a disk failure or corrupt data.", sum(func(l *Log) int64 {
@@ -129,6 +133,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 		gauge("producer_ids", "Idempotent producers tracked for duplicate detection.", func() float64 { return float64(d.producers.Load()) }),
 		gauge("segments", "Segment files.", sum(func(l *Log) int64 { return int64(l.Segments()) })),
 		gauge("bytes", "Bytes in segment files.", sum((*Log).Size)),
+		gauge("wal_bytes", "Bytes of the write-ahead log that a recovery would read.", func() float64 { return float64(d.wal.Used()) }),
 		gauge("open_segments", "Open segment files.", func() float64 { return float64(d.files.len()) }),
 		gauge("dir_free_bytes", "Free space of the file system that holds the data directory.", func() float64 {
 			_, free, _ := d.fs.Usage(d.path)

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math"
@@ -22,6 +23,11 @@ type LogID struct {
 
 // String returns topic-partition, which is also the name of the log's directory.
 func (id LogID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Partition) }
+
+// compare orders logs by name.
+func (id LogID) compare(other LogID) int {
+	return cmp.Or(cmp.Compare(id.Topic, other.Topic), cmp.Compare(id.Partition, other.Partition))
+}
 
 // Known reports whether it is known which topic the log belongs to. It is not if the file that says so cannot be read, and the recovery points are lost.
 // Such a log is offline, and may be anybody's: it is not to be removed.
@@ -101,6 +107,12 @@ type DirectoryOptions struct {
 	Defaults LogOptions
 
 	Cleaner CleanerOptions
+
+	// TailBytes is the memory for recent small appends, which serves readers and the write-ahead log. With 0, all
+	// reads and flushes use the segment files.
+	TailBytes int64
+	// WALBytes is the size of the write-ahead log; default 64 MiB, or less on a small disk.
+	WALBytes int64
 
 	RecoveryThreads    int           // logs recovered at the same time; default 8
 	FlushThreads       int           // concurrent fdatasyncs; default 8

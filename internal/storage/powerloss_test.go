@@ -44,9 +44,16 @@ func (w *world) operate() error {
 		return err
 	}
 	w.lost = false
+	eager := w.rng.IntN(2) == 0 // frequent rounds are small, and fill the WAL
 	for range 5 + w.rng.IntN(60) {
 		if err := w.step(); err != nil || w.crashed.Load() {
 			return err
+		}
+		if eager {
+			w.dir.round()
+		}
+		if w.crashed.Load() {
+			return nil
 		}
 	}
 	return nil
@@ -547,6 +554,8 @@ func (w *world) disturb() {
 		{Ops: vfs.OpWrite, Path: "*.log", Err: syscall.ENOSPC, Short: -1},
 		{Ops: vfs.OpWrite, Path: "*.log", Err: syscall.EIO, Short: -1},
 		{Ops: vfs.OpWrite, Err: syscall.ENOSPC, Short: -1},
+		{Ops: vfs.OpSync, Path: "*.wal", Err: syscall.EIO},
+		{Ops: vfs.OpWrite, Path: "*.wal*", Err: syscall.ENOSPC, Short: -1},
 		{Ops: vfs.OpCreate, Err: syscall.ENOSPC},
 		{Ops: vfs.OpSyncDir, Err: syscall.EIO},
 		{Ops: vfs.OpSyncVolume, Err: syscall.EIO},

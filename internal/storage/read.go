@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 )
 
 // Slice is a range of a segment file that holds whole batches. It keeps the file open until Release. A roll, retention and the
@@ -28,6 +29,7 @@ type Slice struct {
 	segment     *segment
 	from        int64 // the offset that was asked for, or that of the first record if batches without any were left out
 	truncations uint64
+	cached      tailcache.Ref
 }
 
 // Release gives the file back. It is called once.
@@ -56,7 +58,7 @@ func (s Slice) behindEmpty() (rest Slice, all bool) {
 	var head [record.HeaderSize]byte
 	for s.Len > 0 {
 		b := record.Batch(head[:])
-		if readFull(s.File, b, s.Off) != nil || b.Count() > 0 || b.Length() != len(b) || b.Check() != nil {
+		if s.readStart(b) != nil || b.Count() > 0 || b.Length() != len(b) || b.Check() != nil {
 			return s, false // who reads the records meets the error
 		}
 		s.Off, s.Len, s.from = s.Off+int64(len(b)), s.Len-len(b), b.LastOffset()+1
@@ -72,7 +74,7 @@ func (s Slice) ReadBytes(dst []byte) ([]byte, error) {
 	}
 	n := len(dst)
 	dst = slices.Grow(dst, s.Len)[:n+s.Len]
-	err := readFull(s.File, dst[n:], s.Off)
+	err := s.readStart(dst[n:])
 	switch {
 	case s.Stale():
 		return dst[:n], ErrTruncating
@@ -83,6 +85,27 @@ func (s Slice) ReadBytes(dst []byte) ([]byte, error) {
 		return dst[:n], err
 	}
 	return dst, nil
+}
+
+// AppendCached is ReadBytes without I/O. It reports false, and appends nothing, unless the slice is in memory.
+func (s Slice) AppendCached(dst []byte) ([]byte, bool) {
+	if s.cached == 0 {
+		return dst, false
+	}
+	n := len(dst)
+	dst = slices.Grow(dst, s.Len)
+	if !s.segment.log.dir.tails.Read(s.cached, dst[n:n+s.Len], s.Off) {
+		return dst, false
+	}
+	return dst[:n+s.Len], true
+}
+
+// readStart fills p from the start of the slice.
+func (s Slice) readStart(p []byte) error {
+	if s.segment.log.dir.tails.Read(s.cached, p, s.Off) {
+		return nil
+	}
+	return readFull(s.File, p, s.Off)
 }
 
 // readFailed returns the error of bytes that could not be read. It does not fence the log: other ranges may be fine, and
@@ -209,8 +232,13 @@ func (s *segment) read(from, below int64, maxBytes int, minOne bool) (Slice, boo
 		if last.pos == first.pos && minOne {
 			last = s.tail.after(i, end)
 		}
+		cached := s.tail.cached
 		s.mu.Unlock()
-		return s.slice(first.pos, last, below)
+		slice, found, err := s.slice(first.pos, last, below)
+		if slice.Len > 0 {
+			slice.cached = cached
+		}
+		return slice, found, err
 	}
 	at, cleared := s.ends.at(from), s.ends.cleared
 	if at == 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
 // progressEvery is how often a long recovery says how far it is.
@@ -57,11 +58,15 @@ func (d *Directory) Recover(ctx context.Context) error {
 		return fmt.Errorf("recover %s: flushed offsets: %w", d.path, err)
 	}
 	p := &recoveryProgress{total: len(names), began: time.Now()}
+	replayed, err := d.recoverWAL(removed)
+	if err != nil {
+		return fmt.Errorf("recover %s: %w", d.path, err)
+	}
 	done := make(chan struct{})
 	var reporter sync.WaitGroup
 	reporter.Go(func() { d.report(p, done) })
 	forEach(ctx, d.recoveryThreads, names, func(name string) {
-		d.recoverLog(name, p)
+		d.recoverLog(name, replayed, p)
 		p.logs.Add(1)
 	})
 	close(done)
@@ -127,7 +132,7 @@ func (d *Directory) sweep() (names []string, removed map[string]bool, err error)
 		}
 		switch {
 		case !info.IsDir:
-			if name, ok := strings.CutSuffix(info.Name, tmpSuffix); ok && slices.Contains([]string{checkpointName, cleanPointsName, watermarksName}, name) {
+			if name, ok := strings.CutSuffix(info.Name, tmpSuffix); ok && slices.Contains([]string{checkpointName, cleanPointsName, watermarksName, wal.CheckpointName}, name) {
 				_ = d.fs.Remove(path)
 			}
 		case removedSuffix(info.Name) == deleteDirSuffix:
@@ -164,7 +169,7 @@ func (d *Directory) report(p *recoveryProgress, done <-chan struct{}) {
 }
 
 // recoverLog opens one log.
-func (d *Directory) recoverLog(name string, p *recoveryProgress) {
+func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p *recoveryProgress) {
 	topic, partition, _ := datadir.ParseLogName(name)
 	l := newLog(d, LogID{Topic: topic, Partition: partition}, filepath.Join(d.path, name), d.defaults)
 	l.cleaning.point.Store(d.cleaner.points.stored(name))
@@ -172,6 +177,9 @@ func (d *Directory) recoverLog(name string, p *recoveryProgress) {
 	r := &recovery{log: l}
 	if d.loaded != nil {
 		r.entry, r.known = d.loaded.entries[name]
+	}
+	if w := replayed[l.id.walKey()]; w != nil {
+		r.flushed, r.replayErr = w.end, w.err
 	}
 	r.sameBoot = d.loaded != nil && d.bootID != "" && d.loaded.boot == d.bootID
 	r.strict = d.pointsLost || r.entry.corrupt
@@ -226,8 +234,7 @@ func (d *Directory) findMissing(removed map[string]bool) {
 		return
 	}
 	for name, e := range d.loaded.entries {
-		if d.Log(e.id.Topic, e.id.Partition) != nil || e.point.offset <= e.start ||
-			removed[removedPrefix(e.id, deleteDirSuffix)] || removed[removedPrefix(e.id, strayDirSuffix)] {
+		if d.Log(e.id.Topic, e.id.Partition) != nil || e.point.offset <= e.start || !d.expects(e.id, removed) {
 			continue
 		}
 		d.mu.Lock()

@@ -23,13 +23,14 @@ import (
 // up: an unmount, a device that went away, or a snapshot of the volume lose the page cache too. Only if the flushed offset is
 // not known (strict) are intact batches behind a bad place taken for a sign of damage.
 type recovery struct {
-	log      *Log
-	entry    checkpointEntry
-	known    bool // the recovery-point file has the log
-	older    bool // it has not, but the log is older than that
-	strict   bool
-	sameBoot bool  // the page cache may hold writes of the last run that the disk does not
-	flushed  int64 // all records below it were flushed
+	log       *Log
+	entry     checkpointEntry
+	known     bool // the recovery-point file has the log
+	older     bool // it has not, but the log is older than that
+	strict    bool
+	sameBoot  bool  // the page cache may hold writes of the last run that the disk does not
+	flushed   int64 // all records below it were flushed
+	replayErr error // why the segments lack entries of the WAL
 
 	files     []segmentFiles // oldest first
 	deleted   []string       // files of deleted segments
@@ -90,6 +91,9 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	if !r.known { // nor is what the recovery points may say of an older log of this name
 		r.entry = checkpointEntry{}
 		r.log.beginAt(0)
+	}
+	if r.replayErr != nil {
+		return true, fmt.Errorf("replay the write-ahead log: %w", r.replayErr)
 	}
 	r.flushed = max(r.flushed, r.log.dir.flushed.found(r.log))
 	if clean && r.known && r.matches() {

@@ -206,7 +206,13 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 	}
 	path := filepath.Join(d.path, removedName(l.id, suffix))
 	l.shut() // before the rename: some systems do not rename what holds an open file
+	if suffix == strayDirSuffix {
+		if err := d.replayLog(l); err != nil {
+			d.logger.Warn("log that is moved aside may lack its last records", "log", l.id.String(), "error", err)
+		}
+	}
 	err := d.moveLog(l.dirPath(), path)
+	d.wal.Release(l.id.walKey())
 	if err == nil {
 		l.path.Store(&path)
 	}

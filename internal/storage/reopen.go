@@ -21,6 +21,9 @@ func (d *Directory) Reopen(old *Log) *Log {
 	if unsaved && d.checkpoints.save(true) != nil {
 		return old
 	}
+	if d.replayLog(old) != nil || d.forgetWAL(old.id) != nil {
+		return old
+	}
 	old.shut()
 	path, none := old.dirPath(), filepath.Join(d.path, removedName(old.id, deleteDirSuffix))
 	old.path.Store(&none) // what is still at work on the old Log must not find its files any more

@@ -208,7 +208,7 @@ func (d *Damage) count(f io.ReaderAt, pos, size int64) {
 }
 
 // Repair cuts off the log from the damage on, and keeps that part in files beside the log. The next start opens the log. If
-// Repair fails the log is as damaged as before, and can be repaired again.
+// Repair fails the log is as damaged as before, and can be repaired again. ReplayWAL must precede FindDamage and Repair.
 func (d *Damage) Repair(fsys vfs.FS, dir string) error {
 	at := filepath.Join(dir, d.ID.String())
 	for i := len(d.files) - 1; i >= d.bad; i-- { // the newest first: what is left is a prefix

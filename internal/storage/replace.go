@@ -30,7 +30,11 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 		_ = fsys.Remove(name + cleanedSuffix)
 		return errLogChanged
 	}
-	if err := fsys.Rename(name+cleanedSuffix, name+swapSuffix); err != nil {
+	err := l.dir.wal.Revoke(l.id.walKey()) // the entries of the old segments do not fit the new file
+	if err == nil {
+		err = fsys.Rename(name+cleanedSuffix, name+swapSuffix)
+	}
+	if err != nil {
 		s.open.release()
 		_ = fsys.Remove(name + cleanedSuffix)
 		return fmt.Errorf("storage: compact %s: %w", l.id, err)
@@ -45,7 +49,7 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 	if slices.ContainsFunc(group, func(old *segment) bool { return old.aborted.Load() != nil }) {
 		l.maint.aborted.outdated = true // the next checkpoint writes the new index
 	}
-	err := l.dropSegments(group, deletedByCompaction)
+	err = l.dropSegments(group, deletedByCompaction)
 	if err == nil {
 		s.writeCleanedIndex()
 		err = retryTooManyFiles(r.ctx, l.syncNames)

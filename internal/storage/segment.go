@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
@@ -149,9 +150,10 @@ type appended struct {
 }
 
 // addBatches makes written batches readable and adds them to the indexes.
-func (s *segment) addBatches(batches []appended, interval int64) {
+func (s *segment) addBatches(batches []appended, interval int64, cached tailcache.Ref) {
 	var old []*trailMarks
 	s.mu.Lock()
+	s.tail.cached = cached
 	for _, b := range batches {
 		m := mark{offset: min(s.end, b.base), pos: s.size} // a read from the hole before a batch begins with the batch
 		s.index.add(interval, int32(b.last-s.base), int32(s.size), b.size, b.maxTimestamp)
@@ -210,8 +212,9 @@ const tailLen = 64
 // tail remembers where the last batches of the active segment begin. Reads of consumers that keep up, up to the end or to the
 // high watermark, need no look into the file.
 type tail struct {
-	marks *[tailLen]mark // ring; allocated by the first append
-	n     uint64         // marks ever added
+	marks  *[tailLen]mark // ring; allocated by the first append
+	n      uint64         // marks ever added
+	cached tailcache.Ref  // the end of the segment in the tail cache
 }
 
 func (t *tail) add(m mark) {

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,9 +39,7 @@ func (d *Directory) TruncateTo(truncations []Truncation) {
 		cuts = append(cuts, cut)
 	}
 	sorted := slices.Clone(cuts) // two calls wait for the logs in the same order
-	slices.SortStableFunc(sorted, func(a, b *truncation) int {
-		return cmp.Or(cmp.Compare(a.log.id.Topic, b.log.id.Topic), cmp.Compare(a.log.id.Partition, b.log.id.Partition))
-	})
+	slices.SortStableFunc(sorted, func(a, b *truncation) int { return a.log.id.compare(b.log.id) })
 	for some := range slices.Chunk(sorted, max(minTogether, d.files.max)) { // their files are open at the same time
 		d.truncate(some)
 	}
@@ -91,8 +88,10 @@ func (d *Directory) truncate(cuts []*truncation) {
 		defer cut.log.maint.Unlock()
 	}
 	d.eachCut(cuts, func(cut *truncation) { cut.err = cut.plan() })
-	cuts = slices.DeleteFunc(slices.Clone(cuts), func(cut *truncation) bool { return cut.done || cut.err != nil })
-	if len(cuts) == 0 {
+	over := func(cut *truncation) bool { return cut.done || cut.err != nil }
+	cuts = slices.DeleteFunc(slices.Clone(cuts), over)
+	d.revokeCuts(cuts)
+	if cuts = slices.DeleteFunc(cuts, over); len(cuts) == 0 {
 		return
 	}
 	if err := d.lowerCheckpoints(cuts); err != nil {
@@ -209,7 +208,7 @@ func (cut *truncation) abandon(err error) {
 	}
 	l.mu.Unlock()
 	l.dir.committer.enqueue(l) // it has left the log out meanwhile
-	cut.err = fmt.Errorf("%w: %s: lower the recovery point before truncation: %w", ErrStorage, l.id, err)
+	cut.err = fmt.Errorf("%w: %s: prepare the truncation: %w", ErrStorage, l.id, err)
 }
 
 // limitDurableIndex has the recovery points count no index entries of batches from a position on: the files keep such entries
@@ -399,15 +398,14 @@ func (cut *truncation) cutFile() error {
 
 // syncCuts makes the changes of the files durable, and the rest of the logs, as far as no flush has covered it.
 func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
-	jobs := make([]flushJob, 0, len(cuts)) // they do not move: they point into themselves
+	jobs := make([]*flushJob, 0, len(cuts))
 	var of []*truncation
 	for _, cut := range cuts {
 		if cut.err != nil {
 			continue
 		}
-		jobs, of = jobs[:len(jobs)+1], append(of, cut)
-		job := &jobs[len(jobs)-1]
-		job.log, job.newFiles = cut.log, true
+		job := &flushJob{log: cut.log, newFiles: true}
+		jobs, of = append(jobs, job), append(of, cut)
 		job.files = append(job.one[:0], flushFile{segment: cut.keep})
 		for _, s := range cut.sync {
 			if s != cut.keep {
@@ -419,8 +417,7 @@ func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
 		cut.log.mu.Unlock()
 	}
 	d.committer.syncBeside(jobs)
-	for i := range jobs {
-		job := &jobs[i]
+	for i, job := range jobs {
 		if tooManyFiles(job.err) {
 			job.err = retryTooManyFiles(ctx, func() error {
 				job.err = nil

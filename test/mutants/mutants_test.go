@@ -37,6 +37,7 @@ var all = slices.Concat(
 	rpcMutants,
 	securityMutants,
 	storageMutants,
+	walMutants,
 	transactionLogMutants,
 )
 

@@ -37,11 +37,11 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestPowerLoss"},
 		Edits: []edit{{
 			File: "internal/storage/committer.go",
-			Old:  `if !c.syncVolume(c.jobs) {`,
+			Old:  `c.sync(jobs)`,
 			New: `
 				if MUTATED {
-					for i := range c.jobs {
-						if job := &c.jobs[i]; job.log.raiseFlushed(job.to.offset) {
+					for _, job := range jobs {
+						if job.log.raiseFlushed(job.to.offset) {
 							c.moved = append(c.moved, job.log)
 						}
 					}
@@ -50,7 +50,7 @@ var storageMutants = []mutant{
 					}
 					c.moved = c.moved[:0]
 				}
-				if !c.syncVolume(c.jobs) {`,
+				c.sync(jobs)`,
 		}},
 	},
 	{
@@ -117,12 +117,12 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestPowerLoss"},
 		Edits: []edit{{
 			File: "internal/storage/truncate.go",
-			Old:  `jobs := make([]flushJob, 0, len(cuts)) // they do not move: they point into themselves`,
+			Old:  `jobs := make([]*flushJob, 0, len(cuts))`,
 			New: `
 				if MUTATED {
 					return
 				}
-				jobs := make([]flushJob, 0, len(cuts)) // they do not move: they point into themselves`,
+				jobs := make([]*flushJob, 0, len(cuts))`,
 		}},
 	},
 	{

@@ -4,7 +4,10 @@ package upgrade
 
 import (
 	"context"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +18,8 @@ import (
 
 	"github.com/chronik-stream/chronik/test/history"
 	"github.com/chronik-stream/chronik/test/proctest"
+
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
 // rolling is a cluster that is upgraded while clients use it.
@@ -74,7 +79,16 @@ func TestRollingUpgradeFrom020(t *testing.T) {
 		roll(r.latest, r.Nodes[2])
 		r.done("user", "create", "bob")
 		r.rejectsTransactions()
-		roll(r.earlier, r.Nodes...)
+		for _, n := range r.Nodes { // a rollback must not depend on a clean shutdown
+			n.Kill9()
+			if hasWAL(n) {
+				t.Errorf("node %s has a write-ahead log before the features are raised", n.Addr())
+			}
+			n.Use(r.earlier)
+			r.start(n)
+			awaitInSync(r.ctx, t, r.adm, 3)
+			r.probe("after the rollback of " + n.Addr())
+		}
 		r.done("user", "passwd", "bob")
 		roll(r.latest, r.Nodes...)
 		r.done("cluster", "upgrade")
@@ -83,11 +97,21 @@ func TestRollingUpgradeFrom020(t *testing.T) {
 		w := &history.Workload{Run: "txn", Pace: 20 * time.Millisecond, TopicPace: time.Minute, Kinds: []history.Kind{{Replicas: 3}}, Transactions: true}
 		r.load(w, func() {
 			r.awaitCommit(w)
+			for began := time.Now(); !slices.ContainsFunc(r.Nodes, hasWAL); r.awaitCommit(w) {
+				if time.Since(began) > proctest.Patience {
+					t.Fatal("no node uses the write-ahead log after the features are raised")
+				}
+			}
 			r.killInTurn()
 			r.startEarlier(r.Nodes[1]) // now its disk also has transactions
 			r.awaitCommit(w)
 		})
 	})
+}
+
+func hasWAL(n *proctest.Node) bool {
+	_, err := os.Stat(filepath.Join(n.DataDir, wal.FileName))
+	return err == nil
 }
 
 // rejectsTransactions checks that a transactional producer fails with the remedy, and creates no state topic.

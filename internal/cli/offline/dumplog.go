@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
 // dumpLimit is how far a batch is decompressed when its records are shown.
@@ -60,6 +61,8 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 			"for a single segment or a renamed directory, add --offsets or --transactions. --raft reads the\n" +
 			"metadata log and its snapshots; stop the node first. --verify prints one line per segment instead of the\n" +
 			"batches, and also checks offsets and indexes.\n\n" +
+			"For shared.wal, it lists the entries of the write-ahead log. After a power loss, segments may lack these\n" +
+			"records until the node starts again.\n\n" +
 			"The exit code is 1 if any data is unreadable or corrupt.",
 		Example: "  chronik-server dump-log chronik-data/node-1/orders-0 --records\n" +
 			"  chronik-server dump-log chronik-data/node-1/__consumer_offsets-7 --offsets\n" +
@@ -225,6 +228,9 @@ func (d *dump) path(path string, from int64) error {
 	if !info.IsDir && strings.HasSuffix(path, txnIndexSuffix) {
 		return d.txnIndex(path, from)
 	}
+	if !info.IsDir && (info.Name == wal.FileName || info.Name == wal.CheckpointName) {
+		return d.wal(filepath.Dir(path), from)
+	}
 	if !info.IsDir {
 		return d.one(path, from)
 	}
@@ -239,6 +245,9 @@ func (d *dump) path(path string, from int64) error {
 	if !d.txns && strings.HasPrefix(filepath.Base(path), txn.Topic+"-") {
 		d.txns = true
 		defer func() { d.txns = false }()
+	}
+	if err := d.pendingInWAL(path); err != nil {
+		return err
 	}
 	var segments []string
 	partition := false

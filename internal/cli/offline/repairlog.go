@@ -23,7 +23,9 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 			"to which it is intact, what follows that offset, and the cause. If you have a backup of the files, restore it\n" +
 			"instead.\n\n" +
 			"With --accept it truncates each log so that the next start can open it, and saves the removed data in *.cut\n" +
-			"files, which you may delete. New records reuse the removed offsets, so reset the groups that had consumed them.",
+			"files, which you may delete. New records reuse the removed offsets, so reset the groups that had consumed them.\n\n" +
+			"If the node left a write-ahead log, --accept first writes it into the segments. If that log is corrupt, --accept\n" +
+			"without partition names keeps its intact entries and discards the rest.",
 		Example: "  chronik-server repair-log chronik-data/node-1\n" +
 			"  chronik-server repair-log chronik-data/node-1 orders-0 --accept",
 		Args: command.RangeArgs(1, 0, "a data directory"),
@@ -45,6 +47,10 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
+	shown, err := repairWAL(d, fsys, dir, len(names) == 0, accept)
+	if err != nil {
+		return err
+	}
 	found, err := storage.FindDamage(fsys, dir)
 	if err != nil {
 		return err
@@ -54,7 +60,6 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 			return command.NotFoundf("%s is not among the corrupt logs of %s", name, dir)
 		}
 	}
-	shown := 0
 	for _, x := range found {
 		if len(names) > 0 && !slices.Contains(names, x.ID.String()) {
 			continue
@@ -83,6 +88,8 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	case d.format != "" && d.format != "table":
 	case shown == 0:
 		_, err = fmt.Fprintf(d.out, "no log of %s is known to be corrupt\n", dir)
+	case !accept && len(found) == 0:
+		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept keeps the intact entries of the write-ahead log and discards the rest")
 	case !accept:
 		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept truncates each log at intactUpTo and saves the removed data in *.cut files")
 	}

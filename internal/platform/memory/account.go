@@ -30,7 +30,8 @@ const (
 
 // Account is a number of bytes that may be taken.
 type Account struct {
-	limit int64
+	limit int64 // without aside
+	aside int64
 	used  atomic.Int64
 	first atomic.Int64 // the part of used that was taken as First
 	spare atomic.Int64 // free memory that its owner keeps to use it again; see Keep
@@ -55,7 +56,10 @@ type waiter struct {
 func New(limit int64) *Account { return &Account{limit: limit} }
 
 // Limit returns the size of the account.
-func (a *Account) Limit() int64 { return a.limit }
+func (a *Account) Limit() int64 { return a.limit + a.aside }
+
+// SetAside permanently dedicates n bytes of the account to a buffer of fixed size. It must precede any other use.
+func (a *Account) SetAside(n int64) { a.limit, a.aside = a.limit-n, a.aside+n }
 
 // Used returns how many bytes are taken.
 func (a *Account) Used() int64 { return a.used.Load() }

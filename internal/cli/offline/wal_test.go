@@ -1,0 +1,71 @@
+package offline
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
+)
+
+// ordersAfterPowerLoss creates a log whose last two batches are only in the WAL, and returns its end offset.
+func ordersAfterPowerLoss(t *testing.T) int64 {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	records, _ := orders(t, ".", 1)
+	w := wal.New(wal.Options{FS: vfs.OS{}, Dir: ".", MaxFrame: 4096, MaxHeld: 1, Replace: func(name string, p []byte) error {
+		return vfs.ReplaceFile(vfs.OS{}, name, p)
+	}})
+	err := errors.Join(datadir.SaveMeta(vfs.OS{}, ".", &datadir.Meta{NodeID: 1}), w.Prepare())
+	for i := int64(1); i < 3 && err == nil; i++ {
+		b, _ := batches(t)
+		b.SetBaseOffset(i * records)
+		w.Add(&wal.Entry{Key: wal.Key{Topic: "orders"}, TopicID: [16]byte{1}, Position: i * int64(len(b)), End: b.LastOffset() + 1, Data: b})
+		err = w.Commit()
+	}
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return 3 * records
+}
+
+func wantOutput(t *testing.T, wantCode int, want string, args ...string) {
+	t.Helper()
+	if code, out, log := run(args...); code != wantCode || !strings.Contains(out+log, want) {
+		t.Errorf("%v: exit code %d, want %d and %q in:\n%s%s", args, code, wantCode, want, out, log)
+	}
+}
+
+func TestToolsKnowTheWAL(t *testing.T) {
+	end := ordersAfterPowerLoss(t)
+	wantOutput(t, 0, "entry frame=4096 partition=orders-0 segment=0", "dump-log", wal.FileName)
+	wantOutput(t, 0, fmt.Sprintf("pending endOffset=%d", end), "dump-log", "orders-0", "--verify")
+	wantOutput(t, 0, "no log of . is known to be corrupt", "repair-log", ".", "--accept")
+	wantOutput(t, 1, "cannot read", "dump-log", wal.FileName)
+	if got, err := orders(t, ".", 0); got != end || err != nil {
+		t.Errorf("the log ends at %d, want %d; error %v", got, end, err)
+	}
+}
+
+func TestRepairACorruptWAL(t *testing.T) {
+	ordersAfterPowerLoss(t)
+	p, err := os.ReadFile(wal.FileName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p[50] ^= 1
+	if err := os.WriteFile(wal.FileName, p, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	wantOutput(t, 1, "the committed frame at byte 0 is invalid", "dump-log", wal.FileName)
+	wantOutput(t, 1, "without partition names", "repair-log", ".", "orders-0", "--accept")
+	wantOutput(t, 0, "damaged file=shared.wal", "repair-log", ".")
+	wantOutput(t, 0, "repaired file=shared.wal", "repair-log", ".", "--accept")
+	if _, err := orders(t, ".", 1); err != nil {
+		t.Error(err)
+	}
+}

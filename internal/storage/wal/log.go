@@ -1,0 +1,189 @@
+package wal
+
+import (
+	"container/list"
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+const (
+	minSize = 8 * blockSize
+	maxSize = 1 << 30
+	// growStep bounds the zeros that are written ahead of the frames during the first lap. A sync of blocks that
+	// were written before changes no metadata, so it needs no commit of the file system's journal.
+	growStep = 1 << 20
+	// retryAfter is the pause after an I/O error.
+	retryAfter = 10 * time.Second
+)
+
+// Options configure a Log.
+type Options struct {
+	FS       vfs.FS
+	Dir      string // the data directory
+	Size     int64  // of the ring, in bytes
+	MaxFrame int    // in bytes
+	MaxHeld  int    // how many partitions may have held entries
+	// Replace replaces a file atomically, like vfs.ReplaceFile.
+	Replace func(name string, p []byte) error
+}
+
+type state int
+
+const (
+	absent state = iota // there are no files
+	active
+	sealed
+)
+
+// Log is the WAL of a data directory.
+type Log struct {
+	o Options
+
+	// These belong to the writer.
+	file      vfs.File
+	allocated int64     // the length of the file
+	frame     []byte    // the next frame
+	committed int64     // bytes since the last call of Due
+	retryAt   time.Time // no file is created or removed before it
+
+	// saving serializes changes of the checkpoint file. It is a channel because it is held across I/O.
+	saving chan struct{}
+
+	mu         sync.Mutex // guards the rest; never held across I/O
+	state      state
+	ring       ring
+	end        int64 // the position of the next frame
+	partitions map[Key]*partition
+	queue      list.List // of the held partitions that Due has not returned, oldest first
+	held       int       // partitions with held entries
+	savedAt    time.Time // of the checkpoint file
+	freed      bool      // entries were released since Reclaim last looked for space
+}
+
+// New returns the WAL of a directory, without any I/O.
+func New(o Options) *Log {
+	o.Size = min(max(o.Size/blockSize*blockSize, minSize), maxSize)
+	return &Log{o: o, frame: make([]byte, frameHeaderSize), saving: make(chan struct{}, 1), partitions: map[Key]*partition{}}
+}
+
+// Prepare creates the files if there are none.
+func (w *Log) Prepare() (err error) {
+	w.mu.Lock()
+	create := w.state == absent && !time.Now().Before(w.retryAt)
+	if create {
+		w.state, w.ring, w.end = active, ring{salt: rand.Uint64(), size: w.o.Size}, 0
+	}
+	w.mu.Unlock()
+	if !create {
+		return nil
+	}
+	w.allocated = 0
+	if w.file, err = w.o.FS.Create(filepath.Join(w.o.Dir, FileName)); err == nil {
+		err = w.save()
+	}
+	return w.sealOn(err)
+}
+
+// Add copies an entry into the next frame and holds it, unless the WAL has no room. The caller must call Commit
+// after a successful Add.
+func (w *Log) Add(e *Entry) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	size := len(w.frame) + e.size()
+	if w.state != active || size > w.o.MaxFrame || w.end+padded(size) > w.ring.start+w.ring.size {
+		return false
+	}
+	if w.held >= w.o.MaxHeld && !w.partitions[e.Key].held() {
+		return false
+	}
+	w.holdLocked(e.Key, w.end)
+	w.frame = e.appendTo(w.frame)
+	return true
+}
+
+// Commit makes the added entries durable. After an error, a crash may or may not replay them.
+func (w *Log) Commit() error {
+	w.mu.Lock()
+	r, pos := w.ring, w.end
+	w.mu.Unlock()
+	frame := finishFrame(w.frame, r.salt, pos)
+	w.frame = frame[:frameHeaderSize]
+	end := pos + int64(len(frame))
+	if err := wrap(w.file.WriteAt, frame, pos, r.size); err != nil {
+		return w.sealOn(err)
+	}
+	var zeros int64
+	if end > w.allocated && end < r.size {
+		zeros = min(end, growStep, r.size-end)
+		if _, err := w.file.WriteAt(make([]byte, zeros), end); err != nil {
+			return w.sealOn(err)
+		}
+		w.allocated = end + zeros
+	}
+	if err := w.file.Datasync(); err != nil {
+		return w.sealOn(err)
+	}
+	if zeros > 0 {
+		_ = vfs.DropCache(w.file, end, zeros) // Linux caches them in large folios, which make small syncs slow
+	}
+	w.committed += end - pos
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.end = end
+	return nil
+}
+
+// sealOn seals the WAL if err is not nil, and returns err.
+func (w *Log) sealOn(err error) error {
+	if err != nil {
+		w.retryAt = time.Now().Add(retryAfter)
+		w.seal()
+	}
+	return err
+}
+
+func (w *Log) seal() {
+	if w.file != nil {
+		_ = w.file.Close() // every committed frame was synced
+		w.file = nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.state == active {
+		w.state = sealed
+	}
+}
+
+// Used returns how many bytes a recovery would read.
+func (w *Log) Used() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(0, w.end-w.ring.start)
+}
+
+// Close seals the WAL, and removes its files unless entries are held.
+func (w *Log) Close() error {
+	w.seal()
+	w.retryAt = time.Time{}
+	return w.Reclaim()
+}
+
+// Remove durably removes the WAL in dir. Its entries must have been replayed.
+func Remove(fsys vfs.FS, dir string) error {
+	for _, name := range []string{CheckpointName, FileName} {
+		// Each step relies on the previous changes of the directory; for the first step, see Release.
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
+		if err := fsys.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}

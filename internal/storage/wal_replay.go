@@ -1,0 +1,168 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
+)
+
+// replay writes WAL entries into their segment files. It restores bytes only: the recovery of each log then
+// rebuilds the indexes, leader epochs, producer state and transactions from them, as after any crash.
+type replay struct {
+	fs   vfs.FS
+	dir  string
+	room func(write func() error) error // see datadir.Reserve.Room
+	logs map[wal.Key]*replayedLog
+}
+
+// replayedLog is one log's part in a replay.
+type replayedLog struct {
+	id      LogID // according to its directory
+	end     int64 // the offset after its last entry
+	segment int64
+	file    vfs.File // of segment; nil if none is open
+	err     error
+}
+
+func (d *Directory) newReplay() *replay {
+	return &replay{fs: d.fs, dir: d.path, room: d.reserve.Room, logs: map[wal.Key]*replayedLog{}}
+}
+
+// apply is a wal.Visitor.
+func (r *replay) apply(_ int64, e *wal.Entry) {
+	l := r.logs[e.Key]
+	if l == nil {
+		l = &replayedLog{id: LogID{Topic: e.Topic, Partition: e.Partition}}
+		l.id.identify(r.fs, r.dir)
+		r.logs[e.Key] = l
+	}
+	if l.id.Known() && l.id.TopicID != e.TopicID {
+		return // the operator has replaced the directory
+	}
+	l.end = e.End
+	if l.segment != e.Segment {
+		l.sync()
+	}
+	if l.err == nil {
+		l.err = r.write(l, e)
+	}
+}
+
+// write does not skip bytes that the file seems to have: after a failed sync they are only in the page cache.
+func (r *replay) write(l *replayedLog, e *wal.Entry) error {
+	if l.file == nil {
+		name := filepath.Join(r.dir, l.id.String(), offsetName(e.Segment, logSuffix))
+		f, err := r.fs.OpenReadWrite(name)
+		if tooManyFiles(err) {
+			r.sync(1)
+			f, err = r.fs.OpenReadWrite(name)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // it was deleted; if it was lost instead, recovery finds that the log ends too early
+		}
+		if err != nil {
+			return err
+		}
+		l.file, l.segment = f, e.Segment
+	}
+	return r.room(func() error {
+		_, err := l.file.WriteAt(e.Data, e.Position)
+		return err
+	})
+}
+
+func (l *replayedLog) sync() {
+	if l.file != nil {
+		l.err = cmp.Or(l.err, l.file.Datasync(), l.file.Close())
+		l.file = nil
+	}
+}
+
+// sync syncs and closes all files.
+func (r *replay) sync(threads int) {
+	logs := slices.SortedFunc(maps.Values(r.logs), func(a, b *replayedLog) int { return a.id.compare(b.id) })
+	forEach(context.Background(), threads, logs, (*replayedLog).sync)
+}
+
+// finish is sync for callers that need every log to succeed.
+func (r *replay) finish() (err error) {
+	r.sync(1)
+	for _, l := range r.logs {
+		err = errors.Join(err, l.err)
+	}
+	return err
+}
+
+// recoverWAL replays the WAL of the last run and removes it. If a log cannot be written, the WAL keeps that log's
+// entries, and is not used until the log is reopened or deleted.
+func (d *Directory) recoverWAL(removed map[string]bool) (map[wal.Key]*replayedLog, error) {
+	r := d.newReplay()
+	err := d.wal.Recover(r.apply)
+	r.sync(d.recoveryThreads)
+	if errors.Is(err, wal.ErrCorrupt) {
+		return nil, fmt.Errorf("%w; any partition may lack its last records: replace this node's data if other replicas "+
+			"have them, or run 'chronik-server repair-log DATA-DIR' to accept the loss", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the write-ahead log: %w", err)
+	}
+	for key, l := range r.logs {
+		if l.err == nil && d.expects(l.id, removed) {
+			_, l.err = d.fs.Stat(filepath.Join(d.path, l.id.String())) // it may be on a disk that is not mounted
+		}
+		if l.err != nil {
+			d.logger.Error("cannot replay the write-ahead log; keeping it, and flushing segments directly", "log", key.String(), "error", l.err)
+			continue
+		}
+		d.wal.Release(key)
+	}
+	if len(r.logs) > 0 {
+		d.logger.Info("replayed the write-ahead log", "logs", len(r.logs), "bytes", d.wal.Used())
+	}
+	d.committer.walFailed(d.wal.Reclaim())
+	return r.logs, nil
+}
+
+// expects reports whether the last run had a log of this name and did not remove it.
+func (d *Directory) expects(id LogID, removed map[string]bool) bool {
+	if d.loaded == nil {
+		return false
+	}
+	_, known := d.loaded.entries[id.String()]
+	return known && !removed[removedPrefix(id, deleteDirSuffix)] && !removed[removedPrefix(id, strayDirSuffix)]
+}
+
+// replayLog makes the WAL entries of a failed or closed log durable in its segments.
+func (d *Directory) replayLog(l *Log) error {
+	r := d.newReplay()
+	err := d.wal.Replay(l.id.walKey(), r.apply)
+	return errors.Join(err, r.finish())
+}
+
+// forgetWAL releases and revokes all WAL entries for a log's name.
+func (d *Directory) forgetWAL(id LogID) error {
+	d.wal.Release(id.walKey())
+	return d.wal.Revoke(id.walKey())
+}
+
+// ReplayWAL writes the WAL of a data directory that no process uses into the segments, and removes it. If the WAL
+// is corrupt, it writes the intact entries and abandons the others.
+func ReplayWAL(fsys vfs.FS, dir string) error {
+	r := (&Directory{fs: fsys, path: dir}).newReplay()
+	err := wal.Scan(fsys, dir, r.apply)
+	if errors.Is(err, wal.ErrCorrupt) {
+		err = nil
+	}
+	if err := errors.Join(err, r.finish()); err != nil {
+		return err
+	}
+	return wal.Remove(fsys, dir)
+}
