@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -43,11 +44,15 @@ const maxPendingMembers = 10_000
 type Groups struct {
 	*Coordinator[*group.Machine]
 	settings GroupSettings
+	// assignable is the last image that changed what assignments depend on. Groups recheck their topics and patterns
+	// for each such image, and not for every change of a leader or an ISR.
+	assignable atomic.Pointer[metadata.Image]
 }
 
 // NewGroups returns a group coordinator without shards.
 func NewGroups(o Options, s GroupSettings) *Groups {
 	g := &Groups{settings: s}
+	g.assignable.Store(metadata.Empty())
 	machine := group.Options{
 		MinSessionTimeout:     s.MinSessionTimeout,
 		MaxSessionTimeout:     s.MaxSessionTimeout,
@@ -74,7 +79,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(topicID) == nil }
 
 func (g *Groups) view() group.View {
-	v := &view{img: g.Image(), config: g.settings.Config()}
+	v := &view{img: g.assignable.Load(), config: g.settings.Config()}
 	if g.settings.Authorizer != nil {
 		v.authorizer = g.settings.Authorizer.Authorizer(v.img.ACLs())
 	}
@@ -129,6 +134,9 @@ func (g *Groups) WriteMarker(partition int32, m replica.Marker, done func(error)
 
 // OnImage implements metadata.Subscriber.
 func (g *Groups) OnImage(img *metadata.Image, d *metadata.Delta) {
+	if affectsAssignments(g.assignable.Load(), img, d) {
+		g.assignable.Store(img)
+	}
 	g.Coordinator.OnImage(img, d)
 	var deleted []group.DeletedTopic
 	for _, td := range d.Topics() {

@@ -3,6 +3,7 @@ package binding
 import (
 	"iter"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -16,6 +17,15 @@ type view struct {
 	img        *metadata.Image
 	config     *config.Config
 	authorizer *acl.Authorizer // nil allows everything
+}
+
+// affectsAssignments reports whether a view of img differs from a view of before.
+func affectsAssignments(before, img *metadata.Image, d *metadata.Delta) bool {
+	return d.ACLs || len(d.Resources()) > 0 || slices.ContainsFunc(d.Topics(), func(td *metadata.TopicDelta) bool {
+		was, _ := topicOf(before.TopicByID(td.ID))
+		is, _ := topicOf(img.TopicByID(td.ID))
+		return was != is
+	})
 }
 
 func (v *view) Version() uint64 { return v.img.Index() }

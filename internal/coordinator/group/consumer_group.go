@@ -10,15 +10,16 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
 )
 
 // consumerGroup is a consumer group of KIP-848. Its members may use either protocol.
 type consumerGroup struct {
 	roster[consumer.TopicID, consumer.Subscription]
-	hash       int64               // see consumer.GroupValue
-	matches    map[string][]string // the topics of each resolved pattern
-	matchBytes int
-	census     consumer.Census
+	hash                  int64               // see consumer.GroupValue
+	matches               map[string][]string // the topics of each resolved pattern
+	matchBytes, matchPeak int
+	census                consumer.Census
 
 	// These two fields are not in the log.
 	profileChanges uint64
@@ -68,7 +69,7 @@ func (c *consumerGroup) count(memberID string, n int) {
 func (c *consumerGroup) setMatches(pattern string, v *consumer.PatternValue) {
 	if topics, ok := c.matches[pattern]; ok {
 		c.matchBytes -= matchBytes(pattern, topics)
-		delete(c.matches, pattern)
+		membership.Delete(&c.matches, &c.matchPeak, pattern)
 	}
 	if v != nil {
 		c.matches[pattern] = v.Topics
@@ -98,7 +99,7 @@ func (c *consumerGroup) tombstones() []coordinator.Record {
 
 func (c *consumerGroup) dump(b *strings.Builder) {
 	c.roster.dump(b)
-	fmt.Fprintf(b, "  hash=%d matches=%q census=%v\n", c.hash, c.matches, c.census)
+	fmt.Fprintf(b, "  hash=%d matches=%q subscribers=%v protocols=%v\n", c.hash, c.matches, c.subscribers(), c.census.Protocols)
 }
 
 func (c *consumerGroup) groupValue(epoch int32) []byte {

@@ -1,5 +1,6 @@
 // Package group implements the group coordinator as a pure state machine: the classic protocol (JoinGroup, SyncGroup,
-// Heartbeat, LeaveGroup) with dynamic and static members, committed offsets, and the admin requests for groups.
+// Heartbeat, LeaveGroup) with dynamic and static members, the modern protocols in which the broker computes the
+// assignments, committed offsets, and the admin requests for groups.
 //
 // Package coordinator runs one Machine for each partition of __consumer_offsets. This package has no Kafka requests,
 // error codes, goroutines or clocks. Events arrive as values with their time, and timers and replies are returned as
@@ -12,7 +13,8 @@
 //
 //   - a group's committed offsets, with one record per topic partition;
 //   - the pending offsets of open transactions, which a marker commits or discards (transactions.go);
-//   - a group's metadata, with one record that holds its generation, protocol, leader and members.
+//   - a classic group's metadata, with one record that holds its generation, protocol, leader and members;
+//   - a modern group's epochs, and each member's profile, target assignment and current assignment.
 //
 // Transient state exists only in memory: requests that wait for a rebalance or an assignment, session deadlines, and
 // pending member ids.
@@ -20,7 +22,14 @@
 // Durable state runs ahead of the high watermark. A journal keeps what uncommitted records overwrote, so that reads
 // can return committed state while the log is stalled (committed.go).
 //
-// # When group metadata is written
+// # Modern groups
+//
+// All group types share names, offsets and the Account. The rest of a modern type is behind the interface modern, and
+// builds on a roster, which runs package membership: heartbeats, sessions, limits and assignment jobs. To add a type,
+// embed a roster with a format and rules, list its keys in modernKeys, and create it in newModern. consumerGroup is the
+// type of KIP-848, and migration.go converts it from and to a classic group.
+//
+// # When a classic group's metadata is written
 //
 //   - When a join phase completes. The record has the new generation and its members, marked as awaiting their
 //     assignments. Members learn of a generation only after it is committed, so no generation is used twice and
@@ -30,7 +39,7 @@
 //   - When the last member leaves.
 //   - As a tombstone, when an empty group has no offsets left or is deleted.
 //
-// # Group states
+// # States of a classic group
 //
 //	Empty ──join──> PreparingRebalance ──all joined, or timeout──> CompletingRebalance ──leader syncs──> Stable
 //	  ^                │      ^                                         │                               │

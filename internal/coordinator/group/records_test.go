@@ -168,8 +168,12 @@ func FuzzApply(f *testing.F) {
 	} {
 		f.Add(r.Key, r.Value)
 	}
+	for version := range modernKeys {
+		f.Add(modernKey(version, "g", "m"), append([]byte{0, 0, 0, 0, 0, 1}, make([]byte, 32)...))
+	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		b := newBench(t)
+		b.o.View = func() View { return fakeView{} }
 		b.m = New(b.o)
 		if b.m.Apply(coordinator.Record{Key: key, Value: value}) != nil {
 			return

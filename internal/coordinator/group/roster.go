@@ -23,6 +23,7 @@ type roster[K comparable, S membership.Spec] struct {
 
 	// The remaining fields are not in the log.
 	sessions  map[string]*session // one for each member
+	peak      int                 // of sessions
 	parked    []*heartbeat[K, S]  // joins that wait for the running job
 	busy      bool                // a job is running
 	notBefore time.Time           // when the next job may start
@@ -76,9 +77,7 @@ func (r *roster[K, S]) apply(key Key, rec coordinator.Record) error {
 	}
 	switch {
 	case r.Member(id) == nil:
-		if delete(r.sessions, id); len(r.sessions) == 0 {
-			r.sessions = nil // a map never shrinks
-		}
+		membership.Delete(&r.sessions, &r.peak, id)
 	case key.Version != f.targetKey: // no response depends on the target alone
 		r.session(id).position = rec.Position
 	}

@@ -86,6 +86,8 @@ func Subscribes(p *Profile, topic string, matches []string, cluster membership.C
 type Census struct {
 	Topics, Patterns, Assignors, Protocols map[string]int
 	Classic                                int
+
+	peak struct{ topics, patterns, assignors, protocols int } // see membership.Delete
 }
 
 // CensusEntryBytes is the estimated memory of one distinct name in a Census.
@@ -94,31 +96,28 @@ const CensusEntryBytes = 64
 // Add counts a member with n = 1, and removes it with n = -1.
 func (c *Census) Add(s Subscription, n int) {
 	for _, topic := range s.Topics {
-		count(&c.Topics, topic, n)
+		count(&c.Topics, &c.peak.topics, topic, n)
 	}
 	if s.Pattern != "" {
-		count(&c.Patterns, s.Pattern, n)
+		count(&c.Patterns, &c.peak.patterns, s.Pattern, n)
 	}
 	if s.Assignor != "" {
-		count(&c.Assignors, s.Assignor, n)
+		count(&c.Assignors, &c.peak.assignors, s.Assignor, n)
 	}
 	if s.Classic != nil {
 		c.Classic += n
 		for _, p := range s.Classic.Protocols {
-			count(&c.Protocols, p.Name, n)
+			count(&c.Protocols, &c.peak.protocols, p.Name, n)
 		}
 	}
 }
 
-func count(counts *map[string]int, key string, n int) {
+func count(counts *map[string]int, peak *int, key string, n int) {
 	if *counts == nil {
 		*counts = map[string]int{}
 	}
 	if (*counts)[key] += n; (*counts)[key] == 0 {
-		delete(*counts, key)
-	}
-	if len(*counts) == 0 {
-		*counts = nil // a map never shrinks
+		membership.Delete(counts, peak, key)
 	}
 }
 

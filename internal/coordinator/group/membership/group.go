@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 )
@@ -77,6 +78,7 @@ type Group[K comparable, S Spec] struct {
 	Epoch, TargetEpoch int32 // 0 without a record
 
 	members        map[string]*Member[K, S]
+	peak           int // see Delete
 	static         index[string]
 	holders        index[partition[K]]
 	bytes, idBytes int
@@ -96,7 +98,7 @@ func (g *Group[K, S]) Member(id string) *Member[K, S] { return g.members[id] }
 
 // Static returns the member with an instance id, or nil.
 func (g *Group[K, S]) Static(instanceID string) *Member[K, S] {
-	if ids := g.static[instanceID]; len(ids) > 0 {
+	if ids := g.static.ids[instanceID]; len(ids) > 0 {
 		return g.members[ids[0]]
 	}
 	return nil
@@ -118,15 +120,7 @@ func (g *Group[K, S]) Find(id, instanceID string) (*Member[K, S], error) {
 }
 
 // All iterates over the members in no particular order.
-func (g *Group[K, S]) All() iter.Seq[*Member[K, S]] {
-	return func(yield func(*Member[K, S]) bool) {
-		for _, mb := range g.members {
-			if !yield(mb) {
-				return
-			}
-		}
-	}
-}
+func (g *Group[K, S]) All() iter.Seq[*Member[K, S]] { return maps.Values(g.members) }
 
 // Snapshot returns copies of the members, sorted by id. Another goroutine may read them.
 func (g *Group[K, S]) Snapshot() []Member[K, S] {
@@ -139,7 +133,7 @@ func (g *Group[K, S]) Snapshot() []Member[K, S] {
 }
 
 // Holders returns the ids of the members that hold a partition. The caller must not modify the list.
-func (g *Group[K, S]) Holders(key K, p int32) []string { return g.holders[partition[K]{key, p}] }
+func (g *Group[K, S]) Holders(key K, p int32) []string { return g.holders.ids[partition[K]{key, p}] }
 
 // HeldByOther reports whether any member but the given one holds a partition.
 func (g *Group[K, S]) HeldByOther(id string, key K, p int32) bool {
@@ -203,9 +197,7 @@ func (g *Group[K, S]) update(id string, change func(*Member[K, S])) {
 	}
 	change(mb)
 	if mb.Profile == nil && mb.Current == nil && mb.Target == nil {
-		if delete(g.members, id); len(g.members) == 0 {
-			g.members = nil
-		}
+		Delete(&g.members, &g.peak, id)
 		return
 	}
 	if g.members == nil {
@@ -220,11 +212,12 @@ func (g *Group[K, S]) update(id string, change func(*Member[K, S])) {
 func (g *Group[K, S]) Inconsistent(exclusive func(K) bool) []string {
 	var ids []string
 	for id, mb := range g.members {
-		if mb.Profile == nil || mb.Current == nil || mb.Current.Epoch > g.TargetEpoch || len(g.static[mb.Profile.InstanceID]) > 1 {
+		if mb.Profile == nil || mb.Current == nil || mb.Target == nil && len(mb.Current.Assigned) > 0 ||
+			mb.Current.Epoch > g.TargetEpoch || len(g.static.ids[mb.Profile.InstanceID]) > 1 {
 			ids = append(ids, id)
 		}
 	}
-	for p, holders := range g.holders {
+	for p, holders := range g.holders.ids {
 		if len(holders) > 1 && exclusive(p.key) {
 			ids = append(ids, holders...)
 		}
@@ -234,19 +227,22 @@ func (g *Group[K, S]) Inconsistent(exclusive func(K) bool) []string {
 }
 
 // index maps keys to member ids.
-type index[T comparable] map[T][]string
+type index[T comparable] struct {
+	ids  map[T][]string
+	peak int
+}
 
 func (x *index[T]) add(key T, id string) {
-	if *x == nil {
-		*x = index[T]{}
+	if x.ids == nil {
+		x.ids = map[T][]string{}
 	}
-	(*x)[key] = append((*x)[key], id)
+	x.ids[key] = append(x.ids[key], id)
 }
 
 func (x *index[T]) remove(key T, id string) {
-	if ids := slices.DeleteFunc((*x)[key], func(other string) bool { return other == id }); len(ids) > 0 {
-		(*x)[key] = ids
-	} else if delete(*x, key); len(*x) == 0 {
-		*x = nil // a map never shrinks
+	if ids := slices.DeleteFunc(x.ids[key], func(other string) bool { return other == id }); len(ids) > 0 {
+		x.ids[key] = ids
+	} else {
+		Delete(&x.ids, &x.peak, key)
 	}
 }
