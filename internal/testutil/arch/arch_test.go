@@ -50,7 +50,7 @@ var levels = map[string]int{
 
 	"internal/ops": 1, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 
-	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3,
+	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 
 	"internal/cli": 9,
 

@@ -1,0 +1,195 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/wire"
+)
+
+// Partition is the position of a group in one partition.
+type Partition struct {
+	Topic      string   `json:"topic"`
+	Partition  int32    `json:"partition"`
+	Committed  *int64   `json:"committed"` // null: nothing committed
+	End        *int64   `json:"end"`       // null: unknown
+	Lag        *int64   `json:"lag"`
+	LagSeconds *float64 `json:"lagSeconds"` // age of the next batch to consume; null: unknown
+	MemberID   string   `json:"memberId,omitempty"`
+	ClientID   string   `json:"clientId,omitempty"`
+}
+
+type key struct {
+	topic     string
+	partition int32
+}
+
+// AddLag fills in the lag in records, for every partition of the topics that a group subscribes to or has committed
+// offsets for. A partition without a committed offset counts in full. The requests are shared by all groups.
+func (c Client) AddLag(ctx context.Context, list []Description) error {
+	var names []string
+	for _, d := range list {
+		if d.Err == nil {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	fetched := c.Admin.FetchManyOffsets(ctx, slices.Compact(names)...)
+	wanted := kadm.TopicsSet{}
+	wanted.Merge(fetched.CommittedPartitions())
+	for _, d := range list {
+		wanted.MergeTopics(d.subscribed.Topics())
+	}
+	starts, ends, err := c.bounds(ctx, wanted.Topics())
+	if ops.Denied(err) { // one hidden subscription must not hide the lag of the other topics
+		var visible kadm.TopicDetails
+		if visible, err = c.Admin.ListTopicsWithInternal(ctx); err == nil {
+			starts, ends, err = c.bounds(ctx, slices.DeleteFunc(wanted.Topics(), func(t string) bool { return !visible.Has(t) }))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for i := range list {
+		d := &list[i]
+		if d.Err == nil {
+			d.Err = fetched[d.Name].Err
+		}
+		if d.Err == nil {
+			d.setLag(fetched[d.Name].Fetched, starts, ends)
+		}
+	}
+	return nil
+}
+
+// bounds lists the start and end offsets of topics. It omits the partitions of leaders that do not respond.
+func (c Client) bounds(ctx context.Context, topics []string) (starts, ends kadm.ListedOffsets, err error) {
+	if len(topics) == 0 { // kadm would list every topic
+		return nil, nil, nil
+	}
+	var partial *kadm.ShardErrors
+	if starts, err = c.Admin.ListStartOffsets(ctx, topics...); err != nil && !errors.As(err, &partial) {
+		return nil, nil, err
+	}
+	if ends, err = c.Admin.ListEndOffsets(ctx, topics...); err != nil && !errors.As(err, &partial) {
+		return nil, nil, err
+	}
+	return starts, ends, nil
+}
+
+func (d *Description) setLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) {
+	var set kadm.TopicsSet
+	owners := map[key]*Member{}
+	for i, m := range d.Members {
+		for topic, partitions := range m.Assigned {
+			for _, p := range partitions {
+				owners[key{topic, p}] = &d.Members[i]
+			}
+			if d.Type != Streams { // a source topic can have fewer partitions than its subtopology has tasks
+				set.Add(topic, partitions...)
+			}
+		}
+	}
+	committed.Each(func(o kadm.OffsetResponse) { set.Add(o.Topic, o.Partition) })
+	for _, topic := range append(set.Topics(), d.subscribed.Topics()...) {
+		for p := range ends[topic] {
+			if p >= 0 { // -1 carries the error of a whole topic
+				set.Add(topic, p)
+			}
+		}
+	}
+	for _, t := range set.Sorted() {
+		for _, n := range t.Partitions {
+			p := position(key{t.Topic, n}, committed, starts, ends)
+			if p.Lag != nil {
+				d.Lag += *p.Lag
+			}
+			if m := owners[key{t.Topic, n}]; m != nil {
+				p.MemberID, p.ClientID = m.MemberID, m.ClientID
+			}
+			d.Partitions = append(d.Partitions, p)
+		}
+	}
+}
+
+func position(k key, committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) Partition {
+	p := Partition{Topic: k.topic, Partition: k.partition}
+	var next int64
+	if start, ok := starts.Lookup(k.topic, k.partition); ok && start.Err == nil {
+		next = start.Offset
+	}
+	commit, ok := committed.Lookup(k.topic, k.partition)
+	if ok && commit.At >= 0 {
+		p.Committed, next = &commit.At, commit.At
+	}
+	if end, ok := ends.Lookup(k.topic, k.partition); ok && end.Err == nil {
+		p.End = &end.Offset
+		if commit.Err == nil {
+			p.Lag = new(max(0, end.Offset-next))
+		}
+	}
+	return p
+}
+
+// AddLagSeconds asks the leaders for the lag in time. It stays unknown where a leader does not respond or does not
+// support the request. Fetching the records instead would need permission to read them.
+func (c Client) AddLagSeconds(ctx context.Context, d *Description) {
+	set := func(p *Partition, seconds float64) {
+		p.LagSeconds = &seconds
+		if d.LagSeconds == nil || seconds > *d.LagSeconds {
+			d.LagSeconds = &seconds
+		}
+	}
+	lagging := map[key]*Partition{}
+	req := kmsg.NewPtrListOffsetsRequest()
+	for i := range d.Partitions {
+		switch p := &d.Partitions[i]; {
+		case p.Lag == nil:
+		case *p.Lag == 0:
+			set(p, 0)
+		default:
+			lagging[key{p.Topic, p.Partition}] = p
+			askBacklogAge(req, p)
+		}
+	}
+	if len(lagging) == 0 {
+		return
+	}
+	for _, shard := range c.Kafka.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, r := range t.Partitions {
+				k := key{t.Topic, r.Partition}
+				if millis, ok := wire.BacklogAgeTag(&r.UnknownTags); ok && millis >= 0 && lagging[k] != nil {
+					set(lagging[k], float64(millis)/1000)
+					delete(lagging, k)
+				}
+			}
+		}
+	}
+	if len(lagging) > 0 && d.LagSeconds != nil && *d.LagSeconds == 0 {
+		d.LagSeconds = nil // 0 would claim that the group has caught up
+	}
+}
+
+// askBacklogAge adds a partition to a request. The partitions of a topic must be added in a row.
+func askBacklogAge(req *kmsg.ListOffsetsRequest, p *Partition) {
+	if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
+		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
+	}
+	q, committed := kmsg.NewListOffsetsRequestTopicPartition(), int64(-1)
+	if p.Committed != nil {
+		committed = *p.Committed
+	}
+	q.Partition, q.Timestamp = p.Partition, -1
+	wire.SetBacklogAgeTag(&q.UnknownTags, committed)
+	t := &req.Topics[len(req.Topics)-1]
+	t.Partitions = append(t.Partitions, q)
+}
