@@ -156,15 +156,6 @@ func (x *txnWorkload) consume(ctx context.Context) {
 	}
 }
 
-// TxnTopics returns the topics that transactions read and write.
-func (w *Workload) TxnTopics() []string {
-	x := w.txns.Load()
-	if x == nil {
-		return nil
-	}
-	return slices.Concat(x.inputs(), x.outputs())
-}
-
 // CommittedSince reports whether a transaction that began after a given moment has committed.
 func (w *Workload) CommittedSince(moment time.Time) bool {
 	x := w.txns.Load()

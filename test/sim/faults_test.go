@@ -319,7 +319,7 @@ type olderDisk struct {
 func (p *plan) goBack(*testcluster.Node) event {
 	o := p.older
 	switch {
-	case o == nil || !o.node.Ready() || o.disk != nil && p.hasLast(o.node, slices.Concat(p.w.DataTopics(), p.w.TxnTopics(), coordinatorTopics)...):
+	case o == nil || !o.node.Ready() || o.disk != nil && p.hasLast(o.node):
 		return event{"nothing", func() {}}
 	case o.disk == nil:
 		return event{"copy the data directory of " + o.node.Name, func() { o.process, o.disk = o.node.Node(), o.node.Snapshot() }}
@@ -336,7 +336,7 @@ func (p *plan) goBack(*testcluster.Node) event {
 }
 
 // hasLast reports whether a node has the only complete log of a partition, because that of another node has failed before. Nobody promises what becomes
-// of records when two disks lose them.
+// of records when two disks lose them. Without topics, it checks all of them.
 func (p *plan) hasLast(n *testcluster.Node, topics ...string) bool {
 	var img *metadata.Image
 	for _, other := range p.c.Nodes {
@@ -347,8 +347,11 @@ func (p *plan) hasLast(n *testcluster.Node, topics ...string) bool {
 	if img == nil { // no node runs, and what they know is not known here
 		return true
 	}
-	for _, name := range topics {
-		if t := img.TopicByName(name); t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return slices.Equal(p.ISR, []int32{n.ID}) }) {
+	for t := range img.Topics() {
+		if len(topics) > 0 && !slices.Contains(topics, t.Name) {
+			continue
+		}
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return slices.Equal(p.ISR, []int32{n.ID}) }) {
 			return true
 		}
 	}
@@ -380,11 +383,7 @@ func (p *plan) loseDisk(*testcluster.Node) event {
 		return event{"nothing", func() {}}
 	}
 	n := p.older.node
-	var topics []string
-	for t := range n.Node().Image().Topics() {
-		topics = append(topics, t.Name)
-	}
-	if p.hasLast(n, topics...) {
+	if p.hasLast(n) {
 		return event{"nothing", func() {}}
 	}
 	return event{n.Name + " returns with an empty disk", func() {

@@ -16,8 +16,6 @@ import (
 	"github.com/chronik-stream/chronik/test/history"
 )
 
-var coordinatorTopics = []string{"__consumer_offsets", "__transaction_state"}
-
 // awaitCommit waits until a transaction has committed that began after the faults ended. It calls look
 // meanwhile, and returns false if look does.
 func awaitCommit(t *testing.T, w *history.Workload, healed time.Time, look func() bool) bool {
