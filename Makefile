@@ -42,6 +42,7 @@ lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compi
 	cd test/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
 	cd test/suites && $(GO) vet ./...
 	cd test/bench && $(GO) vet ./...
+	cd test/console && $(GO) vet ./...
 	$(TOOL) staticcheck -tags $(TAGS),eos ./...
 	cd tools && $(GO) vet ./... && $(GO) build -o ../bin/typecheck ./typecheck
 	bin/typecheck -tags $(TAGS) $(OTHERS)
@@ -67,6 +68,11 @@ sim: ## 6 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TES
 
 clients: ## 5 min | cc, kcat, npm | test seven Kafka clients; after make java also the Java client and Kafka's tools
 	cd test/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
+
+.PHONY: console bench-console
+console: build ## 1 min | Chromium, npm | type-check the web console's script, and test its pages in a browser; TEST_SCREENSHOTS=dir
+	npx --yes --package typescript@5.9.3 tsc --project test/console
+	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 .
 
 java: ## 1 min | JDK, Maven | download the dependencies in test/clients/java/pom.xml
 	cd test/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .
@@ -130,6 +136,9 @@ bench-keyed: build java ## 12 min | JDK, Maven | measure keyed records on many p
 
 bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounted ext4 with a journal
 	cd test/bench && $(GO) run ./keyed -journal -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
+
+bench-console: build ## 2 min | - | measure the web console's lists and searches, for docs/CONSOLE.md
+	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) TEST_MEASURE=1 $(GO) test -count=1 -timeout 20m -run TestMeasure -v .
 
 growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
 	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md

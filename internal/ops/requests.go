@@ -1,12 +1,16 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // MillisLeft returns a request timeout that expires shortly before ctx, so that the broker's reason arrives in time.
@@ -27,6 +31,9 @@ func AllowPartial(err error, _ string) error {
 	return err
 }
 
+// IgnoreFailures is the Partial that always continues.
+func IgnoreFailures(error, string) error { return nil }
+
 // Sleep waits for d, or returns the error of ctx if that is done first.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
@@ -35,4 +42,14 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// DescribeTopic returns the metadata of one topic, or kerr.UnknownTopicOrPartition.
+func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (kadm.TopicDetail, error) {
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, name)
+	topic, ok := topics[name]
+	if err == nil && (!ok || errors.Is(topic.Err, kerr.UnknownTopicOrPartition)) {
+		err = WithMessage(kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %q does not exist", name))
+	}
+	return topic, cmp.Or(err, topic.Err)
 }

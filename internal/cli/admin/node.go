@@ -76,10 +76,7 @@ func (c *client) nodeList() *cobra.Command {
 
 // working reports whether a drain, a removal or a rebalance is in progress.
 func working(s *clusterv1.BalanceStatus) bool {
-	return s.GetRebalancing() || slices.ContainsFunc(s.GetNodes(), func(n *clusterv1.BalanceStatus_Node) bool {
-		state := metadata.NodeState(n.GetState())
-		return state == metadata.NodeDecommissioning || state == metadata.NodeDraining && n.GetReplicas() > 0
-	})
+	return s.GetRebalancing() || len(health.Draining(s)) > 0
 }
 
 func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
@@ -91,10 +88,7 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 	var names []string
 	for _, n := range s.GetNodes() {
 		state := metadata.NodeState(n.GetState())
-		l := listedNode{ID: n.GetId(), Rack: n.GetRack(), State: state.String(), Running: !n.GetDown(), Replicas: n.GetReplicas(), Leaders: n.GetLeaders()}
-		if state == metadata.NodeDraining && l.Replicas == 0 {
-			l.State = "drained"
-		}
+		l := listedNode{ID: n.GetId(), Rack: n.GetRack(), State: health.AdminState(n), Running: !n.GetDown(), Replicas: n.GetReplicas(), Leaders: n.GetLeaders()}
 		if v := n.GetVolume(); v != nil {
 			if l.Size = &v.LogBytes; v.GetCapacity() > 0 {
 				l.Free = &v.Free

@@ -68,27 +68,19 @@ func (c *Client) addLoginFlags(cmd *cobra.Command) {
 
 // Run connects and calls do. The context ends after the command's timeout, or, with endless, only with the command.
 func (c *Client) Run(cmd *cobra.Command, endless bool, do func(ctx context.Context) error, opts ...kgo.Opt) error {
-	if c.Timeout <= 0 {
-		return Usagef("--timeout %v: must be greater than 0", c.Timeout)
-	}
-	c.cmd = cmd
-	settings, err := c.properties()
-	if err != nil {
-		return err
-	}
-	seeds, err := c.seeds(settings)
+	connector, err := c.Connector(cmd)
 	if err != nil {
 		return err
 	}
 	if c.security == nil { // else a person would be asked again, and an identity provider
-		if c.security, err = settings.Security(c.askLogin); err != nil {
-			return &exitError{ExitUsage, err}
+		if c.security, err = connector.Security(); err != nil {
+			return err
 		}
 	}
 	ctx := cmd.Context()
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	reachable, err := c.findReachable(limited, seeds)
+	reachable, err := c.findReachable(limited, connector.seeds)
 	if err != nil {
 		return err
 	}

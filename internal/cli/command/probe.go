@@ -22,6 +22,12 @@ import (
 // refusal is the error of a node that answers, and does not take this client as it comes: with a wrong password, without TLS.
 type refusal struct{ error }
 
+// Unwrap returns the reason.
+func (r refusal) Unwrap() error { return r.error }
+
+// ErrWrongPassword is the reason for which a node rejects a user's credentials.
+var ErrWrongPassword = errors.New("wrong password or unknown user")
+
 func refusef(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
 
 // findReachable connects to each seed as the client will, logs in, and returns those that answer. The client library would also try the others,
@@ -226,7 +232,7 @@ func (c *Client) loginRefused(seed, mechanism string) error {
 	if !c.security.Chosen {
 		other = ", or the user has no credential for this mechanism; select another with -X sasl.mechanism=NAME"
 	}
-	return refusef("%s rejected the authentication of %s with %s: wrong password or unknown user%s", seed, c.security.User, mechanism, other)
+	return refusef("%s rejected the authentication of %s with %s: %w%s", seed, c.security.User, mechanism, ErrWrongPassword, other)
 }
 
 // prober asks one thing after the other on a connection.

@@ -38,6 +38,29 @@ func (p *Properties) Security(ask func(user string) (string, error)) (*Security,
 	if err != nil && !p.excludesSASL() {
 		return nil, err
 	}
+	return p.security(a, ask)
+}
+
+// SecurityOf is like Security for the given user in place of the configured one. It fails unless the cluster will
+// verify that password.
+func (p *Properties) SecurityOf(user, password string) (*Security, error) {
+	if p.excludesSASL() {
+		return nil, p.wrong("security.protocol", "does not authenticate users by password", "use SASL_SSL or SASL_PLAINTEXT")
+	}
+	a, err := p.account()
+	switch {
+	case err != nil:
+		return nil, err
+	case a.mechanisms[0] == byToken:
+		return nil, p.wrong("sasl.mechanism", "does not authenticate users by password", "use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN")
+	case user == "" || password == "":
+		return nil, errors.New("a user name and a password are required")
+	}
+	a.user, a.password = user, password
+	return p.security(a, nil)
+}
+
+func (p *Properties) security(a *credentials, ask func(user string) (string, error)) (*Security, error) {
 	encrypted, login, err := p.protocol(a)
 	if err != nil {
 		return nil, err

@@ -41,6 +41,7 @@ type consuming struct {
 	follow     bool
 	exit       bool // kcat's word for not to follow
 	committed  bool // isolation level read_committed
+	selection  selection
 
 	from      ops.OffsetSpec
 	to        ops.OffsetSpec
@@ -65,12 +66,13 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 		Use:   "consume TOPIC...",
 		Short: "Read records from topics",
 		Long: "Reads topics from the start to their current end offsets and exits; --follow waits for new records.\n" +
-			"With a group (-g) it resumes at the committed offsets and commits the records that it has printed.\n" +
+			"With a group (-g) it resumes at the committed offsets and commits the records that it has printed or filtered out.\n" +
 			kcatHelp + layoutHelp,
 		Example: "  chronik-server consume orders\n" +
 			"  chronik-server consume orders -g billing --follow\n" +
 			"  chronik-server consume orders --offset @-1h -f '%p %o %k=%s %h\\n'\n" +
 			"  chronik-server consume orders --offset @2026-01-02 --until @2026-01-03 -K '\\t'\n" +
+			"  chronik-server consume orders --where 'total>100' --contains berlin\n" +
 			"  chronik-server consume orders -p 0 --offset -10 --format json",
 		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
@@ -89,6 +91,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 	command.ChoiceVar(flags, &s.encoding, "encoding", "", "output encoding of keys and values", encodings...)
 	flags.BoolVar(&s.follow, "follow", false, "wait for new records instead of stopping at the end")
 	flags.BoolVar(&s.committed, "read-committed", false, "skip aborted transactions, and end before the first open one")
+	s.selection.addFlags(cmd)
 	s.kcatVars(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
 	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
@@ -113,6 +116,9 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 	err := command.Filled(cmd, "group", "until")
 	if err == nil {
 		err = s.kcatOffset(cmd, &c.Options)
+	}
+	if err == nil {
+		err = s.selection.compile(cmd, c)
 	}
 	if err != nil {
 		return nil, err
@@ -340,7 +346,7 @@ func (c *client) poll(ctx context.Context, s *consuming) error {
 		if err := c.readErrors(s, fetches); err != nil {
 			return err
 		}
-		shown, err := s.showAll(fetches)
+		shown, err := s.showAll(ctx, fetches)
 		if err = errors.Join(err, s.out.Flush()); err != nil {
 			return err
 		}
@@ -412,14 +418,14 @@ func (c *client) rejoins(s *consuming, err error) bool {
 }
 
 // showAll prints the records of one poll and returns the offsets behind them.
-func (s *consuming) showAll(fetches kgo.Fetches) (map[string]map[int32]kgo.EpochOffset, error) {
+func (s *consuming) showAll(ctx context.Context, fetches kgo.Fetches) (map[string]map[int32]kgo.EpochOffset, error) {
 	shown := map[string]map[int32]kgo.EpochOffset{}
 	for iter := fetches.RecordIter(); !iter.Done() && s.remaining != 0; {
 		r := iter.Next()
 		if past := s.progress.Advance(r.Topic, r.Partition, r.Offset); past && (!s.follow || s.until != "") {
 			continue // it came after the command had begun, or lies behind --until
 		}
-		if !r.Attrs.IsControl() {
+		if !r.Attrs.IsControl() && s.selection.accept(ctx, r) {
 			if err := s.show(r); err != nil {
 				return shown, err
 			}

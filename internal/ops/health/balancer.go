@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -36,4 +37,23 @@ func Balance(ctx context.Context, cl *kgo.Client) (*clusterv1.BalanceStatus, err
 		return nil, ErrNoBalancer
 	}
 	return status, err
+}
+
+// AdminState names the state that the operator has given a node.
+func AdminState(n *clusterv1.BalanceStatus_Node) string {
+	state := metadata.NodeState(n.GetState())
+	if state == metadata.NodeDraining && n.GetReplicas() == 0 {
+		return "drained"
+	}
+	return state.String()
+}
+
+// Draining returns the nodes whose drain or removal is in progress.
+func Draining(s *clusterv1.BalanceStatus) (ids []int32) {
+	for _, n := range s.GetNodes() {
+		if state := metadata.NodeState(n.GetState()); state == metadata.NodeDecommissioning || state == metadata.NodeDraining && n.GetReplicas() > 0 {
+			ids = append(ids, n.GetId())
+		}
+	}
+	return ids
 }

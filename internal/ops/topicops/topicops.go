@@ -15,6 +15,7 @@ import (
 type Client struct {
 	Admin        *kadm.Client
 	AllowPartial ops.Partial
+	SkipSizes    bool // sizes need the permission to describe the cluster
 }
 
 // Offsets are the offsets of a partition that can be asked for.
@@ -79,6 +80,9 @@ func known(list kadm.ListedOffsets, topic string, p int32) *int64 {
 
 // partitionSizes returns how many bytes the largest replica of each partition has on its disk, as far as brokers tell.
 func (c Client) partitionSizes(ctx context.Context, topics kadm.TopicDetails, names []string) map[string]map[int32]*int64 {
+	if c.SkipSizes {
+		return nil
+	}
 	var all kadm.TopicsSet
 	for _, name := range names {
 		all.Add(name, topics[name].Partitions.Numbers()...)

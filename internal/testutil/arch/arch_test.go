@@ -52,6 +52,10 @@ var levels = map[string]int{
 
 	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 
+	"internal/ops/serde": 2,
+
+	"internal/console/series": 0, "internal/console/view": 3, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
+
 	"internal/cli": 9,
 
 	"cmd/chronik-server": 10,
@@ -77,7 +81,7 @@ var outside = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
 	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/coordinator/txnrpc"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

@@ -1,0 +1,73 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/console/monitor"
+	"github.com/chronik-stream/chronik/internal/console/view"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/groups"
+)
+
+// normalLagSeconds is the lag that the interval between automatic commits explains.
+const normalLagSeconds = 10
+
+// judgeGroup explains why a group lags.
+func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
+	say := func(tone, sentence string, details ...string) verdict { return verdict{tone, sentence, details} }
+	switch trend := sampled.Trend(); {
+	case d.State == "NotReady":
+		return say("warn", "The group is not ready.", "check that the source topics of its topology exist")
+	case len(d.Partitions) == 0:
+		return say("info", "The group has no committed offsets or assigned partitions.")
+	case slices.ContainsFunc(d.Partitions, func(p groups.Partition) bool { return p.Lag == nil }):
+		return say("warn", "The lag of some partitions is unknown.", "they have no leader, or you may not describe their topic; check the overview")
+	case d.Lag == 0:
+		return say("good", "The group has consumed every record.")
+	case len(d.Members) == 0 && sampled.Rate() == 0: // consumers that assign partitions themselves commit without joining
+		return say("warn", "The group lags because no consumer is running.", "start the application, or delete the group if it is obsolete")
+	case len(d.Members) > 0 && d.State != "Stable":
+		return say("warn", "The group is rebalancing.", "if this persists, look for members that restart or exceed max.poll.interval.ms")
+	case sampled.Stalled():
+		return say("bad", "The group has members, but has stopped committing.",
+			"a committed offset below links to the next record, which may be failing; an open transaction also blocks read_committed consumers")
+	case d.LagSeconds != nil && *d.LagSeconds < normalLagSeconds:
+		return say("good", "The group keeps up with its producers.")
+	case trend < 0:
+		return say("info", fmt.Sprintf("The group is catching up, and needs about %s at this rate.", view.Seconds(float64(d.Lag)/-trend)))
+	case trend > 0:
+		return say("warn", "The lag grows because producers write faster than the group consumes.", bottleneck(d))
+	}
+	return say("info", "The group lags, and the lag is not changing.", bottleneck(d))
+}
+
+// bottleneck names what limits a group with members.
+func bottleneck(d groups.Description) string {
+	worst := mostLagging(d.Partitions)
+	switch share := float64(lagOf(worst)) / float64(d.Lag); {
+	case len(d.Members) > 0 && worst.MemberID == "":
+		return fmt.Sprintf("no member consumes %s-%d; check the subscriptions", worst.Topic, worst.Partition)
+	case len(d.Partitions) > 1 && share >= 0.8:
+		return fmt.Sprintf("partition %s-%d holds %.0f%% of the lag; look for a frequent key or a slow member", worst.Topic, worst.Partition, 100*share)
+	case len(d.Members) < len(d.Partitions):
+		return fmt.Sprintf("the group has %s for %s; add consumers, or check their quotas", ops.Plural(len(d.Members), "member"), ops.Plural(len(d.Partitions), "partition"))
+	}
+	return "every partition has its own member; speed up the processing, or add partitions and consumers"
+}
+
+func lagOf(p groups.Partition) int64 {
+	if p.Lag == nil {
+		return 0
+	}
+	return *p.Lag
+}
+
+func mostLagging(partitions []groups.Partition) (worst groups.Partition) {
+	for _, p := range partitions {
+		if lagOf(p) > lagOf(worst) {
+			worst = p
+		}
+	}
+	return worst
+}

@@ -1,0 +1,73 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+)
+
+func parseForm(w http.ResponseWriter, r *http.Request, limit int64) error {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferTimeout))
+	r.Body = http.MaxBytesReader(w, r.Body, limit)
+	if r.ParseForm() != nil { // its error may quote a password
+		return ops.Invalidf("the form is malformed or larger than %s", ops.FormatBytes(limit))
+	}
+	return nil
+}
+
+// get returns a parameter without surrounding white space.
+func (r *request) get(name string) string { return strings.TrimSpace(r.form.Get(name)) }
+
+// number returns a parameter from low to high, or -1 if it is empty.
+func (r *request) number(name string, low, high int64) (int64, error) {
+	if r.get(name) == "" {
+		return -1, nil
+	}
+	n, err := strconv.ParseInt(r.get(name), 10, 64)
+	if err != nil || n < low || n > high {
+		return 0, ops.Invalidf("%s must be a whole number from %d to %d", name, low, high)
+	}
+	return n, nil
+}
+
+// partitionList returns the parameter "partitions", such as 0,2.
+func (r *request) partitionList() (list []int32, _ error) {
+	for item := range strings.FieldsSeq(strings.ReplaceAll(r.get("partitions"), ",", " ")) {
+		p, err := strconv.ParseUint(item, 10, 31)
+		if err != nil {
+			return nil, ops.Invalidf("invalid partition %q; expected numbers such as 0,2", item)
+		}
+		list = append(list, int32(p))
+	}
+	return list, nil
+}
+
+// position returns a parameter in the syntax of consume's --offset, except that a time needs no @.
+func (r *request) position(name, fallback string) (ops.OffsetSpec, error) {
+	value := cmp.Or(r.get(name), fallback)
+	for _, candidate := range []string{value, "@" + value} {
+		if at, err := ops.ParseOffsetSpec(name, candidate, time.Now()); err == nil {
+			return at, nil
+		}
+	}
+	return ops.OffsetSpec{}, ops.Invalidf("invalid position %q; expected start, end, an offset, or a time such as -15m or 2026-01-02T15:04", value)
+}
+
+type pair struct{ name, value string }
+
+// pairs returns a parameter with one name=value on each line.
+func (r *request) pairs(parameter string) (list []pair, _ error) {
+	for line := range strings.Lines(r.form.Get(parameter)) {
+		name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
+		if name = strings.TrimSpace(name); ok {
+			list = append(list, pair{name, value})
+		} else if name != "" {
+			return nil, ops.Invalidf("invalid line %q in the %s; expected name=value", name, parameter)
+		}
+	}
+	return list, nil
+}

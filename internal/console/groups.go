@@ -1,0 +1,155 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/console/monitor"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/groups"
+)
+
+func (r *request) groupClient() groups.Client {
+	return groups.Client{Kafka: r.kafka, Admin: r.admin, AllowPartial: ops.AllowPartial}
+}
+
+type groupsPage struct {
+	list[*monitor.Group]
+	Incomplete bool
+}
+
+func (r *request) groups() (any, error) {
+	sample, err := r.monitor.Groups.Get(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	rows := sample.Select(r.get("q"), r.get("sort"))
+	return groupsPage{paginate(r, rows), sample.Incomplete || r.lacksCoordinators("__consumer_offsets")}, nil
+}
+
+// lacksCoordinators reports whether an internal topic has leaderless partitions, whose entries a list omits silently.
+func (r *request) lacksCoordinators(topic string) bool {
+	sample := optional(r, r.monitor.Topics)
+	return sample != nil && sample.Find(topic).Leaderless > 0
+}
+
+type groupPage struct {
+	groups.Description
+	list[groups.Partition]
+	Sampled *monitor.Group
+	Verdict verdict
+	MaxLag  int64
+}
+
+func (r *request) group() (any, error) {
+	client := r.groupClient()
+	described, err := client.Describe(r.ctx, r.form.Get("id"))
+	if err == nil {
+		err = client.AddLag(r.ctx, described)
+	}
+	if err == nil {
+		err = described[0].Err
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := groupPage{Description: described[0], Sampled: &monitor.Group{}}
+	client.AddLagSeconds(r.ctx, &p.Description)
+	if sample := optional(r, r.monitor.Groups); sample != nil {
+		p.Sampled = sample.Find(p.Name)
+	}
+	order, reversed := strings.CutPrefix(r.get("sort"), "-")
+	if order == "lag" {
+		slices.SortStableFunc(p.Partitions, func(a, b groups.Partition) int { return cmp.Compare(lagOf(b), lagOf(a)) })
+	}
+	if reversed {
+		slices.Reverse(p.Partitions)
+	}
+	p.list, p.Verdict, p.MaxLag = paginate(r, p.Partitions), judgeGroup(p.Description, p.Sampled), lagOf(mostLagging(p.Partitions))
+	return p, nil
+}
+
+func (r *request) resetGroup() (outcome, error) {
+	id := r.form.Get("id")
+	changes, err := confirmPlan(r, id, r.previewReset)
+	if err == nil {
+		err = r.groupClient().ApplyReset(r.ctx, id, changes)
+	}
+	if err != nil {
+		return outcome{}, err
+	}
+	failed := slices.DeleteFunc(slices.Clone(changes), func(c groups.Change) bool { return c.Err == nil })
+	if len(failed) > 0 {
+		cause := explain(failed[0].Err)
+		return outcome{}, statusErrorf(cause.Status, "%d of %s not reset: %s", len(failed), ops.Plural(len(changes), "partition"), cause.Message)
+	}
+	return noticef("Reset the offsets of %s", ops.Plural(len(changes), "partition")), nil
+}
+
+func (r *request) previewReset(c *confirmation) ([]groups.Change, error) {
+	reset, err := r.parseReset()
+	if err != nil {
+		return nil, err
+	}
+	plan, err := r.groupClient().PlanReset(r.ctx, r.form.Get("id"), reset)
+	if len(plan.Changes) == 0 {
+		return nil, cmp.Or(err, ops.Invalidf("the group has no committed offsets in these partitions"))
+	}
+	var skipped, repeated int64
+	for _, change := range plan.Changes {
+		c.Changes = append(c.Changes, offsetChange{change.Topic, change.Partition, change.Committed, change.New})
+		if change.Committed != nil {
+			skipped += max(0, change.New-*change.Committed)
+			repeated += max(0, *change.Committed-change.New)
+		}
+	}
+	c.Button, c.Notes = "Reset offsets", head(plan.Notes, 5)
+	c.Warning = fmt.Sprintf("The group will skip %s and read %s again.", ops.Plural(skipped, "record"), ops.Plural(repeated, "record"))
+	return plan.Changes, nil
+}
+
+func (r *request) parseReset() (reset groups.Reset, err error) {
+	partitions, err := r.partitionList()
+	switch topic := r.get("topic"); {
+	case err != nil:
+		return reset, err
+	case topic != "":
+		reset.Partitions.Add(topic, partitions...)
+	case len(partitions) > 0:
+		return reset, ops.Invalidf("enter the topic of these partitions")
+	}
+	modes := map[string]groups.Mode{
+		"earliest": groups.ToEarliest, "latest": groups.ToLatest, "time": groups.ToTime, "offset": groups.ToOffset, "shift": groups.ShiftBy,
+	}
+	mode, ok := modes[r.get("to")]
+	switch reset.Mode = mode; {
+	case !ok:
+		err = ops.Invalidf("select where to reset the offsets to")
+	case mode == groups.ToTime:
+		reset.N, err = ops.ParseTime("value", r.get("value"), time.Now())
+	case mode == groups.ToOffset || mode == groups.ShiftBy:
+		if reset.N, err = strconv.ParseInt(r.get("value"), 10, 64); err != nil {
+			err = ops.Invalidf("enter a whole number as the value")
+		}
+	}
+	return reset, err
+}
+
+func (r *request) deleteGroup() (outcome, error) {
+	id := r.form.Get("id")
+	if err := r.confirm(id, "Delete group", "This permanently deletes the group and its committed offsets."); err != nil {
+		return outcome{}, err
+	}
+	failed, err := r.groupClient().Delete(r.ctx, []string{id}, false)
+	if errors.Is(failed[id], kerr.NonEmptyGroup) {
+		err = ops.Invalidf("the group has members; stop them first")
+	}
+	return outcome{Notice: "Deleted group " + id, Location: r.server.view.URL("/groups")}, cmp.Or(err, failed[id])
+}

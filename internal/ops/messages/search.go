@@ -1,0 +1,269 @@
+package messages
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/serde"
+)
+
+const (
+	// concurrentWindows is the number of partitions that a search reads at a time.
+	concurrentWindows = 3
+	// windowBytes is the size up to which windows grow. At the end of each, part of one fetch is wasted.
+	windowBytes  = 32 * fetchBytes
+	previewBytes = 400
+	followEvery  = 500 * time.Millisecond
+)
+
+// Hit is the summary of a matching record.
+type Hit struct {
+	Partition  int32
+	Offset     int64
+	Timestamp  time.Time
+	Key, Value Preview
+	Size       int64
+
+	// rank orders hits by time, except that it never decreases along a partition. The hits of a page are therefore a
+	// prefix of each partition, whatever the timestamps, and the next page can start at offsets.
+	rank int64
+}
+
+// Preview is the start of a decoded key or value.
+type Preview struct {
+	Data   []byte
+	Format serde.Format
+}
+
+func preview(p serde.Payload) Preview {
+	return Preview{bytes.Clone(p.Data[:min(len(p.Data), previewBytes)]), p.Format()}
+}
+
+// Progress is the state of a search.
+type Progress struct {
+	Hits           []Hit // the first Limit among those found
+	Matches        int64
+	Records, Bytes int64 // scanned
+	Covered, Total int64 // offsets
+	Undecoded      int64 // records whose schema is unavailable or wrong
+	DecodeErr      error // of one of them
+}
+
+// Search finds the first or the last matching records of a topic, with memory that does not depend on the topic's
+// size. It reads the partitions in turns, each in windows of growing size, so that early results are usually final.
+type Search struct {
+	Reader      *Reader
+	Decoder     *serde.Decoder
+	Filter      *Filter // with a filter, the search scans its ranges completely, to count the matches
+	NewestFirst bool
+	Limit       int
+
+	mu       sync.Mutex
+	progress Progress
+}
+
+// cursor is the state of a search in one partition.
+type cursor struct {
+	Range        // remains to be read
+	window int64 // offsets to read next
+	hits   int
+	rank   int64 // of the last hit
+}
+
+// Progress may be called while the search runs.
+func (s *Search) Progress() Progress {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.progress
+}
+
+// Run scans ranges, at most one for each partition.
+func (s *Search) Run(ctx context.Context, ranges []Range) error {
+	var cursors []*cursor
+	s.mu.Lock()
+	for _, r := range ranges {
+		cursors = append(cursors, &cursor{Range: r, window: int64(s.Limit) + 1, rank: math.MinInt64})
+		s.progress.Total += r.End - r.Start
+	}
+	s.mu.Unlock()
+	for {
+		// One hit beyond the limit shows that there is another page.
+		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.Start >= c.End || s.Filter == nil && c.hits > s.Limit })
+		if len(cursors) == 0 {
+			return nil
+		}
+		turn, ctx := errgroup.WithContext(ctx)
+		turn.SetLimit(concurrentWindows)
+		for _, c := range cursors {
+			turn.Go(func() error { return s.scanWindow(ctx, c) })
+		}
+		if err := turn.Wait(); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *Search) scanWindow(ctx context.Context, c *cursor) error {
+	window := c.Range
+	if s.NewestFirst {
+		window.Start = max(c.Start, c.End-c.window)
+		c.End = window.Start
+	} else {
+		window.End = min(c.End, c.Start+c.window)
+		c.Start = window.End
+	}
+	found := Progress{Covered: window.End - window.Start}
+	wanted := s.Limit + 1 - c.hits
+	err := s.Reader.Read(ctx, window, func(r *kgo.Record) error {
+		key, value, size := s.Decoder.Key(ctx, r), s.Decoder.Value(ctx, r), Size(r)
+		found.Records++
+		found.Bytes += size
+		if err := cmp.Or(value.Err, key.Err); err != nil {
+			found.Undecoded++
+			found.DecodeErr = err
+		}
+		if !s.Filter.Match(key.Data, value.Data, r.Headers) {
+			return nil
+		}
+		found.Matches++
+		if s.NewestFirst && wanted > 0 && len(found.Hits) == wanted {
+			found.Hits = found.Hits[1:]
+		}
+		if len(found.Hits) < wanted {
+			found.Hits = append(found.Hits, Hit{
+				Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: preview(key), Value: preview(value), Size: size,
+			})
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if found.Bytes < windowBytes/2 {
+		c.window *= 4
+	}
+	s.merge(c, found)
+	return nil
+}
+
+// merge adds the result of one window.
+func (s *Search) merge(c *cursor, found Progress) {
+	direction := int64(1)
+	if s.NewestFirst {
+		direction = -1
+		slices.Reverse(found.Hits)
+	}
+	for i, h := range found.Hits {
+		c.rank = max(c.rank, direction*h.Timestamp.UnixMilli())
+		found.Hits[i].rank = c.rank
+	}
+	c.hits += len(found.Hits)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := &s.progress
+	hits := slices.Concat(p.Hits, found.Hits) // callers of Progress share the old slice
+	slices.SortStableFunc(hits, func(a, b Hit) int {
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.Partition, b.Partition))
+	})
+	p.Hits = hits[:min(len(hits), s.Limit)]
+	p.Matches += found.Matches
+	p.Records += found.Records
+	p.Bytes += found.Bytes
+	p.Covered += found.Covered
+	p.Undecoded += found.Undecoded
+	p.DecodeErr = cmp.Or(p.DecodeErr, found.DecodeErr)
+}
+
+// Rest returns the ranges of the next page after Run has completed, or nil if there are no more matches.
+func (s *Search) Rest(ranges []Range) []Range {
+	p := s.Progress()
+	if p.Matches <= int64(s.Limit) {
+		return nil
+	}
+	rest := slices.Clone(ranges)
+	for _, h := range p.Hits {
+		r := &rest[slices.IndexFunc(rest, func(r Range) bool { return r.Partition == h.Partition })]
+		if s.NewestFirst {
+			r.End = h.Offset
+		} else {
+			r.Start = h.Offset + 1
+		}
+	}
+	return slices.DeleteFunc(rest, func(r Range) bool { return r.Start >= r.End })
+}
+
+// Follow scans the records that arrive after the given ranges until ctx is done, and puts them before earlier hits.
+// Without partitions, it includes those that are added later. The search must be NewestFirst.
+func (s *Search) Follow(ctx context.Context, partitions []int32, after []Range) error {
+	next := map[int32]int64{}
+	for {
+		for _, r := range after {
+			next[r.Partition] = r.End
+		}
+		err := ops.Sleep(ctx, followEvery)
+		if err == nil {
+			after, _, err = s.Reader.Ranges(ctx, partitions, ops.OffsetSpec{Kind: ops.AtStart}, ops.OffsetSpec{Kind: ops.AtEnd})
+		}
+		if err != nil {
+			return err
+		}
+		for i, r := range after {
+			after[i].Start = min(max(r.Start, next[r.Partition]), r.End)
+		}
+		s.demoteHits()
+		if err := s.Run(ctx, after); err != nil {
+			return err
+		}
+	}
+}
+
+// demoteHits ranks the current hits after all future ones, in their current order.
+func (s *Search) demoteHits() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hits := slices.Clone(s.progress.Hits)
+	for i := range hits {
+		hits[i].rank = math.MaxInt64 - int64(len(hits)-i)
+	}
+	s.progress.Hits = hits
+}
+
+// Export writes all matching records as JSON lines, partition by partition. It keeps their original bytes, so that
+// they can be produced again.
+func (s *Search) Export(ctx context.Context, w io.Writer, ranges []Range) error {
+	lines := json.NewEncoder(w)
+	lines.SetEscapeHTML(false)
+	for _, span := range ranges {
+		err := s.Reader.Read(ctx, span, func(r *kgo.Record) error {
+			if s.Filter != nil && !s.Filter.Match(s.Decoder.Key(ctx, r).Data, s.Decoder.Value(ctx, r).Data, r.Headers) {
+				return nil
+			}
+			return lines.Encode(JSON(r))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Size returns the uncompressed size of a record's key, value and headers.
+func Size(r *kgo.Record) int64 {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return int64(n)
+}

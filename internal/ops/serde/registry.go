@@ -1,0 +1,162 @@
+package serde
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+)
+
+const (
+	lookupTimeout = 5 * time.Second
+	// retryAfter is how long failures are remembered, so that a search does not wait for the registry at each record.
+	retryAfter = 30 * time.Second
+	// maxFailures bounds the failed lookups within retryAfter. Binary data may look like any number of schema ids.
+	maxFailures = 200
+	maxSchemas  = 1000
+)
+
+// Registry is a caching client of a schema registry.
+type Registry struct {
+	client *sr.Client
+	host   string
+
+	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
+
+	mu       sync.Mutex
+	schemas  map[int]*Schema
+	failures map[int]error
+	down     error     // applies to all ids that are not cached
+	retryAt  time.Time // when failures and down expire
+}
+
+// NewRegistry returns a client for a URL, which may contain a user and a password. Errors never quote those.
+func NewRegistry(address string) (*Registry, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+		return nil, errors.New("expected a URL such as http://localhost:8081, with special characters in a password percent-encoded")
+	}
+	opts := []sr.ClientOpt{sr.UserAgent("chronik-server")}
+	if u.User != nil {
+		password, _ := u.User.Password()
+		opts = append(opts, sr.BasicAuth(u.User.Username(), password))
+		u.User = nil
+	}
+	client, err := sr.NewClient(append(opts, sr.URLs(strings.TrimRight(u.String(), "/")))...)
+	return &Registry{client: client, host: u.Host, schemas: map[int]*Schema{}, failures: map[int]error{}}, err
+}
+
+func (r *Registry) schema(ctx context.Context, id int) (*Schema, error) {
+	if s, err := r.cached(id); s != nil || err != nil {
+		return s, err
+	}
+	r.lookups.Lock()
+	defer r.lookups.Unlock()
+	if s, err := r.cached(id); s != nil || err != nil {
+		return s, err
+	}
+	// The result is shared, so one caller's cancellation must not be remembered as a failure.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+	defer cancel()
+	s, err := r.fetch(ctx, id)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil {
+		return nil, r.recordFailure(id, err)
+	}
+	if len(r.schemas) >= maxSchemas {
+		clear(r.schemas)
+	}
+	r.schemas[id] = s
+	return s, nil
+}
+
+// cached returns neither a schema nor an error if the id needs a lookup.
+func (r *Registry) cached(id int) (*Schema, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.schemas[id]; s != nil {
+		return s, nil
+	}
+	if time.Now().After(r.retryAt) {
+		clear(r.failures)
+		r.down = nil
+	}
+	return nil, cmp.Or(r.failures[id], r.down)
+}
+
+func (r *Registry) recordFailure(id int, err error) error {
+	if len(r.failures) == 0 {
+		r.retryAt = time.Now().Add(retryAfter)
+	}
+	if unreachable, ok := errors.AsType[*url.Error](err); ok {
+		r.down = fmt.Errorf("cannot reach the schema registry at %s: %w; check that it is running", r.host, ops.Cause(unreachable.Err))
+		return r.down
+	}
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its text may be a proxy's whole page
+		err = fmt.Errorf("HTTP %d %s", response.StatusCode, cmp.Or(response.Message, http.StatusText(response.StatusCode)))
+	}
+	r.failures[id] = fmt.Errorf("cannot load schema %d from the registry at %s: %w", id, r.host, err)
+	if len(r.failures) >= maxFailures {
+		r.down = fmt.Errorf("lookups in the schema registry are paused for up to %v after %d unknown schema ids", retryAfter, maxFailures)
+	}
+	return r.failures[id]
+}
+
+func (r *Registry) fetch(ctx context.Context, id int) (*Schema, error) {
+	stored, err := r.client.SchemaByID(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	s := &Schema{Name: fmt.Sprintf("schema %d", id), Source: stored.Schema}
+	if stored.Type == sr.TypeJSON {
+		s.Format, s.decode = JSONSchema, decodeJSON
+		return s, nil
+	}
+	references, err := r.references(ctx, stored, map[string]bool{})
+	if err != nil {
+		return nil, err
+	}
+	if stored.Type == sr.TypeAvro {
+		return s, s.compileAvro(references)
+	}
+	return s, s.compileProtobuf(ctx, "", func(name string) (string, error) {
+		for _, ref := range references {
+			if ref.name == name {
+				return ref.source, nil
+			}
+		}
+		return "", fmt.Errorf("the schema has no reference to %s", name)
+	})
+}
+
+// references returns the schemas that s uses directly or indirectly, each after those that it uses.
+func (r *Registry) references(ctx context.Context, s sr.Schema, seen map[string]bool) (list []reference, _ error) {
+	for _, ref := range s.References {
+		if seen[ref.Name] {
+			continue
+		}
+		seen[ref.Name] = true
+		// Old records may need a version that has since been soft-deleted.
+		used, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+		if err != nil {
+			return nil, err
+		}
+		nested, err := r.references(ctx, used.Schema, seen)
+		if err != nil {
+			return nil, err
+		}
+		list = append(append(list, nested...), reference{ref.Name, used.Schema.Schema})
+	}
+	return list, nil
+}
