@@ -32,7 +32,7 @@ func (g *globals) standalone() *cobra.Command {
 		Use:     "standalone",
 		Aliases: []string{"start"},
 		Short:   "Run a single node",
-		Long: "Runs a single node as the only voter of its cluster. This is also the default command. The node binds to\n" +
+		Long: "Runs a single node as the only voter of its cluster. This is the default without peers. The node binds to\n" +
 			"loopback; set --bind-addr and --advertised-addr to serve other machines.",
 		Example: "  chronik-server standalone --kafka-port 9092 --data-dir /var/lib/chronik",
 		Args:    command.NoArgs,
@@ -102,6 +102,11 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	logger.Info("starting", about...)
 	if unread := g.unreadVariables(cmd, cfg); len(unread) > 0 {
 		logger.Warn("ignoring Kafka broker variables", "variables", strings.Join(unread, ", "), "advice", "start with --kafka-env to apply them")
+	}
+	for _, n := range cfg.Notes() {
+		if n.Caution {
+			logger.Warn("setting works differently than in Kafka", "setting", n.Name, "advice", n.Detail)
+		}
 	}
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })

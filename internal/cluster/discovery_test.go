@@ -198,6 +198,23 @@ func TestBootstrapWaitsForASilentJoinAddress(t *testing.T) {
 	})
 }
 
+func TestJoinAwaitAllWaitsForAStoppedNode(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, w *world) {
+		var firstAddr, secondAddr string
+		first := w.pod(0, []int32{0}, func(o *Options) { o.Join, o.JoinAwaitAll = []string{secondAddr}, true })
+		second := w.pod(1, nil, func(o *Options) { o.Join = []string{firstAddr} })
+		firstAddr, secondAddr = first.name+":5001", second.name+":5001"
+		w.net.Host(second.name)
+		first.start()
+		time.Sleep(time.Minute)
+		if id := first.c.ClusterID(); id != "" {
+			t.Fatalf("bootstrapped cluster %s while the other node was stopped", id)
+		}
+		second.start()
+		w.awaitReady(time.Minute)
+	})
+}
+
 func TestPresetClusterID(t *testing.T) {
 	preset := func(id string) func(*Options) { return func(o *Options) { o.ClusterID = id } }
 	t.Run("initial voters disagree", func(t *testing.T) {

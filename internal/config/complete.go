@@ -136,7 +136,7 @@ func (c *Config) checkMode() *Error {
 		return &Error{Name: "node.id", Why: "raft-cluster requires a unique id for each node", Hint: "set --node-id, as in --node-id 1"}
 	case c.mode == Standalone && len(c.Join) > 0:
 		return &Error{Name: "join", Why: "a standalone node cannot join a cluster", Hint: "start it with raft-cluster"}
-	case c.mode == Standalone && len(c.Peers) > 0:
+	case c.mode == Standalone && slices.ContainsFunc(c.Peers, func(p Peer) bool { return p.ID != c.NodeID }):
 		return &Error{Name: "peers", Why: "a standalone node cannot have peers", Hint: "start it with raft-cluster, or remove peers"}
 	}
 	return nil

@@ -49,6 +49,7 @@ type Note struct {
 	Origin  Origin
 	Outcome Outcome
 	Detail  string
+	Caution bool // the translation rests on an assumption that the operator must check
 }
 
 func (l *loader) translate(translator Translator) {

@@ -87,7 +87,10 @@ func (g *Globals) Settings(cmd *cobra.Command) ([]config.Setting, error) {
 	for _, option := range g.Options {
 		name, value, ok := strings.Cut(option, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
-			return nil, Usagef("-o %s: expected key=value, such as -o num.partitions=3", config.ShownName(option))
+			if name = config.ShownName(option); config.Lookup(strings.TrimSuffix(name, "...")) == nil {
+				name = "..." // it may be a secret
+			}
+			return nil, Usagef("-o %s: expected key=value, such as -o num.partitions=3", name)
 		}
 		list = append(list, config.Setting{Name: name, Value: value, Flag: "-o"})
 	}
@@ -124,7 +127,7 @@ func (g *Globals) Sources(cmd *cobra.Command, mode config.Mode) (config.Sources,
 	if err != nil {
 		return config.Sources{}, err
 	}
-	host := kafkaconf.Host{Environ: g.Environ, FS: vfs.OS{}}
+	host := kafkaconf.Host{Environ: g.Environ, FS: vfs.OS{}, Mode: mode}
 	host.Name, _ = os.Hostname() // without it, the node recognizes itself by its listeners only
 	translator := kafkaconf.Translator(host)
 	if kafkaEnv {

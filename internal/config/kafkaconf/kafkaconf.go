@@ -16,11 +16,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// Host is the machine or container that a configuration is for.
+// Host is the process that a configuration is for, with its machine or container.
 type Host struct {
 	Name    string
 	Environ []string
 	FS      vfs.FS
+	Mode    config.Mode // how the node is started
 }
 
 // Translator returns the translator for a server.properties file. Without such a file, it changes nothing.
@@ -83,7 +84,7 @@ func (s *Set) translateLogDirs() {
 	}
 	if s.Text("metadata.log.dir") == "" {
 		s.Ignore("metadata.log.dir", "It is empty")
-	} else if !s.Has("data.dir") || !s.hasRole(config.RoleBroker) && !s.isOwn(s.inputs["data.dir"]) {
+	} else if !s.hasRole(config.RoleBroker) && !s.isOwn(s.inputs["data.dir"]) {
 		s.Ignore("data.dir", "A controller stores only metadata, in metadata.log.dir")
 		s.rename("metadata.log.dir", "data.dir")
 	}

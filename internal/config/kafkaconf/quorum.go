@@ -34,6 +34,8 @@ func (s *Set) translateQuorum() {
 	}
 	if len(names) == 0 {
 		names = []string{"CONTROLLER"}
+	} else {
+		s.checkMapped(names[0])
 	}
 	controller := names[0]
 	s.translateVoters(controller)
@@ -129,6 +131,9 @@ func (s *Set) voters() (self config.Peer, others []config.Peer) {
 func (s *Set) placeRaft(controller string, origin config.Origin) {
 	self, others := s.voters()
 	bound, ok := s.listener(listeners, controller)
+	if !ok && self.Host == "" && (s.isOwn(s.inputs["peers"]) || s.isOwn(s.inputs["join"])) {
+		return // these addresses were chosen for Chronik's default port
+	}
 	if !ok {
 		bound, _ = s.listener(listeners, s.InterBroker())
 		bound.Port = cmp.Or(self.Port, nearbyPort(cmp.Or(bound.Port, 9092), raftOffset))

@@ -10,7 +10,8 @@ import (
 // secureRaft protects the Raft port at least as well as Kafka protects the two listeners whose traffic it carries: the
 // controller listener and the inter-broker listener. If the port must stay closed, it returns the reason.
 func (s *Set) secureRaft(controller string) (closed string) {
-	if s.Text("peers") == "" && s.Text("join") == "" {
+	mayClose := !s.Has("raft.addr") && s.host.Mode != config.RaftCluster
+	if mayClose && s.Text("peers") == "" && s.Text("join") == "" {
 		return "A single node needs no Raft port"
 	}
 	model := controller // the listener whose protection the port needs
@@ -20,7 +21,7 @@ func (s *Set) secureRaft(controller string) (closed string) {
 	protocol, explicit := config.ProtocolOf(s.Text(protocolMap), config.RaftListener)
 	if !explicit && s.protocol(model) != config.Plaintext {
 		self, others := s.voters()
-		alone := self.Host != "" && len(others) == 0 && s.Text("join") == "" && s.hasRole(config.RoleBroker)
+		alone := mayClose && self.Host != "" && len(others) == 0 && s.Text("join") == "" && s.hasRole(config.RoleBroker)
 		obstacle := s.tlsObstacle(model, controller)
 		if alone && (obstacle != "" || model != controller) {
 			return "The only voter runs as a single node, without a Raft port that would bypass listener " + model
@@ -47,6 +48,17 @@ func (s *Set) secureRaft(controller string) (closed string) {
 	return ""
 }
 
+// checkMapped rejects a controller listener without a protocol in a secured configuration: its entry may be misspelled.
+func (s *Set) checkMapped(controller string) {
+	mappings := strings.ToUpper(s.Text(protocolMap))
+	if _, ok := config.ProtocolOf(mappings, controller); !ok && (strings.Contains(mappings, "SSL") || strings.Contains(mappings, "SASL")) {
+		s.Fail(&config.Error{
+			Place: s.inputs[protocolMap].Origin.Place, Name: protocolMap, Why: "has no entry for the controller listener",
+			Hint: "add " + controller + ":SSL or " + controller + ":PLAINTEXT",
+		})
+	}
+}
+
 // tlsObstacle returns why mutual TLS with the keys of a listener cannot replace that listener's protection, or "".
 func (s *Set) tlsObstacle(listener, controller string) string {
 	store, _ := s.ForListener(listener, "ssl.truststore.location")
@@ -69,7 +81,7 @@ func (s *Set) tlsObstacle(listener, controller string) string {
 func (s *Set) copyTLS(from, to string) (copied []string) {
 	for _, name := range s.names() {
 		rest, ok := strings.CutPrefix(name, Scoped(from, "ssl."))
-		if target := Scoped(to, "ssl."+rest); ok && rest != "client.auth" && !s.Has(target) {
+		if target := Scoped(to, "ssl."+rest); ok && rest != "client.auth" && config.Lookup(name) != nil && !s.Has(target) {
 			s.inputs[target] = s.inputs[name]
 			copied = append(copied, name)
 		}

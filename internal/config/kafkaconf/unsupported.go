@@ -27,9 +27,12 @@ func (s *Set) checkZooKeeper() {
 			s.Reject(zooKeeper,
 				fmt.Sprintf("%s=%d (%s) suggests several brokers, which cannot find each other through ZooKeeper", name, n, s.inputs[name].Origin),
 				"on every broker, set "+quorumVoters+" to the brokers' ids, hosts and a free port, as in "+
-					"1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093; for a single broker, remove "+zooKeeper)
+					"1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093, and start all with empty data directories; for a single broker, remove "+zooKeeper)
 			return
 		}
+	}
+	if i, ok := s.noteAt[s.inputs[zooKeeper].Origin]; ok {
+		s.notes[i].Caution = true
 	}
 	s.Ignore(zooKeeper, "This node runs as a single broker; for a cluster, set "+quorumVoters)
 }
@@ -57,8 +60,9 @@ var harmless = []struct {
 		rlmm.config.* schema.registry.*`)},
 	{"Kafka 4 has removed it", patterns(`inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
 		offsets.commit.required.acks delegation.token.master.key log.cleanup.interval.mins controller.message.queue.size`)},
-	{"It is a client property", patterns(`bootstrap.servers security.protocol sasl.mechanism acks max.request.size
-		max.partition.fetch.bytes producer.* consumer.*`)},
+	{"It is a property of clients, Streams or Connect", patterns(`bootstrap.servers security.protocol sasl.mechanism acks max.request.size
+		max.partition.fetch.bytes producer.* consumer.* client.* replication.factor *.storage.replication.factor`)},
+	{"Kafka's images do not read it for a single listener either", patterns(`listener.name.*.filename listener.name.*.credentials`)},
 	{"The file, directory and env providers are built in", patterns(`config.providers.*`)},
 }
 

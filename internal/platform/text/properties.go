@@ -105,7 +105,7 @@ func logicalLines(content string) []logicalLine {
 	for line := range strings.Lines(toLineFeeds.Replace(content)) {
 		number++
 		line = strings.TrimLeft(strings.TrimSuffix(line, "\n"), " \t\f")
-		if !open && (line == "" || line[0] == '#' || line[0] == '!') {
+		if !open && (line == "" || line[0] == '#' || line[0] == '!' || line == `\`) {
 			continue
 		}
 		if !open {

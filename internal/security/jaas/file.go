@@ -23,6 +23,9 @@ func ParseFile(text string) (File, error) {
 	}
 	file := File{}
 	for n := 1; len(words) > 0; n++ {
+		if strings.HasPrefix(words[0].text, "#") {
+			return nil, errors.New("# does not start a comment in a JAAS file; use //")
+		}
 		if !startsSection(words) {
 			return nil, fmt.Errorf("section %d does not start with a name and a brace, as in KafkaServer {", n)
 		}
