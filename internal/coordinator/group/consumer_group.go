@@ -35,7 +35,7 @@ var consumerFormat = &format[consumer.TopicID, consumer.Subscription]{
 }
 
 func newConsumerGroup(m *Machine, id string) *consumerGroup {
-	c := &consumerGroup{matches: map[string][]string{}}
+	c := &consumerGroup{}
 	c.m, c.id, c.format, c.rules = m, id, consumerFormat, c
 	return c
 }
@@ -72,6 +72,9 @@ func (c *consumerGroup) setMatches(pattern string, v *consumer.PatternValue) {
 		membership.Delete(&c.matches, &c.matchPeak, pattern)
 	}
 	if v != nil {
+		if c.matches == nil {
+			c.matches = map[string][]string{}
+		}
 		c.matches[pattern] = v.Topics
 		c.matchBytes += matchBytes(pattern, v.Topics)
 	}

@@ -265,6 +265,14 @@ func TestInventedMembersStayWithinTheMemoryBound(t *testing.T) {
 	}
 }
 
+func TestAbandonedGroupCostsLessThanItsOffsets(t *testing.T) {
+	r := newRig(t)
+	a := r.consumer("a").matching("t").step()
+	r.wantErr(a.commit(a.epoch, "t", 0), nil)
+	a.stop()
+	r.want(r.o.Account.bytes.Load() < r.o.Account.offsets.Load(), "true")
+}
+
 // A log that has lost records still loads, and its group recovers.
 func TestLoadingRepairsAGroup(t *testing.T) {
 	begin := func() (r *rig, a, b *client) {

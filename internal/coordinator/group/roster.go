@@ -158,10 +158,13 @@ func (r *roster[K, S]) tombstones() []coordinator.Record {
 
 func (r *roster[K, S]) hasRecords() bool { return r.Epoch != 0 || r.TargetEpoch != 0 || r.Len() > 0 }
 
-// rosterOverhead is the estimated memory of a modern group without members.
-const rosterOverhead = 3 << 10
+// indexOverhead is the estimated memory of the maps that only a group with members has. An empty group stays as long
+// as its offsets, so it must not fill the account of members faster than they fill theirs.
+const indexOverhead = 2 << 10
 
-func (r *roster[K, S]) bytes() int { return rosterOverhead + len(r.id) + r.Bytes() }
+func (r *roster[K, S]) bytes() int {
+	return groupOverhead + len(r.id) + min(r.Len(), 1)*indexOverhead + r.Bytes()
+}
 
 func (r *roster[K, S]) summary() summary {
 	return summary{typ: r.format.typ, members: r.Len(), epoch: r.Epoch, targetMillis: r.targetMillis}

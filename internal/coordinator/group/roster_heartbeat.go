@@ -229,6 +229,9 @@ func (r *roster[K, S]) admit(now coordinator.Now, h *heartbeat[K, S], t *transit
 	} else if limit := r.maxSize(); r.Len() >= limit {
 		return fmt.Errorf("%w: it has the maximum of %d members (group.%s)", ErrGroupLimit, limit, r.property("max.size"))
 	}
+	if r.Len() == 0 {
+		more += indexOverhead
+	}
 	if r.m.groups[r.id].modern() == nil {
 		more += r.bytes() // the group is not in the account yet
 	}
