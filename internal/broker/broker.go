@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
@@ -166,6 +167,8 @@ type Broker struct {
 	largeAnswers     *memory.Account // responses about many topics that are being made
 	hashing          *turns.Turns    // passwords and signatures that are being checked
 
+	topicCreations *semaphore.Weighted // goroutines that create the internal topics of streams groups
+
 	warnings logging.Limiter // for lines that clients can cause, by their text
 }
 
@@ -194,6 +197,7 @@ func New(o Options) (*Broker, error) {
 	b := &Broker{o: o, s: o.Settings, log: o.Logger, ctl: o.Controller, began: time.Now()}
 	b.openBatches, b.openLargeBatches = memory.New(int64(runtime.GOMAXPROCS(0))), memory.New(1)
 	b.overdraft = memory.New(1)
+	b.topicCreations = semaphore.NewWeighted(maxTopicCreations)
 	b.largeAnswers = memory.New(int64(max(1, runtime.GOMAXPROCS(0)/2)))
 	b.hashing = turns.New(runtime.GOMAXPROCS(0) / 2)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -209,8 +213,13 @@ func New(o Options) (*Broker, error) {
 	return b, nil
 }
 
-// Close ends the context of the requests that block. The listener ends the connections.
-func (b *Broker) Close() { b.cancel() }
+// Close ends the context of the requests that block, and waits for background topic creations. The
+// listener ends the connections.
+func (b *Broker) Close() {
+	b.cancel()
+	_ = b.topicCreations.Acquire(context.Background(), maxTopicCreations) // fails only if the context ends
+	b.topicCreations.Release(maxTopicCreations)
+}
 
 var (
 	_ listener.Handler    = (*Broker)(nil)

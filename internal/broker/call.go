@@ -23,6 +23,7 @@ type call struct {
 	correlationID int32
 	clientID      string // "" if it was null
 	size          int    // of the body, if kmsg decodes it
+	elements      int    // in the arrays of that body
 	session       *session
 	start         time.Time       // when it was read
 	queue         time.Duration   // from start until it was served
@@ -38,6 +39,14 @@ func (c *call) host() string { return c.session.host }
 
 // listener returns the name of the listener that the client uses.
 func (c *call) listener() string { return c.session.client.Endpoint().Name }
+
+// detach returns a call with only the client's identity. Any goroutine can authorize and submit commands with it,
+// also after the request has ended.
+func (c *call) detach() *call {
+	s := c.session
+	identity := &session{b: s.b, client: s.client, host: s.host, user: s.user, subject: s.subject}
+	return &call{version: c.version, clientID: c.clientID, session: identity}
+}
 
 // withTimeout returns c.ctx, which ends at the request's own timeout if that is positive.
 func (c *call) withTimeout(timeoutMillis int32) (context.Context, context.CancelFunc) {

@@ -48,10 +48,8 @@ func (b *Broker) checkConsumerRequest(s *session, beat *group.ConsumerRequest) e
 	if err := s.authorize(acl.Read, acl.Group, beat.Group); err != nil {
 		return err
 	}
-	for _, topic := range beat.Topics {
-		if err := s.authorize(acl.Describe, acl.Topic, topic); err != nil {
-			return err
-		}
+	if err := s.authorizeDescribeTopics(beat.Topics); err != nil {
+		return err
 	}
 	return beat.Validate()
 }

@@ -12,20 +12,21 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
+func advertisedKeys(c *rawConn, prefix string) (keys []int16) {
+	for _, k := range do[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{}, 2).ApiKeys {
+		if strings.HasPrefix(apiName(k.ApiKey), prefix) {
+			keys = append(keys, k.ApiKey)
+		}
+	}
+	return keys
+}
+
 func TestConsumerGroupsNeedTheirFeature(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		m := newGroupMember(b.dial(), "g", "a", "t")
-		advertised := func() (keys []int16) {
-			for _, k := range do[*kmsg.ApiVersionsResponse](m.rawConn, &kmsg.ApiVersionsRequest{}, 2).ApiKeys {
-				if strings.HasPrefix(apiName(k.ApiKey), "ConsumerGroup") {
-					keys = append(keys, k.ApiKey)
-				}
-			}
-			return keys
-		}
-		wantEqual(t, "a new cluster", advertised(), "[68 69]")
+		wantEqual(t, "a new cluster", advertisedKeys(m.rawConn, "ConsumerGroup"), "[68 69]")
 		b.ctl.apply(metadata.FeatureRecord(metadata.GroupVersion, 0))
-		wantEqual(t, "level 0", []any{advertised(), m.beat(), m.describe(), m.listed()}, "[[] 35 35 unlisted]")
+		wantEqual(t, "level 0", []any{advertisedKeys(m.rawConn, "ConsumerGroup"), m.beat(), m.describe(), m.listed()}, "[[] 35 35 unlisted]")
 		wantEqual(t, "advice", strings.Contains(orNullText(m.last.ErrorMessage), "cluster upgrade"), true)
 	})
 }

@@ -15,8 +15,6 @@ const (
 	// decodeFreely is the longest body that is decoded at once. A longer one first takes memory from the account, and may wait
 	// for it on the connection's reader.
 	decodeFreely = 16 << 10
-	// elementBytes is the most memory that kmsg takes for an element of a request's arrays, without its strings.
-	elementBytes = 112
 	// answerBytes is how much memory an element of a request's arrays may take in the response, with a message.
 	answerBytes = 320
 	// decodeGarbage is how many bytes of garbage decoding may leave before the garbage collector is called, if memory is short.
@@ -25,6 +23,16 @@ const (
 	// collectEvery is the least time between two such calls. Each collection delays all requests.
 	collectEvery = 5 * time.Second
 )
+
+// elementBytes returns the most memory that kmsg takes for an element of a request's arrays, without its strings.
+func elementBytes(key int16) int {
+	switch kmsg.Key(key) {
+	case kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupTopologyDescriptionUpdate:
+		return 264
+	default:
+		return 112
+	}
+}
 
 // errBody ends a connection whose request has a null string where there must be one. CheckBody does not find that.
 var errBody = errors.New("a non-nullable field is null")
@@ -37,7 +45,7 @@ func (s *session) decoded(body []byte) (func(), error) {
 	if err != nil {
 		return nil, fmt.Errorf("broker: %s version %d: %w", s.call.row.name, s.call.version, err)
 	}
-	s.call.size = len(body)
+	s.call.size, s.call.elements = len(body), elements
 	if len(body) <= decodeFreely {
 		return s.decode(&s.call, append([]byte(nil), body...))
 	}
@@ -48,7 +56,7 @@ func (s *session) decoded(body []byte) (func(), error) {
 // decodeLarge decodes and serves a request on the connection's reader, within the account.
 func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	own := int64(len(body))
-	n := 2*own + int64(elements)*(elementBytes+answerBytes) // its strings, which the answer may repeat
+	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+answerBytes) // its strings, which the answer may repeat
 	done, err := s.takeMemory(n, own)
 	if err != nil {
 		s.client.Close(err)

@@ -59,12 +59,12 @@ func TestElementBytes(t *testing.T) {
 		return n
 	}
 	for _, r := range apis() {
-		if r.raw == nil {
+		if most = 0; r.raw == nil {
 			visit(reflect.TypeOf(kmsg.RequestForKey(r.key)))
 		}
-	}
-	if most > elementBytes {
-		t.Errorf("an element takes %d bytes, not %d", most, elementBytes)
+		if most > elementBytes(r.key) {
+			t.Errorf("an element of %s takes %d bytes, not %d", r.name, most, elementBytes(r.key))
+		}
 	}
 }
 

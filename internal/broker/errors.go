@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -103,6 +104,8 @@ const (
 	codeTransactionAbortable        int16 = 120
 	codeInvalidRegularExpression    int16 = 128
 	codeRebootstrapRequired         int16 = 129
+	codeStreamsInvalidTopology      int16 = 130
+	codeDescriptionUpdateFailed     int16 = 135
 )
 
 // errClosedByHandler ends a connection whose request cannot be answered in its protocol.
@@ -154,6 +157,8 @@ var codes = []struct {
 	{group.ErrUnsupportedAssignor, codeUnsupportedAssignor},
 	{group.ErrGroupLimit, codeGroupMaxSizeReached},
 	{group.ErrCommitVersion, codeUnsupportedVersion},
+	{group.ErrDescriptionRejected, codeDescriptionUpdateFailed},
+	{streams.ErrInvalidTopology, codeStreamsInvalidTopology},
 	{binding.ErrUnavailable, codeCoordinatorNotAvailable},
 	{txn.ErrInvalidID, codeInvalidRequest},
 	{txn.ErrInvalidTimeout, codeInvalidTransactionTimeout},

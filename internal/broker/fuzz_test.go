@@ -95,7 +95,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if n := sizeOf(reflect.ValueOf(req)); n > int64(len(body)+elements*elementBytes+4096) {
+		if n := sizeOf(reflect.ValueOf(req)); n > int64(len(body)+elements*elementBytes(req.Key())+4096) {
 			t.Errorf("%s version %d: %d bytes have been made of %d with %d elements", r.name, h.Version, n, len(body), elements)
 		}
 		first := req.AppendTo(nil)

@@ -25,6 +25,16 @@ func (s *session) authorizeCluster(op acl.Operation) error {
 	return s.authorize(op, acl.Cluster, acl.ClusterName)
 }
 
+// authorizeDescribeTopics returns an error unless the client may describe every topic.
+func (s *session) authorizeDescribeTopics(topics []string) error {
+	for _, topic := range topics {
+		if err := s.authorize(acl.Describe, acl.Topic, topic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // allowed is authorize for what the client has not asked for by name, so that it is no refusal.
 func (s *session) allowed(op acl.Operation, on acl.ResourceType, name string) bool {
 	return s.b.authorizer().Allowed(s.subject, op, on, name)

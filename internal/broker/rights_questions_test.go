@@ -306,6 +306,17 @@ var questions = map[int16][]question{
 	69: {{need: 1, ask: func(*rightsWorld, int16) kmsg.Request {
 		return &kmsg.ConsumerGroupDescribeRequest{Groups: []string{seen, hidden, gone}}
 	}}},
+	88: {{ask: func(*rightsWorld, int16) kmsg.Request {
+		req := streamsJoin(seen, "m", subtopologyOfRequest{SubtopologyID: "0", SourceTopics: []string{seen}})
+		req.MemberEpoch = 1 // INVALID_REQUEST for a client with the permissions, so that the group stays classic
+		return &req
+	}}},
+	89: {{need: 1, ask: func(*rightsWorld, int16) kmsg.Request {
+		return &kmsg.StreamsGroupDescribeRequest{Groups: []string{seen, hidden, gone}}
+	}}},
+	93: {{ask: func(*rightsWorld, int16) kmsg.Request {
+		return &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: seen, MemberID: "m"}
+	}}},
 	47: {{ask: func(w *rightsWorld, _ int16) kmsg.Request {
 		req := &kmsg.OffsetDeleteRequest{Group: seen}
 		w.nameTopics(req, seen, hidden, gone)

@@ -40,7 +40,7 @@ var sections = []struct {
 	{"Retention", retentionProperties},
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
-	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties)},
+	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},
 	{"Transactions", transactionProperties},
 	{"Segments and flushes", segmentProperties},
 	{"Compaction", cleanerProperties},

@@ -36,3 +36,33 @@ func consumerGroupProperties() []Property {
 		},
 	}
 }
+
+// streamsGroupProperties declares the streams groups of KIP-1071.
+func streamsGroupProperties() []Property {
+	return []Property{
+		{
+			Name: "group.streams.assignment.interval.ms", Type: Int, Default: "1000", Limit: atLeast(0), Change: ClusterWide,
+			Doc: "The minimum interval between two assignments of a streams group.",
+		},
+		{
+			Name: "group.streams.heartbeat.interval.ms", Type: Int, Default: "5000", Limit: atLeast(1),
+			Doc: "The heartbeat interval of members with group.protocol=streams.",
+		},
+		{
+			Name: "group.streams.session.timeout.ms", Type: Int, Default: "45000", Limit: atLeast(1),
+			Doc: "How long a member with group.protocol=streams may miss heartbeats before it is removed from its group.",
+		},
+		{
+			Name: "group.streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Limit: atLeast(0),
+			Doc: "How long the first assignment of an empty streams group waits for more members to join.",
+		},
+		{
+			Name: "group.streams.max.size", Type: Int, Default: "2147483647", Limit: atLeast(1),
+			Doc: "The maximum number of members in a streams group. Values above 10,000 act as 10,000.",
+		},
+		{
+			Name: "group.streams.num.standby.replicas", Type: Int, Default: "0", Limit: atLeast(0),
+			Doc: "The number of standby replicas of each stateful task in a streams group.",
+		},
+	}
+}

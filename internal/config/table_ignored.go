@@ -154,15 +154,11 @@ var ignoredGroups = []struct {
 		{Name: "share.coordinator.state.topic.segment.bytes", Type: Int, Default: "104857600", Limit: atLeast(1), Doc: "The segment size of the share state topic."},
 		{Name: "share.coordinator.write.timeout.ms", Type: Int, Default: "5000", Limit: atLeast(1), Doc: "The timeout for writes to the share state topic."},
 	}},
-	{noStreams, []Property{
-		{Name: "group.streams.assignment.interval.ms", Type: Int, Default: "1000", Limit: atLeast(0), Change: ClusterWide, Doc: "The minimum interval between assignments of a group."},
+	{stickyOnly, []Property{
 		{Name: "group.streams.assignors", Type: List, Default: "sticky", Doc: "The assignors of streams groups."},
-		{Name: "group.streams.heartbeat.interval.ms", Type: Int, Default: "5000", Limit: atLeast(1), Doc: "The interval between a member's heartbeats."},
-		{Name: "group.streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Limit: atLeast(0), Doc: "How long a new group waits for more members."},
-		{Name: "group.streams.max.size", Type: Int, Default: "2147483647", Limit: atLeast(1), Doc: "The maximum number of members in a group."},
-		{Name: "group.streams.num.standby.replicas", Type: Int, Default: "0", Limit: atLeast(0), Doc: "The number of standby replicas of each stateful task."},
 		{Name: "group.streams.rack.aware.assignment.tags", Type: List, Unset: true, Doc: "The client tags across which standby replicas are spread."},
-		{Name: "group.streams.session.timeout.ms", Type: Int, Default: "45000", Limit: atLeast(1), Doc: "How long a member may miss heartbeats before it is removed from its group."},
+	}},
+	{"The coordinator keeps topology descriptions in memory" + shownOnly, []Property{
 		{Name: "group.streams.topology.description.plugin.class", Type: Class, Unset: true, Doc: "The class that stores topology descriptions."},
 	}},
 	{noCoordinator, []Property{

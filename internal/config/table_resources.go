@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	noRefresh = "Patterns are matched again whenever topics or ACLs change" + shownOnly
-	noShare   = "Share groups are not implemented" + shownOnly
-	noStreams = "Streams groups are not implemented" + shownOnly
-	noPush    = "Client metrics are not collected" + shownOnly
+	noRefresh  = "Patterns are matched again whenever topics or ACLs change" + shownOnly
+	noShare    = "Share groups are not implemented" + shownOnly
+	stickyOnly = "Streams groups always use the sticky assignor, which ignores client tags" + shownOnly
+	noPush     = "Client metrics are not collected" + shownOnly
 )
 
 // groupProperties declares the settings of a group, in name order.
@@ -60,19 +60,19 @@ func groupProperties() []Property {
 			Doc: "Whether a member may renew its lock on a record.",
 		},
 		of("share", "session.timeout.ms", "45000", atLeast(1), noShare, session),
-		of("streams", "assignment.interval.ms", "1000", atLeast(0), noStreams, assignment),
+		of("streams", "assignment.interval.ms", "1000", atLeast(0), "", assignment),
 		{
-			Name: "streams.assignor.name", Type: String, Default: "sticky", Limit: oneOf("sticky"), Change: PerGroup, NoEffect: noStreams,
+			Name: "streams.assignor.name", Type: String, Default: "sticky", Limit: oneOf("sticky"), Change: PerGroup, NoEffect: stickyOnly,
 			Doc: "The assignor of the group.", Synonyms: []string{"group.streams.assignors"},
 		},
-		of("streams", "heartbeat.interval.ms", "5000", atLeast(1), noStreams, heartbeat),
-		of("streams", "initial.rebalance.delay.ms", "3000", atLeast(0), noStreams, "How long a new group waits for more members before its first assignment."),
-		of("streams", "num.standby.replicas", "0", atLeast(0), noStreams, "The number of standby replicas of each stateful task."),
+		of("streams", "heartbeat.interval.ms", "5000", atLeast(1), "", heartbeat),
+		of("streams", "initial.rebalance.delay.ms", "3000", atLeast(0), "", "How long a new group waits for more members before its first assignment."),
+		of("streams", "num.standby.replicas", "0", atLeast(0), "", "The number of standby replicas of each stateful task."),
 		{
-			Name: "streams.rack.aware.assignment.tags", Type: List, Unset: true, Change: PerGroup, NoEffect: noStreams,
+			Name: "streams.rack.aware.assignment.tags", Type: List, Unset: true, Change: PerGroup, NoEffect: stickyOnly,
 			Doc: "The client tags across which standby replicas are spread.", Synonyms: []string{"group.streams.rack.aware.assignment.tags"},
 		},
-		of("streams", "session.timeout.ms", "45000", atLeast(1), noStreams, session),
+		of("streams", "session.timeout.ms", "45000", atLeast(1), "", session),
 	}
 }
 

@@ -25,6 +25,9 @@ const (
 // GroupVersion is Kafka's feature for the consumer groups of KIP-848.
 const GroupVersion = "group.version"
 
+// StreamsVersion is Kafka's feature for the streams groups of KIP-1071.
+const StreamsVersion = "streams.version"
+
 // MembershipVersion is the feature for growing and shrinking a cluster. Level 1 adds node states, the balancer, pinned
 // partitions, node roles, and voters that follow the racks.
 const MembershipVersion = "chronik.membership.version"
@@ -60,6 +63,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: MembershipVersion, Max: 1},
 		{Name: StorageVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
+		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},
 	}
 }

@@ -79,7 +79,17 @@ var shapes = map[int16]string{
 	69: "[str] i8",
 	74: "[i8]@1",
 	75: "[{str}] i32 ?{str i32}",
+	88: "str str i32 i32 str str i32 ?{i32 [{str [str] [str] " + topicInfos + " [str] " + topicInfos + " [{[i16] [i16] [i16]}]}]} " +
+		"[{str [i32]}] [{str [i32]}] [{str [i32]}] str ?{str i16} [{str str}] [{str i32 i64}] [{str i32 i64}] i8",
+	89: "[str] i8 i8@1",
+	93: "str str i32 {[{str [" + processorNode + "]}] [{" + processorNode + " " + processorNode + "}]}",
 }
+
+// Parts that repeat in the requests of streams groups.
+const (
+	topicInfos    = "[{str i32 i16 [{str str}]}]"
+	processorNode = "{str i8 [str] str [str] [str]}"
+)
 
 // kind is the type of a field.
 type kind int8

@@ -359,6 +359,7 @@ listener.name.login.plain.sasl.jaas.config=%s
 listener.name.controller.plain.sasl.jaas.config=%s
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:super
+group.streams.topology.description.plugin.class=org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin
 offsets.topic.num.partitions=5
 transaction.state.log.num.partitions=5
 `, ports[0], ports[1], ports[2], login, login)

@@ -28,6 +28,7 @@ var toolClasses = map[string]string{
 	"kafka-console-consumer":    "org.apache.kafka.tools.consumer.ConsoleConsumer",
 	"kafka-consumer-groups":     "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 	"kafka-groups":              "org.apache.kafka.tools.GroupsCommand",
+	"kafka-streams-groups":      "org.apache.kafka.tools.streams.StreamsGroupCommand",
 	"kafka-get-offsets":         "org.apache.kafka.tools.GetOffsetShell",
 	"kafka-delete-records":      "org.apache.kafka.tools.DeleteRecordsCommand",
 	"kafka-log-dirs":            "org.apache.kafka.tools.LogDirsCommand",

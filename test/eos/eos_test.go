@@ -73,13 +73,13 @@ type run struct {
 	nodeKills, applicationKills int
 }
 
-func newRun(t *testing.T, app application) *run {
+func newRun(t *testing.T, app application, nodeArgs ...string) *run {
 	classPath := compile(t, app.name)
 	r := &run{t: t, dir: t.TempDir(), started: time.Now()}
-	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: diesWithTest, Args: []string{
+	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: diesWithTest, Args: append([]string{
 		// These shorten the restart of an application.
 		"-o", "group.initial.rebalance.delay.ms=0", "-o", "group.min.session.timeout.ms=1000",
-	}})
+	}, nodeArgs...)})
 	r.admin = kadm.NewClient(newClient(t, r.cluster))
 	r.job = app.setUp(r)
 	createTopic(t, r.cluster, r.job.output)

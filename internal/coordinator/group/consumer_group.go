@@ -128,8 +128,9 @@ func (c *consumerGroup) wanted(mb *consumer.Member) consumer.Set {
 	return wanted
 }
 
-func (c *consumerGroup) blocked(mb *consumer.Member, topic consumer.TopicID, partition int32) bool {
-	return c.HeldByOther(mb.ID, topic, partition)
+func (c *consumerGroup) reconcile(mb *consumer.Member, owned consumer.Set) *consumer.Current {
+	blocked := func(topic consumer.TopicID, partition int32) bool { return c.HeldByOther(mb.ID, topic, partition) }
+	return mb.Current.Reconcile(c.TargetEpoch, c.wanted(mb), owned, blocked)
 }
 
 func (c *consumerGroup) exclusive(consumer.TopicID) bool { return true }

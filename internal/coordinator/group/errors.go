@@ -49,7 +49,7 @@ var (
 // Errors of modern groups.
 var (
 	// ErrInvalidRequest rejects a heartbeat with missing or contradictory fields.
-	ErrInvalidRequest = errors.New("invalid heartbeat")
+	ErrInvalidRequest = errors.New("invalid request")
 	// ErrFencedEpoch rejects a heartbeat with a wrong member epoch.
 	ErrFencedEpoch = membership.ErrFencedEpoch
 	// ErrStaleEpoch rejects a request for offsets with a wrong member epoch.
@@ -64,4 +64,6 @@ var (
 	ErrGroupLimit = errors.New("the group is too large")
 	// ErrCommitVersion rejects an offset commit whose version has no member epoch.
 	ErrCommitVersion = errors.New("members of this group protocol must use OffsetCommit version 9 or higher")
+	// ErrDescriptionRejected reports that the coordinator has no memory for a topology description.
+	ErrDescriptionRejected = errors.New("the topology description was not stored")
 )

@@ -65,6 +65,8 @@ func (m *Machine) newModern(t Type, id string) modern {
 	switch t {
 	case Consumer:
 		return newConsumerGroup(m, id)
+	case Streams:
+		return newStreamsGroup(m, id)
 	default:
 		panic(fmt.Sprintf("group: type %v has records but no state", t))
 	}

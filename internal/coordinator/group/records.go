@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
@@ -38,6 +39,13 @@ var modernKeys = map[int16]struct {
 	consumer.KeyTarget:      {Consumer, true},
 	consumer.KeyCurrent:     {Consumer, true},
 	consumer.KeyPattern:     {Consumer, true},
+
+	streams.KeyGroup:       {Streams, false},
+	streams.KeyProfile:     {Streams, true},
+	streams.KeyTargetEpoch: {Streams, false},
+	streams.KeyTarget:      {Streams, true},
+	streams.KeyCurrent:     {Streams, true},
+	streams.KeyTopology:    {Streams, false},
 }
 
 // Key is the key of a record.

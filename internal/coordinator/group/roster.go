@@ -49,10 +49,8 @@ type rules[K comparable, S membership.Spec] interface {
 	// groupValue encodes the group's own record with a new epoch.
 	groupValue(epoch int32) []byte
 	sessionTimeout(p *membership.Profile[S]) time.Duration
-	// wanted returns the part of its target that a member may have now.
-	wanted(mb *membership.Member[K, S]) membership.Set[K]
-	// blocked reports whether another member keeps mb from receiving a partition.
-	blocked(mb *membership.Member[K, S], key K, partition int32) bool
+	// reconcile moves a member one step toward its target, by way of membership.Current.Reconcile.
+	reconcile(mb *membership.Member[K, S], owned membership.Set[K]) *membership.Current[K]
 	// exclusive reports whether the partitions of a key have at most one holder.
 	exclusive(key K) bool
 	// maintain runs after every change, and every watchInterval while the group has members. It starts the job that

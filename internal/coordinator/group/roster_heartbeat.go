@@ -62,6 +62,8 @@ type heartbeat[K comparable, S membership.Spec] struct {
 	admit func(spec S) (bytes int, err error)
 	// preempts, if set, reports whether the sender may replace a static member that has not left.
 	preempts func(holder S) bool
+	// accepted, if set, is called for a valid request of a member that stays, before an assignment can start.
+	accepted func()
 
 	// Exactly one of respond and fail is called. respond adds the reply to res, after the request's records were applied.
 	respond func(now coordinator.Now, o outcome[K], res *coordinator.Result)
@@ -112,6 +114,9 @@ func (r *roster[K, S]) heartbeat(now coordinator.Now, h *heartbeat[K, S]) coordi
 	}
 	res := coordinator.Result{Key: r.id, Records: t.records}
 	r.track(now, h, &t, &res)
+	if h.accepted != nil {
+		h.accepted()
+	}
 	switch {
 	case len(t.records) == 0:
 		r.respond(now, h, &res)
@@ -163,7 +168,7 @@ func (r *roster[K, S]) plan(now coordinator.Now, h *heartbeat[K, S]) (t transiti
 	t.next.Profile, reassign = h.profile(before.Profile)
 	reassign = reassign || old == nil
 	if r.advances(now, h, &before) {
-		t.next.Current = r.reconcile(&t.next, h.owned)
+		t.next.Current = r.rules.reconcile(&t.next, h.owned)
 	}
 	t.next.ID = h.MemberID
 
@@ -215,10 +220,6 @@ func (r *roster[K, S]) advances(now coordinator.Now, h *heartbeat[K, S], mb *mem
 		return false // a member that missed a partition would never confirm its release
 	}
 	return !now.Stalled
-}
-
-func (r *roster[K, S]) reconcile(mb *membership.Member[K, S], owned membership.Set[K]) *membership.Current[K] {
-	return mb.Current.Reconcile(r.TargetEpoch, r.rules.wanted(mb), owned, func(key K, p int32) bool { return r.rules.blocked(mb, key, p) })
 }
 
 // admit checks the limits for a new or changed profile.
@@ -312,7 +313,7 @@ func (r *roster[K, S]) resumeJoin(now coordinator.Now, h *heartbeat[K, S]) coord
 	if !r.session(mb.ID).isNew || now.Stalled {
 		return res // a later request has overtaken this one, or no record can be written
 	}
-	if next := r.reconcile(mb, nil); next != mb.Current {
+	if next := r.rules.reconcile(mb, nil); next != mb.Current {
 		res.Records = append(res.Records, r.currentRecord(mb.ID, next))
 		r.session(mb.ID).delivery = sentOnce
 	}

@@ -207,6 +207,7 @@ const (
 	Dead
 	Assigning   // a modern group waits for its target assignment
 	Reconciling // the members of a modern group move toward their targets
+	NotReady    // the topics of a streams group do not fit its topology
 )
 
 // String returns Kafka's name of the state.
@@ -224,6 +225,8 @@ func (s State) String() string {
 		return "Assigning"
 	case Reconciling:
 		return "Reconciling"
+	case NotReady:
+		return "NotReady"
 	default:
 		return "Dead"
 	}
