@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -77,7 +78,7 @@ type stores struct {
 
 // fetch reads the files. file reads one. With an error it still returns the trust store, if that could be read.
 func (s *Settings) fetch(file func(name string) ([]byte, error)) (stores, error) {
-	keys, err := content("ssl.keystore.location", s.KeyStore, file)
+	keys, err := keyStoreContent(s.KeyStore, file)
 	trusted, untrusted := content("ssl.truststore.location", s.TrustStore, file)
 	if err == nil {
 		err = untrusted
@@ -126,6 +127,25 @@ func (s *Settings) state(from stores) (*state, error) {
 	}
 	n.server, err = s.configure(n)
 	return n, err
+}
+
+// keyStoreContent reads a key store: a file, or a directory with the two PEM files of a Kubernetes TLS secret.
+func keyStoreContent(name string, file func(string) ([]byte, error)) ([]byte, error) {
+	const property = "ssl.keystore.location"
+	store, err := content(property, name, file)
+	if err == nil {
+		return store, nil
+	}
+	chain, chainErr := content(property, filepath.Join(name, "tls.crt"), file)
+	if chainErr != nil {
+		return nil, err
+	}
+	key, err := content(property, filepath.Join(name, "tls.key"), file)
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.Why = "tls.key " + e.Why
+		return nil, e
+	}
+	return slices.Concat(key, []byte("\n"), chain), nil
 }
 
 // content reads the file that a property names, if it names one.
