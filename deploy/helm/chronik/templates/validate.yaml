@@ -1,0 +1,24 @@
+{{- /* Rules that span several values. values.schema.json checks single values. */ -}}
+{{- with .Values }}
+{{- if and .tls.secretName (gt (int .replicas) (int .maxReplicas)) }}
+{{- fail "replicas exceeds maxReplicas; raise maxReplicas first, in a separate upgrade" }}
+{{- end }}
+{{- if and (ne .tls.clientAuth "none") (not .tls.secretName) }}
+{{- fail "tls.clientAuth requires tls.secretName" }}
+{{- end }}
+{{- if and .sasl.superUsers (not .sasl.secretName) }}
+{{- fail "sasl.superUsers requires sasl.secretName" }}
+{{- end }}
+{{- if and .external.enabled (eq .external.type "LoadBalancer") (not (contains "{id}" .external.host)) }}
+{{- fail "each load balancer needs its own DNS name; set external.host to a pattern such as kafka-{id}.example.com" }}
+{{- end }}
+{{- if and .monitoring.serviceMonitor .sasl.secretName (not (and .tls.secretName .monitoring.secretName)) }}
+{{- fail "with SASL, Prometheus must send a password over TLS; set monitoring.secretName and tls.secretName" }}
+{{- end }}
+{{- end }}
+{{- /* A rolling update cannot switch the Raft port to TLS, and only the bootstrap creates the first user. */}}
+{{- $protocol := include "chronik.protocol" . }}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "chronik.name" .) | dig "metadata" "annotations" "chronik/protocol" $protocol }}
+{{- if ne $installed $protocol }}
+{{- fail (printf "the cluster uses %s, and an upgrade cannot switch it to %s; keep tls.secretName and sasl.secretName, or install a new release" $installed $protocol) }}
+{{- end }}

@@ -1,0 +1,107 @@
+# The number of nodes. Raise it to add nodes. Before you lower it, remove the nodes; see "helm get notes".
+replicas: 3
+# With TLS, only this many node IDs may join. Changing it restarts the nodes, so raise it before you raise replicas.
+maxReplicas: 32
+
+image:
+  # Required: where you pushed the result of "make image".
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Broker properties, such as "num.partitions: 6". They override the chart's own.
+config:
+  log.format: json
+
+# Each node gets a PersistentVolumeClaim, which "helm uninstall" keeps.
+storage:
+  size: 20Gi
+  # The default is the cluster's default class.
+  className: ""
+
+# The page cache counts toward the memory limit, so consumers benefit from a generous one.
+resources:
+  requests: {cpu: 500m, memory: 2Gi}
+  limits: {memory: 2Gi}
+
+rack:
+  # Spread the pods over zones, and use each pod's zone as broker.rack.
+  enabled: true
+  # Kubernetes 1.35 and later copy this label from the Kubernetes node to the pod.
+  label: topology.kubernetes.io/zone
+  # "required" leaves a pod pending instead of spreading unevenly. "preferred" also works without zones.
+  spread: preferred
+
+# "required" never places two nodes on one machine. "preferred" also works on a single machine.
+antiAffinity: preferred
+
+# How long a terminating pod waits until the cluster can spare it.
+safeToStopSeconds: 60
+
+podDisruptionBudget:
+  enabled: true
+
+# Admit only the cluster's own pods to the Raft port. The client and admin ports are open to all.
+networkPolicy:
+  enabled: true
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. It enables TLS on all ports, and mutual TLS between the nodes.
+  secretName: ""
+  # Whether clients need a certificate: none, requested or required.
+  clientAuth: none
+
+sasl:
+  # A Secret with the username and password of the first super user. It enables SCRAM and ACLs.
+  # The user is created only when the cluster is bootstrapped.
+  secretName: ""
+  # More super users, such as "User:ops".
+  superUsers: []
+
+# A listener for clients outside Kubernetes, with one Service for each node.
+external:
+  enabled: false
+  # NodePort or LoadBalancer.
+  type: NodePort
+  # The advertised host, in which {id} is the node ID: "kafka-{id}.example.com". LoadBalancer requires it.
+  # For NodePort, the default is the IP address of the pod's machine.
+  host: ""
+  # For NodePort: node N gets this port plus N.
+  firstNodePort: 31092
+  loadBalancerSourceRanges: []
+  # Annotations of each Service. They may contain {id}.
+  annotations: {}
+
+# Objects for the Prometheus Operator.
+monitoring:
+  serviceMonitor: false
+  # The alerts cover all Chronik clusters of a Prometheus, so enable them in one release.
+  alerts: false
+  # The labels by which Prometheus selects both objects.
+  labels: {}
+  # With SASL: a Secret with the username and password of a user that may describe the cluster.
+  secretName: ""
+
+clusterDomain: cluster.local
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
