@@ -38,12 +38,12 @@ demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster und
 
 lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compilation
 	@out=$$($(TOOL) gofumpt -l cmd internal test tools); if [ -n "$$out" ]; then echo "gofumpt: $$out"; exit 1; fi
-	$(GO) vet -tags $(TAGS),eos ./...
+	$(GO) vet -tags $(TAGS),eos,deploy ./...
 	cd test/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
 	cd test/suites && $(GO) vet ./...
 	cd test/bench && $(GO) vet ./...
 	cd test/console && $(GO) vet ./...
-	$(TOOL) staticcheck -tags $(TAGS),eos ./...
+	$(TOOL) staticcheck -tags $(TAGS),eos,deploy ./...
 	cd tools && $(GO) vet ./... && $(GO) build -o ../bin/typecheck ./typecheck
 	bin/typecheck -tags $(TAGS) $(OTHERS)
 
@@ -52,8 +52,8 @@ generate: ## 10 s | - | regenerate the protobuf code and docs/reference
 	bin/protogen
 	$(GO) generate ./...
 
-clean: ## 0 s | - | remove bin/
-	rm -rf bin
+clean: ## 0 s | - | remove bin/ and dist/
+	rm -rf bin dist
 
 ##@ Before a release
 
@@ -116,6 +116,26 @@ build-all: ## 5 min | - | build the binary for every supported platform
 	for t in $(SYSTEMS); do \
 	  GOOS=$${t%/*} GOARCH=$${t#*/} $(GO) build -trimpath -ldflags '$(LDFLAGS)' \
 	    -o bin/chronik-server-$${t%/*}-$${t#*/}$$([ $${t%/*} = windows ] && echo .exe) ./cmd/chronik-server || exit 1; done
+
+##@ Packaging
+
+.PHONY: dist image deploy-test
+DIST    ?= dist
+DOCKER  ?= docker
+IMAGE   ?= chronik
+RELEASE  = $(or $(VERSION),$(shell sed -n 's/^var version = "\(.*\)"/\1/p' cmd/chronik-server/main.go))
+
+dist: ## 6 min | zip | build archives, deb and rpm packages and checksums in dist/; SYSTEMS="linux/amd64 ..."
+	GO='$(GO)' LDFLAGS='$(LDFLAGS)' VERSION='$(RELEASE)' DIST='$(DIST)' deploy/packages/dist.sh $(SYSTEMS)
+
+# Podman's default format would drop the health check.
+image: ## 2 min | Docker | build the container image; IMAGE (chronik), DOCKER=podman, IMAGE_FLAGS
+	BUILDAH_FORMAT=docker $(DOCKER) build --build-arg VERSION=$(RELEASE) -t $(IMAGE) $(IMAGE_FLAGS) .
+
+deploy-test: export TEST_DEPLOY_DIR ?= /var/cache/chronik-deploy-test
+deploy-test: ## 8 min | root, podman | test the image, compose files, packages, chart and dashboard; see test/deploy/README.md
+	test/deploy/prepare.sh
+	$(GO) test -count=1 -timeout 40m -tags $(TAGS),deploy -v ./test/deploy
 
 ##@ Benchmarks
 

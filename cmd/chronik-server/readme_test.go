@@ -156,6 +156,7 @@ func documentScript(blocks []block, ports *strings.Replacer, last string) string
 				fmt.Fprintf(&script, "exec sh %s &%s&\n", file(name+".sh", environment+"exec "+command+"\n"), name)
 			}
 			script.WriteString("cd $WORK\nready\n")
+		case b.kind == "container": // make deploy-test builds and runs the image
 		case b.lang == "sh":
 			script.WriteString("stdin password\n") // for who is asked for one
 			if b.kind != "" {                      // a program that need not be there
@@ -285,7 +286,7 @@ func stopServers(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 }
 
-var installCommand = regexp.MustCompile(`(?m)^go install `)
+var installCommand = regexp.MustCompile(`(?m)^CGO_ENABLED=0 go install `)
 
 // dryInstall lets go install only say what it would do, in the folder of the sources.
 func dryInstall(text string) string {

@@ -14,9 +14,12 @@ import (
 
 //go:generate go test -count=1 -run TestReferenceIsUpToDate . -update
 
+// Commands returns the command tree, for generating documentation.
+func Commands() *cobra.Command { return (&Program{}).root() }
+
 // WriteReference writes docs/reference/CLI.md: every command with its flags, as Markdown.
 func WriteReference(w io.Writer) error {
-	root := (&Program{}).root()
+	root := Commands()
 	var b bytes.Buffer
 	b.WriteString("# Commands\n\n<!-- Generated from internal/cli: go generate ./internal/cli -->\n\n" +
 		"Results go to standard output in the format of `--format`: `table` for people, `json` and `yaml` for programs, `name` for\n" +

@@ -58,7 +58,7 @@ var levels = map[string]int{
 
 	"internal/cli": 9,
 
-	"cmd/chronik-server": 10,
+	"cmd/chronik-server": 10, "internal/cli/mangen": 10,
 }
 
 // testOnly packages may be imported by test files and by each other alone.
@@ -111,7 +111,7 @@ var osFiles = []string{
 // osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
 var osAllowed = []string{
 	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/cli/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
-	"internal/testutil/mutanttest",
+	"internal/testutil/mutanttest", "internal/cli/mangen",
 }
 
 const (

@@ -1,0 +1,64 @@
+//go:build deploy && linux
+
+package deploy
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// composeUp starts a project of deploy/compose, and returns Docker Compose for it.
+func composeUp(t *testing.T, project string) command {
+	t.Helper()
+	useContainers(t)
+	socket := "unix://" + filepath.Join(t.TempDir(), "socket")
+	podman.start(t, "system", "service", "--time=0", socket)
+	compose := command{"env", "DOCKER_HOST=" + socket, "docker-compose", "-f", filepath.Join(top, "deploy/compose", project, "compose.yaml")}
+	compose.await(t, "ps")
+	compose.run(t, "up", "--detach", "--no-build")
+	return compose
+}
+
+// clientContainer starts a container in a network, and returns its command line.
+func clientContainer(t *testing.T, network, bootstrap string) command {
+	t.Helper()
+	podman.run(t, "run", "--detach", "--name=client", "--network="+network, "-e", "CHRONIK_BOOTSTRAP_SERVER="+bootstrap, image, "sleep", "1h")
+	return podman.with("exec", "client", "chronik-server")
+}
+
+func TestCompose(t *testing.T) {
+	for _, c := range []struct {
+		project, network, bootstrap, victim string
+		replicated                          bool
+	}{
+		{"single", "chronik_default", "chronik:19092", "chronik", false},
+		{"cluster", "chronik-cluster_default", "chronik-1:19092", "chronik-2", true},
+	} {
+		t.Run(c.project, func(t *testing.T) {
+			compose, host := composeUp(t, c.project), unpackArchive(t)
+			container := clientContainer(t, c.network, c.bootstrap)
+			var records ledger
+			verify := func() {
+				t.Helper()
+				host.await(t, "cluster", "status")
+				podman.await(t, "healthcheck", "run", compose.run(t, "ps", "--quiet", c.victim))
+				records.exchange(t, host, container)
+			}
+			verify()
+			contains(t, compose.run(t, "exec", "-T", c.victim, "chronik-server", "topic", "list"), "orders")
+
+			compose.run(t, "kill", c.victim)
+			if c.replicated {
+				records.exchange(t, host, container)
+			}
+			compose.run(t, "start", c.victim)
+			verify()
+
+			podman.run(t, "rm", "--force", "--time=0", "client")
+			compose.run(t, "down")
+			compose.run(t, "up", "--detach", "--no-build")
+			container = clientContainer(t, c.network, c.bootstrap)
+			verify()
+		})
+	}
+}

@@ -1,0 +1,112 @@
+//go:build deploy && linux
+
+package deploy
+
+import (
+	"debug/elf"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+const image = "docker.io/library/chronik:latest"
+
+// staticMachine checks that a program needs no dynamic loader, and returns its architecture.
+func staticMachine(t *testing.T, path string) elf.Machine {
+	t.Helper()
+	file, err := elf.Open(path)
+	must(t, err)
+	defer file.Close()
+	if file.Section(".interp") != nil {
+		t.Errorf("%s is linked dynamically", path)
+	}
+	return file.Machine
+}
+
+func TestImageContents(t *testing.T) {
+	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
+		t.Run(arch, func(t *testing.T) {
+			name := "localhost/chronik:" + arch
+			var got struct {
+				Architecture, User string
+				Size               int
+			}
+			podman.decode(t, &got, "image", "inspect", "--format={{json .}}", name)
+			t.Logf("%+v", got)
+			if got.Architecture != arch || got.User != "1000" || got.Size > 60e6 {
+				t.Errorf("want %s, user 1000 and at most 60 MB", arch)
+			}
+			root := podman.run(t, "image", "mount", name)
+			defer podman.run(t, "image", "unmount", name)
+			for _, program := range []string{"chronik-server", "bash", "busybox"} {
+				if got := staticMachine(t, filepath.Join(root, "usr/bin", program)); got != machine {
+					t.Errorf("%s is built for %v", program, got)
+				}
+			}
+			for _, file := range []string{"etc/ssl/certs/ca-certificates.crt", "usr/share/doc/busybox-static/copyright"} {
+				_, err := os.Stat(filepath.Join(root, file))
+				must(t, err)
+			}
+		})
+	}
+}
+
+func TestImageWithoutSettings(t *testing.T) {
+	useContainers(t)
+	podman.run(t, "run", "--detach", "--name=node", "-p", "9092:9092", image)
+	podman.await(t, "healthcheck", "run", "node")
+	host := unpackArchive(t)
+	var records ledger
+	records.exchange(t, host)
+
+	// The health checks and init steps of compose files.
+	shell := podman.with("exec", "node", "/bin/sh", "-c")
+	shell.run(t, "kafka-topics --bootstrap-server localhost:9092 --create --if-not-exists --topic clicks")
+	shell.run(t, "/opt/kafka/bin/kafka-topics.sh --bootstrap-server localhost:9092 --list | grep -x clicks")
+	shell.run(t, "/opt/bitnami/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092")
+	shell.run(t, "/bin/kafka-cluster cluster-id --bootstrap-server localhost:9092")
+	shell.run(t, "nc -vz -w 5 localhost 9092 && /bin/bash -c '</dev/tcp/localhost/9092'")
+	shell.fails(t, "refused", "nc -z localhost 9093")
+	shell.fails(t, "chronik-server topic", "kafka-topics.sh --bootstrap-server localhost:9092 --alter")
+
+	podman.run(t, "stop", "--time=90", "node")
+	if code := podman.run(t, "inspect", "--format={{.State.ExitCode}}", "node"); code != "0" {
+		t.Errorf("the node exited with %s", code)
+	}
+	podman.run(t, "run", "--detach", "--name=next", "--volumes-from=node", "-p", "9092:9092", image)
+	podman.await(t, "healthcheck", "run", "next")
+	records.exchange(t, host)
+}
+
+func TestImageEntrypoint(t *testing.T) {
+	run := podman.with("run", "--rm", "--network=none", image)
+	contains(t, run.run(t, "version"), "chronik-server")
+	contains(t, run.run(t, "--help"), "raft-cluster")
+	contains(t, run.run(t, "bash", "-c", "id"), "uid=1000(chronik)")
+}
+
+// A container that is replaced finds its data in the volume that the Kafka image would have used.
+func TestImageReplacesKafkaImages(t *testing.T) {
+	const listeners = "ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092"
+	host := unpackArchive(t)
+	for name, args := range map[string][]string{
+		"apache":        {"-v", "data:/tmp/kraft-combined-logs", "-e", "KAFKA_LOG_DIRS=/tmp/kraft-combined-logs", "-e", "KAFKA_" + listeners},
+		"confluent":     {"-v", "data:/var/lib/kafka/data", "-e", "KAFKA_BROKER_ID=1", "-e", "KAFKA_" + listeners},
+		"bitnami":       {"-v", "data:/bitnami", "-e", "KAFKA_CFG_NODE_ID=0", "-e", "KAFKA_CFG_" + listeners},
+		"arbitrary uid": {"-v", "data:/var/lib/kafka/data", "--user=54321:0", "--read-only"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			useContainers(t)
+			var records ledger
+			for range 2 {
+				podman.with("run", "--detach", "--replace", "--name=node", "-p", "9092:9092").with(args...).run(t, image)
+				podman.await(t, "healthcheck", "run", "node")
+				records.exchange(t, host)
+			}
+		})
+	}
+}
+
+func TestImageReportsAVolumeOfAnotherUser(t *testing.T) {
+	podman.fails(t, "chown -R 1000", "run", "--rm", "--network=none", "-v", t.TempDir()+":/var/lib/kafka/data", image)
+}

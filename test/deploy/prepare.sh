@@ -1,0 +1,64 @@
+#!/bin/bash
+# Builds what the tests in this directory run: the image, two versions of the packages, and a Debian system.
+# These steps need the network, which the tests do not have. "make deploy-test" runs this script first.
+#
+# No registry is used. The images of Go and Prometheus are assembled from Debian and this machine's programs.
+set -euo pipefail
+dir=${TEST_DEPLOY_DIR:?}
+
+for program in podman runc docker-compose debootstrap systemd-nspawn rpm prometheus helm kubectl etcd \
+	kube-apiserver kube-controller-manager kube-scheduler; do
+	command -v $program >/dev/null || { echo "$program is not installed; see test/deploy/README.md" >&2; exit 1; }
+done
+
+# A separate store keeps the tests away from this machine's images and containers.
+mkdir -p "$dir"
+export CONTAINERS_CONF=$dir/containers.conf CONTAINERS_STORAGE_CONF=$dir/storage.conf
+cat >"$CONTAINERS_STORAGE_CONF" <<END
+[storage]
+driver = "overlay"
+graphroot = "$dir/storage"
+runroot = "/run/chronik-deploy-test/storage"
+END
+cat >"$CONTAINERS_CONF" <<END
+[containers]
+default_ulimits = ["nofile=16384:16384", "nproc=16384:16384"]
+log_driver = "k8s-file"
+[network]
+network_backend = "netavark"
+network_config_dir = "/run/chronik-deploy-test/networks"
+[engine]
+runtime = "runc"
+cgroup_manager = "cgroupfs"
+events_logger = "file"
+lock_type = "file"
+tmp_dir = "/run/chronik-deploy-test/libpod"
+END
+
+if [ ! -d "$dir/debian" ]; then
+	rm -rf "$dir/debian.tmp"
+	debootstrap --variant=minbase --include=systemd,systemd-sysv,ca-certificates bookworm "$dir/debian.tmp"
+	mv "$dir/debian.tmp" "$dir/debian"
+fi
+if ! podman image exists localhost/builder; then
+	tar -C "$dir/debian" --exclude=./var/cache/apt/archives -c . | podman import -q \
+		-c 'ENV PATH=/host/go/bin:/usr/sbin:/usr/bin' -c 'ENV GOCACHE=/host/cache' -c 'ENV GOMODCACHE=/host/mod' - localhost/builder
+fi
+prometheus=$(grep -o 'docker.io/prom/prometheus:.*' deploy/compose/cluster/compose.yaml)
+if ! podman image exists "$prometheus"; then
+	container=$(podman create localhost/builder true)
+	podman cp "$(command -v prometheus)" "$container:/usr/bin/"
+	podman commit -q -c 'ENTRYPOINT ["prometheus"]' -c 'CMD ["--config.file=/etc/prometheus/prometheus.yml"]' "$container" "$prometheus"
+	podman rm "$container"
+fi
+
+system=linux/$(go env GOARCH)
+make dist SYSTEMS="$system" DIST="$dir/dist"
+make dist SYSTEMS="$system" DIST="$dir/dist-next" VERSION=99.0.0
+
+flags="--build-arg BUILDER=localhost/builder --pull=never --network host"
+flags+=" -v $(go env GOROOT):/host/go:ro -v $(go env GOCACHE):/host/cache -v $(go env GOMODCACHE):/host/mod"
+for arch in amd64 arm64; do
+	make image DOCKER=podman IMAGE=chronik:$arch IMAGE_FLAGS="$flags --platform linux/$arch"
+done
+podman tag "chronik:${system#*/}" docker.io/library/chronik:latest
