@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,9 @@ const (
 	followerCachingBytes = 4 << 20
 	cachingMillis        = 100
 )
+
+// flushEarly is how long before its time a deferred flush joins one that is due, so that they share a round.
+const flushEarly = 25 * time.Millisecond
 
 // flushAgain is the pause before another try of a flush for which a file could not be opened.
 const flushAgain = 100 * time.Millisecond
@@ -39,11 +43,12 @@ type committer struct {
 	wake         chan struct{} // capacity 1: a round is due, or deferred has changed
 
 	// round is held for a round. Run's goroutine, Flush and Close do rounds.
-	round  ioMutex
-	jobs   []*flushJob // reused by each round
-	moved  []*Log
-	entry  []byte    // the data of one WAL entry
-	shared time.Time // of the last round with several small jobs
+	round     ioMutex
+	jobs      []*flushJob // reused by each round
+	moved     []*Log
+	entry     []byte    // the data of one WAL entry
+	nextRound time.Time // run starts no round before it; see pacePerLog
+	shared    time.Time // of the last round with several small jobs
 
 	mu       sync.Mutex
 	queue    []*Log        // asked for a flush
@@ -168,7 +173,9 @@ func (c *committer) run(ctx context.Context) {
 		}
 		c.round.Lock()
 		c.doRound()
+		pause := time.Until(c.nextRound)
 		c.round.Unlock()
+		time.Sleep(pause)
 	}
 }
 
@@ -176,14 +183,14 @@ func (c *committer) run(ctx context.Context) {
 func (c *committer) takeDue() (moved bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.deferred) == 0 {
+	now := int64(time.Since(c.dir.opened))
+	if !slices.ContainsFunc(c.deferred, func(l *Log) bool { return l.flush.due.Load() <= now }) {
 		return false
 	}
-	now := int64(time.Since(c.dir.opened))
 	kept := c.deferred[:0]
 	for _, l := range c.deferred {
 		switch {
-		case l.flush.due.Load() > now:
+		case l.flush.due.Load() > now+int64(flushEarly):
 			kept = append(kept, l)
 		default:
 			l.flush.deferred.Store(false)

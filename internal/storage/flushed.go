@@ -21,7 +21,7 @@ const flushedName = "flushed-offsets" + tmpSuffix
 const flushedEntrySize = 16 + 4 + 8 + 4
 
 // flushedPage is how much of the file is written at once.
-const flushedPage = 4096
+const flushedPage = 32 << 10
 
 // maxForgotten is how many deleted logs are remembered before the file is synced for them.
 const maxForgotten = 10_000

@@ -22,6 +22,9 @@ const (
 	retryAfter = 10 * time.Second
 )
 
+// zeros is never written, so it takes no memory.
+var zeros [growStep]byte
+
 // Options configure a Log.
 type Options struct {
 	FS       vfs.FS
@@ -118,19 +121,19 @@ func (w *Log) Commit() error {
 	if err := wrap(w.file.WriteAt, frame, pos, r.size); err != nil {
 		return w.sealOn(err)
 	}
-	var zeros int64
+	var ahead int64
 	if end > w.allocated && end < r.size {
-		zeros = min(end, growStep, r.size-end)
-		if _, err := w.file.WriteAt(make([]byte, zeros), end); err != nil {
+		ahead = min(end, growStep, r.size-end)
+		if _, err := w.file.WriteAt(zeros[:ahead], end); err != nil {
 			return w.sealOn(err)
 		}
-		w.allocated = end + zeros
+		w.allocated = end + ahead
 	}
 	if err := w.file.Datasync(); err != nil {
 		return w.sealOn(err)
 	}
-	if zeros > 0 {
-		_ = vfs.DropCache(w.file, end, zeros) // Linux caches them in large folios, which make small syncs slow
+	if ahead > 0 {
+		_ = vfs.DropCache(w.file, end, ahead) // else a small frame could dirty a large folio of the page cache
 	}
 	w.committed += end - pos
 	w.mu.Lock()
