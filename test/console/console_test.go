@@ -36,6 +36,7 @@ func TestConsole(t *testing.T) {
 		{"produce", w.produceAndResend},
 		{"formats", w.formats},
 		{"groups", w.groups},
+		{"protocols", w.protocols},
 		{"transactions", w.transactions},
 		{"quotas", w.quotas},
 		{"permissions", w.permissions},
@@ -183,6 +184,15 @@ func (w world) groups(t *testing.T, u user) {
 	if slices.Contains(must(w.admin.ListGroups(t.Context())).Groups(), group) {
 		t.Error("the group still exists")
 	}
+}
+
+// protocols shows the types of groups other than classic.
+func (w world) protocols(t *testing.T, u user) {
+	w.createTopic(t, "clicks", 2, orders(30)...)
+	w.client(t, kgo.ConsumerGroup("ranking"), kgo.ConsumeTopics("clicks"), kgo.ServerSideBalancer(), kgo.DisableAutoCommit())
+	u.open("/group?id=ranking")
+	u.sees("consumer group", "Lag in records 30", "clicks: 0,1")
+	u.inspect("group-consumer")
 }
 
 func (w world) transactions(t *testing.T, u user) {

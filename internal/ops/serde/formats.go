@@ -7,9 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
-	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/linker"
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -60,18 +59,11 @@ func decodeJSON(payload []byte, _ bool) ([]byte, error) {
 // compileProtobuf compiles a file for the named message. Without a name, a framed payload selects the message, and
 // other payloads are of the first one.
 func (s *Schema) compileProtobuf(ctx context.Context, message string, readImport func(string) (string, error)) error {
-	resolver := protocompile.ResolverFunc(func(name string) (_ protocompile.SearchResult, err error) {
-		source := s.Source
-		if name != s.Name {
-			source, err = readImport(name)
-		}
-		return protocompile.SearchResult{Source: strings.NewReader(source)}, err
-	})
-	files, err := (&protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver)}).Compile(ctx, s.Name)
+	files := protoFiles{read: readImport, imported: map[string]linker.File{}}
+	file, err := files.compile(s.Name, s.Source)
 	if err != nil {
 		return err
 	}
-	file := files[0]
 	chosen, err := messageAt(file, []int{0})
 	if message != "" {
 		found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(message)),
@@ -83,7 +75,7 @@ func (s *Schema) compileProtobuf(ctx context.Context, message string, readImport
 	if err != nil {
 		return err
 	}
-	options := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: files.AsResolver()}
+	options := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: linker.ResolverFromFile(file)}
 	s.Format = Protobuf
 	s.decode = func(payload []byte, framed bool) ([]byte, error) {
 		if !framed {

@@ -19,7 +19,8 @@ import (
 
 const (
 	cityAvro  = `{"type":"record","name":"City","fields":[{"name":"name","type":["null","string"]}]}`
-	cityProto = `syntax = "proto3"; package geo; message City { string name = 1; }`
+	cityProto = `syntax = "proto3"; package geo; import "google/protobuf/duration.proto";
+		message City { string name = 1; google.protobuf.Duration zone = 2 [deprecated = true]; }`
 	tripProto = `syntax = "proto3"; package geo; import "geo/city.proto"; import "google/protobuf/duration.proto";
 		message Wait { google.protobuf.Duration time = 7; } message Trip { message Leg { City to_city = 1; } }`
 	leg, legJSON = "\x0a\x06\x0a\x04Lima", `{"to_city":{"name":"Lima"}}`
@@ -95,7 +96,9 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 
 func TestLocalSchemas(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "geo")
-	for name, content := range map[string]string{"City.AVSC": "\uFEFF" + cityAvro + "\r\n", "city.proto": cityProto, "trip.proto": "\uFEFF" + tripProto} {
+	for name, content := range map[string]string{
+		"loop.proto": `import "loop.proto";`, "City.AVSC": "\uFEFF" + cityAvro + "\r\n", "city.proto": cityProto, "trip.proto": "\uFEFF" + tripProto,
+	} {
 		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -107,11 +110,12 @@ func TestLocalSchemas(t *testing.T) {
 		{"trip.proto", framed(5, "\x04\x02\x00"+leg), legJSON},
 		{"trip.proto#Trip.Leg", leg, legJSON},
 		{"trip.proto#geo.Trip.Leg", leg, legJSON},
+		{"loop.proto", "", "the imports form a cycle"},
 		{"trip.proto#Missing", "", "the schema has no message Missing"},
 	} {
 		if s, err := Load(t.Context(), filepath.Join(dir, c.file)); err == nil {
 			expect(t, &Decoder{Values: map[string]*Schema{"": s}}, c.value, c.want)
-		} else if err.Error() != c.want {
+		} else if !strings.HasSuffix(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.file, err)
 		}
 	}
