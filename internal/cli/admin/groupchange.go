@@ -12,10 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
 // resetting has the flags of group reset. The first eight exclude each other.
@@ -30,17 +29,8 @@ type resetting struct {
 	export          bool
 
 	way    string // the name of the flag that is given
-	millis int64  // of to-datetime and by-duration
 	scopes []scope
-	wanted kadm.Offsets // of from-file
-}
-
-// reset is the change of one partition's committed offset.
-type reset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"` // null: nothing
-	New       int64  `json:"new"`
+	reset  groups.Reset
 }
 
 func (c *client) groupReset() *cobra.Command {
@@ -76,7 +66,7 @@ func (c *client) groupReset() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := r.check(cmd, time.Now())
 		if err == nil && r.way == "from-file" { // before the time for answers begins: it may come from a person or another command
-			r.wanted, err = c.readOffsets(r.fromFile)
+			r.reset.Offsets, err = c.readOffsets(r.fromFile)
 		}
 		if err != nil {
 			return err
@@ -107,20 +97,29 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 	}
 	var err error
 	switch r.way {
+	case "to-earliest":
+		r.reset.Mode = groups.ToEarliest
+	case "to-latest":
+		r.reset.Mode = groups.ToLatest
+	case "to-current", "shift-by":
+		r.reset = groups.Reset{Mode: groups.ShiftBy, N: r.shiftBy}
 	case "to-datetime":
-		if r.millis, err = command.ParseTime("--to-datetime", r.toDatetime, now); err != nil {
+		r.reset.Mode = groups.ToTime
+		if r.reset.N, err = command.ParseTime("--to-datetime", r.toDatetime, now); err != nil {
 			return err
 		}
 	case "by-duration":
 		if r.byDuration < 0 {
 			return command.Usagef("--by-duration %v: must not be negative; it already counts back from now", r.byDuration)
 		}
-		r.millis = now.Add(-r.byDuration).UnixMilli()
+		r.reset = groups.Reset{Mode: groups.ToTime, N: now.Add(-r.byDuration).UnixMilli()}
 	case "to-offset":
 		if r.toOffset < 0 {
 			return command.Usagef("--to-offset %d: must be 0 or more; use --shift-by for a relative offset", r.toOffset)
 		}
+		r.reset = groups.Reset{Mode: groups.ToOffset, N: r.toOffset}
 	case "from-file":
+		r.reset.Mode = groups.ToOffsets
 		if len(r.topics) > 0 {
 			return command.Usagef("--from-file and --topic are mutually exclusive: the file lists the partitions")
 		}
@@ -130,67 +129,62 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 }
 
 func (c *client) resetGroup(ctx context.Context, group string, r *resetting) error {
-	if err := c.groupIsEmpty(ctx, group); err != nil {
-		return err
+	if len(r.scopes) > 0 {
+		var err error
+		if r.reset.Partitions, err = c.expand(ctx, r.scopes); err != nil {
+			return err
+		}
 	}
-	plan, notes, err := c.planReset(ctx, group, r)
+	plan, err := c.groupOps().PlanReset(ctx, group, r.reset)
 	if err != nil {
-		return err
+		return c.resetError(ctx, group, err)
 	}
-	for _, note := range notes {
+	for _, note := range plan.Notes {
 		c.Notef("chronik-server: %s", note)
 	}
 	if r.export {
 		w := csv.NewWriter(c.Out)
-		for _, p := range plan {
+		for _, p := range plan.Changes {
 			_ = w.Write([]string{p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.New, 10)})
 		}
 		w.Flush()
 		return w.Error()
 	}
 	if !r.execute {
-		if err := c.Print(resetResult(group, plan)); err != nil {
+		if err := c.Print(resetResult(group, plan.Changes)); err != nil {
 			return err
 		}
 		c.Notef("chronik-server: nothing was changed; add --execute to commit these offsets")
 		return nil
 	}
-	var offsets kadm.Offsets
-	for _, p := range plan {
-		offsets.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: p.New, LeaderEpoch: -1})
-	}
-	answers, err := c.Admin.CommitOffsets(ctx, group, offsets)
-	if err != nil {
+	if err := c.groupOps().ApplyReset(ctx, group, plan.Changes); err != nil {
 		return c.groupChangeError("set the offsets of", group, err)
 	}
 	var failed error
-	plan = slices.DeleteFunc(plan, func(p reset) bool {
-		a, ok := answers.Lookup(p.Topic, p.Partition)
-		if ok && a.Err != nil {
-			failed = c.Failf("%v for %s-%d", c.groupChangeError("set the offset of", group, a.Err), p.Topic, p.Partition)
+	applied := slices.DeleteFunc(plan.Changes, func(p groups.Change) bool {
+		if p.Err != nil {
+			failed = c.Failf("%v for %s-%d", c.groupChangeError("set the offset of", group, p.Err), p.Topic, p.Partition)
 		}
-		return !ok || a.Err != nil
+		return p.Err != nil
 	})
-	return errors.Join(c.Print(resetResult(group, plan)), failed)
+	return errors.Join(c.Print(resetResult(group, applied)), failed)
 }
 
-// groupIsEmpty returns an error if the group has members. They would go on from their own positions, and commit over the new offsets.
-func (c *client) groupIsEmpty(ctx context.Context, group string) error {
-	described, err := c.Admin.DescribeGroups(ctx, group)
-	if err != nil {
-		return err
-	}
-	g := described[group]
+// resetError adds the remedy and the exit code to an error of PlanReset.
+func (c *client) resetError(ctx context.Context, group string, err error) error {
+	var missing *groups.MissingError
 	switch {
-	case errors.Is(g.Err, kerr.GroupIDNotFound):
-		return nil // it begins with its first commit
-	case g.Err != nil:
-		return fmt.Errorf("cannot describe group %s: %w", group, c.Explain(g.Err))
-	case g.State == "Empty" || g.State == "Dead" || g.State == "":
-		return nil
+	case errors.Is(err, groups.ErrNoOffsets):
+		return command.NotFoundf("group %s has no committed offsets; specify the topics with --topic", group)
+	case errors.As(err, new(*groups.ActiveError)):
+		return fmt.Errorf("%w; 'chronik-server group describe %s --members' lists them", err, group)
+	case errors.As(err, &missing):
+		if _, err := c.FindTopics(ctx, []string{missing.Topic}); err != nil {
+			return err // suggests a name, or reports a missing permission
+		}
+		return command.NotFoundf("%v", err)
 	}
-	return fmt.Errorf("group %s has %s (%s); stop them first, or they overwrite the new offsets; 'chronik-server group describe %s --members' lists them",
-		group, command.Plural(len(g.Members), "member"), g.State, group)
+	return err
 }
 
 // groupChangeError says why a group could not be changed, and how to mend it.
@@ -205,101 +199,7 @@ func (c *client) groupChangeError(do, group string, err error) error {
 	return errors.New(text)
 }
 
-// planReset finds the new offset of every partition, and adds notes for the user.
-func (c *client) planReset(ctx context.Context, group string, r *resetting) (plan []reset, notes []string, err error) {
-	committed, err := c.Admin.FetchOffsets(ctx, group)
-	if err == nil {
-		err = committed.Error()
-	}
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, nil, err
-	}
-	var set kadm.TopicsSet
-	switch {
-	case r.way == "from-file":
-		set = r.wanted.TopicsSet()
-	case len(r.scopes) > 0:
-		if set, err = c.expand(ctx, r.scopes); err != nil {
-			return nil, nil, err
-		}
-	default:
-		set = committed.Offsets().TopicsSet()
-		if len(set) == 0 {
-			return nil, nil, command.NotFoundf("group %s has no committed offsets; specify the topics with --topic", group)
-		}
-	}
-	names := sortedTopics(set)
-	topics, err := c.FindTopics(ctx, names)
-	if err != nil {
-		return nil, nil, err
-	}
-	millis := int64(-1)
-	if r.way == "to-datetime" || r.way == "by-duration" {
-		millis = r.millis
-	}
-	list, err := c.topicOps().Offsets(ctx, topics, names, nil, millis)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, o := range list {
-		if _, asked := set[o.Topic][o.Partition]; !asked {
-			continue
-		}
-		p, note, err := r.one(o, committed)
-		if err != nil {
-			return nil, nil, err
-		}
-		if note != "" {
-			notes = append(notes, note)
-		}
-		if p != nil {
-			plan = append(plan, *p)
-		}
-	}
-	for _, name := range names {
-		for p := range set[name] {
-			if _, ok := topics[name].Partitions[p]; !ok {
-				return nil, nil, command.NotFoundf("topic %s has no partition %d; it has %s", name, p, command.Plural(len(topics[name].Partitions), "partition"))
-			}
-		}
-	}
-	return command.NonNil(plan), notes, nil
-}
-
-// one finds the new offset of one partition; nil if there is nothing to set it from.
-func (r *resetting) one(o topicops.Offsets, committed kadm.OffsetResponses) (p *reset, note string, err error) {
-	if o.Start == nil || o.End == nil {
-		return nil, "", fmt.Errorf("cannot list the offsets of %s-%d: it has no leader; 'chronik-server cluster status' shows which node is down", o.Topic, o.Partition)
-	}
-	p = &reset{Topic: o.Topic, Partition: o.Partition}
-	if at, ok := committed.Lookup(o.Topic, o.Partition); ok && at.At >= 0 {
-		p.Committed = &at.At
-	}
-	switch r.way {
-	case "to-earliest":
-		p.New = *o.Start
-	case "to-latest":
-		p.New = *o.End
-	case "to-datetime", "by-duration":
-		if o.At == nil || *o.At < 0 {
-			return nil, "", fmt.Errorf("cannot look up the timestamp in %s-%d: it has no leader", o.Topic, o.Partition)
-		}
-		p.New = min(*o.At, *o.End) // where no record is that late, it is the end, looked up a moment later: there may have been one since
-	case "to-current", "shift-by":
-		if p.Committed == nil {
-			return nil, fmt.Sprintf("skipping %s-%d: the group has no committed offset for it", o.Topic, o.Partition), nil
-		}
-		p.New, note = within(o.Topic, o.Partition, *p.Committed+r.shiftBy, *o.Start, *o.End)
-	case "to-offset":
-		p.New, note = within(o.Topic, o.Partition, r.toOffset, *o.Start, *o.End)
-	case "from-file":
-		at, _ := r.wanted.Lookup(o.Topic, o.Partition)
-		p.New, note = within(o.Topic, o.Partition, at.At, *o.Start, *o.End)
-	}
-	return p, note, nil
-}
-
-func resetResult(group string, plan []reset) command.Result {
+func resetResult(group string, plan []groups.Change) command.Result {
 	r := command.Result{Value: plan, Table: func(t *command.Table) {
 		t.Head("GROUP", "TOPIC", "PARTITION", "COMMITTED", "NEW")
 		for _, p := range plan {
@@ -337,26 +237,15 @@ func (c *client) groupDelete() *cobra.Command {
 }
 
 func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) error {
-	request := c.Admin.DeleteGroups
-	if dryRun {
-		request = c.tryDeleteGroups
-	}
-	answers, err := request(ctx, names...)
-	unasked := unaskedGroups(err)
-	if err = c.AllowPartial(err, "delete groups"); err != nil {
+	rejected, err := c.groupOps().Delete(ctx, names, dryRun)
+	if err != nil {
 		return err
 	}
 	deleted := []string{}
 	var failed error
 	t := &command.Table{}
 	for _, name := range names {
-		a, err := answers.On(name, nil)
-		if err == nil {
-			err = a.Err
-		} else if unasked[name] != nil {
-			err = unasked[name]
-		}
-		if err != nil {
+		if err := rejected[name]; err != nil {
 			err = c.groupChangeError("delete", name, err)
 			_ = c.Failf("%v", err)
 			failed = command.Exit(command.ExitCode(err))
@@ -371,28 +260,6 @@ func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) 
 		}
 	}
 	return errors.Join(c.Print(command.Result{Value: deleted, Names: deleted, Table: func(out *command.Table) { *out = *t }}), failed)
-}
-
-// unaskedGroups returns the groups whose coordinators could not be asked to describe or delete them, and why.
-func unaskedGroups(err error) map[string]error {
-	unasked := map[string]error{}
-	var shards *kadm.ShardErrors
-	if !errors.As(err, &shards) {
-		return unasked
-	}
-	for _, s := range shards.Errs {
-		var groups []string
-		switch r := s.Req.(type) {
-		case *kmsg.DeleteGroupsRequest:
-			groups = r.Groups
-		case *kmsg.DescribeGroupsRequest:
-			groups = r.Groups
-		}
-		for _, g := range groups {
-			unasked[g] = s.Err
-		}
-	}
-	return unasked
 }
 
 func (c *client) groupOffsetDelete() *cobra.Command {
@@ -445,11 +312,11 @@ func (c *client) deleteOffsets(ctx context.Context, group string, scopes []scope
 			return command.NotFoundf("group %s has no committed offsets for %s", group, s.topic)
 		}
 	}
-	request, text := c.Admin.DeleteOffsets, "deleted the offset of %s"
+	text := "deleted the offset of %s"
 	if dryRun {
-		request, text = c.tryDeleteOffsets, "the offset of %s would be deleted"
+		text = "the offset of %s would be deleted"
 	}
-	answers, err := request(ctx, group, set)
+	answers, err := c.groupOps().DeleteOffsets(ctx, group, set, dryRun)
 	if err != nil {
 		return c.groupChangeError("delete offsets of", group, err)
 	}

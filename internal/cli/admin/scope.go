@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -69,19 +67,4 @@ func (c *client) expand(ctx context.Context, scopes []scope) (kadm.TopicsSet, er
 // topicScopeVar adds --topic, which may be given again.
 func topicScopeVar(flags *pflag.FlagSet, value *[]string, usage string) {
 	flags.StringArrayVarP(value, "topic", "t", nil, usage)
-}
-
-// within fails where an offset cannot be: it is for commands that must not move it silently.
-func within(topic string, p int32, at, start, end int64) (int64, string) {
-	if to := min(max(at, start), end); to != at {
-		return to, fmt.Sprintf("%s-%d: offset %d is out of range; using the nearest offset, %d", topic, p, at, to)
-	}
-	return at, ""
-}
-
-// sortedTopics lists the names of a set in order.
-func sortedTopics(set kadm.TopicsSet) []string {
-	names := set.Topics()
-	slices.Sort(names)
-	return names
 }
