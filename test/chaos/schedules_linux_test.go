@@ -69,12 +69,12 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 
 		"transaction.state.log.num.partitions": "4",
 	}
-	m := newMachines(t, fmt.Sprintf("seed-%d", seed), settings)
+	m := newMachines(t, fmt.Sprintf("seed-%d", seed), history.WithGroupProperties(settings))
 	events := &timeline{t: t, began: time.Now()}
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
 		Kinds: []history.Kind{{Replicas: 3, MinISR: 2}, {Replicas: 3, MinISR: 2, Caching: true}}, FlushWithin: flushWithin,
-		Tails: 1, Members: 2, PollOffsets: true, Transactions: true, Clients: m.client,
+		Tails: 1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Clients: m.client,
 	}
 	m.load = w
 	events.add("a write every %v; %v", w.Pace, settings)
@@ -93,6 +93,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	}
 	m.writable(t, w, events, "the last fault")
 	m.commits(t, w)
+	m.stableGroups(t, w)
 	stopLoad()
 	load.Wait()
 	m.inSync(t, events)
@@ -276,6 +277,17 @@ func (m *machines) commits(t *testing.T, w *history.Workload) {
 	for began := time.Now(); !w.CommittedSince(began); time.Sleep(50 * time.Millisecond) {
 		if m.supervise(t); time.Since(began) > settleTime {
 			t.Fatalf("no transaction has committed %v after the last fault\n%s", settleTime, m.state())
+		}
+	}
+}
+
+// stableGroups waits until the workload's groups are stable.
+func (m *machines) stableGroups(t *testing.T, w *history.Workload) {
+	t.Helper()
+	w.CalmGroups()
+	for began := time.Now(); len(w.UnstableGroups()) > 0; time.Sleep(50 * time.Millisecond) {
+		if m.supervise(t); time.Since(began) > settleTime {
+			t.Fatalf("not stable %v after the last fault: %q\n%s", settleTime, w.UnstableGroups(), m.state())
 		}
 	}
 }

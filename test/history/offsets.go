@@ -96,6 +96,17 @@ type offsetClient struct {
 	node         int32
 	group, topic string
 	topicID      [16]byte
+	partition    int32
+}
+
+func findCoordinator(ctx context.Context, k *kgo.Client, group string) (int32, error) {
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorKey = group
+	resp, err := req.RequestWith(ctx, k)
+	if err != nil {
+		return 0, err
+	}
+	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 var errNotCoordinator = errors.New("the broker is not the coordinator")
@@ -120,7 +131,7 @@ func (c *offsetClient) epoch(ctx context.Context) (int32, error) {
 
 func (c *offsetClient) commit(ctx context.Context, offset int64) error {
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Offset = offset
+	p.Partition, p.Offset = c.partition, offset
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = c.group
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: c.topic, TopicID: c.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
@@ -134,7 +145,7 @@ func (c *offsetClient) commit(ctx context.Context, offset int64) error {
 func (c *offsetClient) fetch(ctx context.Context) (int64, error) {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group = c.group
-	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: c.topic, TopicID: c.topicID, Partitions: []int32{0}}}
+	g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: c.topic, TopicID: c.topicID, Partitions: []int32{c.partition}}}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Groups = append(req.Groups, g)
 	resp, err := req.RequestWith(ctx, c.broker)
@@ -168,20 +179,18 @@ func (w *Workload) commitAndPoll(ctx context.Context) {
 	defer pollers.Wait()
 	polled := map[int32]bool{}
 	for ; ctx.Err() == nil; w.pause(ctx, w.offsetPace()) {
-		find := kmsg.NewPtrFindCoordinatorRequest()
-		find.CoordinatorKey = w.polledGroup()
-		found, err := find.RequestWith(ctx, k)
-		if err != nil || found.ErrorCode != 0 {
+		leader, err := findCoordinator(ctx, k, w.polledGroup())
+		if err != nil {
 			continue
 		}
 		brokers, _ := kadm.NewClient(k).ListBrokers(ctx) // after an error, the next round adds the others
-		for _, node := range append(brokers.NodeIDs(), found.NodeID) {
+		for _, node := range append(brokers.NodeIDs(), leader) {
 			if !polled[node] {
 				polled[node] = true
 				pollers.Go(func() { w.poll(ctx, node) })
 			}
 		}
-		for c := w.offsetClient(k, found.NodeID); w.commitOnce(ctx, c) == nil; {
+		for c := w.offsetClient(k, leader); w.commitOnce(ctx, c) == nil; {
 			w.pause(ctx, w.offsetPace())
 		}
 		w.pause(ctx, 10*w.offsetPace()) // the next commit would hide an offset that has gone back

@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// anomaly is a kind of violation of transactional guarantees.
+// anomaly is a kind of violation of the guarantees of transactions or groups.
 type anomaly string
 
 const (
@@ -245,8 +245,10 @@ func (e TxnEvents) Missing() []string {
 }
 
 // String is one line.
-func (e TxnEvents) String() string {
-	s := "transactions"
+func (e TxnEvents) String() string { return formatEvents("transactions", e) }
+
+func formatEvents(title string, e map[string]int) string {
+	s := title
 	for _, name := range slices.Sorted(maps.Keys(e)) {
 		s += fmt.Sprintf(", %d %s", e[name], name)
 	}

@@ -204,16 +204,11 @@ func (p *txnProducer) copyPartition(ctx context.Context, index int32) error {
 // resume returns the committed offset of an input partition. A coordinator that has been replaced may return a
 // stale offset, so the broker must first prove with a write that it is the current coordinator.
 func (p *txnProducer) resume(ctx context.Context, index int32) (int64, error) {
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorKey = p.assignedInput
-	found, err := find.RequestWith(ctx, p.k)
-	if err == nil {
-		err = kerr.ErrorForCode(found.ErrorCode)
-	}
+	node, err := findCoordinator(ctx, p.k, p.assignedInput)
 	if err != nil {
 		return 0, err
 	}
-	c := offsetClient{broker: p.k.Broker(int(found.NodeID)), group: p.assignedInput, topic: p.plain, topicID: p.topicIDs[p.plain]}
+	c := offsetClient{broker: p.k.Broker(int(node)), group: p.assignedInput, topic: p.plain, topicID: p.topicIDs[p.plain]}
 	if err := c.commit(ctx, 0); err != nil {
 		return 0, err
 	}

@@ -50,6 +50,8 @@ type Workload struct {
 	PollOffsets bool
 	// Transactions adds workers that copy records and offsets in transactions. They need three nodes.
 	Transactions bool
+	// Groups adds groups of both protocols with unreliable members. The nodes need WithGroupProperties.
+	Groups bool
 
 	serial atomic.Int64
 
@@ -69,6 +71,7 @@ type Workload struct {
 	observed *observed
 	offsets  *offsetHistory
 	txns     atomic.Pointer[txnWorkload]
+	groups   atomic.Pointer[groupWorkload]
 }
 
 // ack is a record that was acknowledged.
@@ -137,6 +140,10 @@ func (w *Workload) Load(ctx context.Context) {
 	if w.Transactions {
 		w.txns.Store(newTxnWorkload(w))
 		wg.Go(func() { w.txns.Load().run(ctx) })
+	}
+	if w.Groups {
+		w.groups.Store(newGroupWorkload(w))
+		wg.Go(func() { w.groups.Load().run(ctx) })
 	}
 	wg.Go(func() { w.create(ctx, k) })
 	if slices.ContainsFunc(w.Kinds, func(k Kind) bool { return k.Trims }) {
@@ -340,14 +347,15 @@ func (w *Workload) pause(ctx context.Context, d time.Duration) {
 
 // Summary is what a check found.
 type Summary struct {
-	Acked, Found, Lost int       // records acknowledged, read back, acknowledged and not read back
-	Excused            int       // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
-	Seen, Starts       int       // records that consumers saw while it ran; partitions that members of the group began to read
-	Late               int       // records that were appended during the check
-	Commits, Topics    int       // partitions with acknowledged commits; acknowledged topics
-	Polls              int       // responses to polls of a committed offset
-	Transactions       TxnEvents // nil without Workload.Transactions
-	Wrong              []string  // what must not be, in words; the first ones of each kind
+	Acked, Found, Lost int         // records acknowledged, read back, acknowledged and not read back
+	Excused            int         // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
+	Seen, Starts       int         // records that consumers saw while it ran; partitions that members of the group began to read
+	Late               int         // records that were appended during the check
+	Commits, Topics    int         // partitions with acknowledged commits; acknowledged topics
+	Polls              int         // responses to polls of a committed offset
+	Transactions       TxnEvents   // nil without Workload.Transactions
+	Groups             GroupEvents // nil without Workload.Groups
+	Wrong              []string    // what must not be, in words; the first ones of each kind
 }
 
 // String is one line.
@@ -355,6 +363,9 @@ func (s *Summary) String() string {
 	line := fmt.Sprintf("%d acknowledged records of %d found, %d lost, and %d that may be; %d seen by consumers, %d late, %d starts of members; %d commits, %d polls and %d topics checked", s.Acked, s.Found, s.Lost, s.Excused, s.Seen, s.Late, s.Starts, s.Commits, s.Polls, s.Topics)
 	if s.Transactions != nil {
 		line += "; " + s.Transactions.String()
+	}
+	if s.Groups != nil {
+		line += "; " + s.Groups.String()
 	}
 	return line
 }
@@ -406,6 +417,11 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 		return s, err
 	}
 	if x := w.txns.Load(); x != nil {
+		if err := x.check(ctx, s); err != nil {
+			return s, err
+		}
+	}
+	if x := w.groups.Load(); x != nil {
 		if err := x.check(ctx, s); err != nil {
 			return s, err
 		}

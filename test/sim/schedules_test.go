@@ -54,7 +54,7 @@ func TestSchedules(t *testing.T) {
 		}
 		fmt.Printf("%d seeds, %.1f CPU-seconds each\n", all, (cputime.Used()-before).Seconds()/float64(max(1, all)))
 		checkReached(t, len(runs))
-		txnTotals.check(t, len(runs))
+		totals.check(t, len(runs))
 		for _, seed := range slices.Sorted(maps.Keys(red)) {
 			fmt.Printf("seed %d was red %d of %d times; to run it again: TEST_SEED=%d TEST_TIMES=%d make sim\n", seed, red[seed], runs[seed], seed, timesOfRed)
 		}
@@ -147,7 +147,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2,
 		Nodes: 3, Latency: time.Duration(50+rng.IntN(2000)) * time.Microsecond, Rand: rand.New(rand.NewPCG(seed, 2)),
 		Flush: time.Duration(rng.IntN(5000)) * time.Microsecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,
-		Properties: map[string]string{
+		Properties: history.WithGroupProperties(map[string]string{
 			"log.segment.bytes":            strconv.Itoa(1<<20 + rng.IntN(1<<20)),
 			"raft.snapshot.threshold":      strconv.Itoa(20 + rng.IntN(200)),
 			"raft.trailing.logs":           strconv.Itoa(10 + rng.IntN(50)),
@@ -161,7 +161,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"replica.fetch.max.bytes":                 []string{"1000", "20000", "1048576"}[rng.IntN(3)],
 			"leader.imbalance.check.interval.seconds": strconv.Itoa(1 + rng.IntN(10)),
 			"log.roll.ms":                             strconv.Itoa(1000 + rng.IntN(20_000)),
-		},
+		}),
 	})
 	defer c.Close()
 	events := &timeline{t: t, began: time.Now()}
@@ -181,7 +181,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
-		PollOffsets: true, Transactions: true,
+		PollOffsets: true, Transactions: true, Groups: true,
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
 				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
@@ -237,6 +237,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 
 	events.add("heal everything, start all")
 	faults.repair()
+	w.CalmGroups()
 	healed := time.Now()
 	inv.settled(t)
 	for silent := w.Silent(healed, time.Now()); len(silent) > 0; silent = w.Silent(healed, time.Now()) {
@@ -250,7 +251,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	}
 	events.add("every partition takes records")
-	if !awaitCommit(t, w, healed, look) {
+	if !awaitCommit(t, w, healed, look) || !awaitStableGroups(t, w, look) {
 		return
 	}
 	load.end()
@@ -262,7 +263,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	defer cancel()
 	s, err := w.Check(ctx, c.Bootstrap())
 	events.add(s.String())
-	txnTotals.add(s.Transactions)
+	totals.add(s)
 	if err != nil {
 		t.Errorf("reading back: %v", err)
 	}

@@ -2,9 +2,7 @@ package sim
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"sync"
 	"testing"
 	"time"
 
@@ -59,32 +57,4 @@ func TestEveryReplicaDescribesOpenTransactions(t *testing.T) {
 			}
 		}
 	})
-}
-
-// txnCounts sums the transactional events of all seeds. A single seed may have too many faults for some.
-type txnCounts struct {
-	mu     sync.Mutex
-	events history.TxnEvents
-}
-
-var txnTotals = txnCounts{events: history.TxnEvents{}}
-
-func (c *txnCounts) add(events history.TxnEvents) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for name, n := range events {
-		c.events[name] += n
-	}
-}
-
-// enoughTxnSeeds is how many seeds must have produced every kind of event.
-const enoughTxnSeeds = 30
-
-func (c *txnCounts) check(t *testing.T, seeds int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	fmt.Println(c.events)
-	if missing := c.events.Missing(); len(missing) > 0 && seeds >= enoughTxnSeeds {
-		t.Errorf("%d seeds had no %q", seeds, missing)
-	}
 }
