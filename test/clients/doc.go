@@ -9,7 +9,8 @@
 //
 // The tests build chronik-server from this clone (or take TEST_BIN). They need
 // kcat, cgo with a C compiler for librdkafka, Node.js with npm for kafkajs, which
-// kafkajs/package.json names, and a JDK with Maven for Kafka's server, tools and
+// kafkajs/package.json names, Python with pip for the newer librdkafka of
+// python/requirements.txt, and a JDK with Maven for Kafka's server, tools and
 // client, which java/pom.xml names. What is named there is fetched once.
 // What is missing is skipped aloud, unless TEST_CLIENTS_REQUIRED=1 makes that a
 // failure, as CI does; TEST_CLIENTS_SKIP=java leaves Java out all the same.

@@ -74,6 +74,9 @@ and are fenced by a successor, on one node and on three. Each then reads only th
 Each client also uses TLS, mutual TLS, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER while every node is killed once. Two clients
 have limits of their own: kafka-go needs a few lines of user code for OAUTHBEARER, and the kcat of Debian and Ubuntu cannot request tokens
 from an identity provider.
+
+The Java client, franz-go and librdkafka (in confluent-kafka ` + version(readFile(t, "../clients/python/requirements.txt"), `confluent-kafka==(\S+)`) + ` for Python) use the [consumer protocol](../GROUPS.md)
+with a pattern and a static member while every node is killed in turn. Each group then migrates to the classic protocol and back.
 `)
 	fmt.Fprintf(&b, `
 ## Kafka's tools and Kafka itself
@@ -83,8 +86,12 @@ The same target runs the command-line tools of Kafka %s against three nodes and 
 | Tool | Command lines |
 |---|---|
 `, kafka)
+	var sessions string
+	for _, name := range []string{"tools", "acls", "replicatools", "txn_tools", "group_tools"} {
+		sessions += readFile(t, "../clients/"+name+"_test.go")
+	}
 	uses := map[string]int{}
-	for _, m := range regexp.MustCompile(`line:\s+"(kafka-[a-z0-9-]+) `).FindAllStringSubmatch(readFile(t, "../clients/tools_test.go")+readFile(t, "../clients/acls_test.go")+readFile(t, "../clients/replicatools_test.go")+readFile(t, "../clients/txn_tools_test.go"), -1) {
+	for _, m := range regexp.MustCompile(`line:\s+"(kafka-[a-z0-9-]+) `).FindAllStringSubmatch(sessions, -1) {
 		uses[m[1]]++
 	}
 	var tools []string
@@ -117,7 +124,7 @@ result when one of its two instances is killed.
 	}
 	b.WriteString("\nSkipped tests:\n\n| Suite | Tests | Reason |\n|---|---|---|\n")
 	for _, s := range suites {
-		for _, l := range append(s.leftOut(t), s.selfSkipping...) {
+		for _, l := range s.leftOut(t) {
 			fmt.Fprintf(&b, "| %s | `%s` | %s |\n", s.name, strings.ReplaceAll(l.pattern, "|", "\\|"), l.why)
 		}
 	}

@@ -44,8 +44,6 @@ type suite struct {
 	flags             []string // of the build
 	patch             []patch
 	without           []leftOut // beside those in its file, where it runs in another way
-	// selfSkipping are subtests that must start and skip themselves: with -skip they never release a semaphore.
-	selfSkipping []leftOut
 }
 
 // patch is a change to a fixture of a suite.
@@ -54,8 +52,7 @@ type patch struct{ file, old, new, why string }
 var (
 	franzGo = suite{
 		name: "franz-go", module: "github.com/twmb/franz-go", pkg: "github.com/twmb/franz-go/pkg/kgo",
-		how:          "three nodes and three replicas; `KGO_TEST_RECORDS=5000` with and without TLS, and `KGO_TEST_RECORDS=100000` with a restart every 30 s until each node has restarted twice",
-		selfSkipping: []leftOut{{"^Test(GroupETL|TxnEtl)/.*/848", "the KIP-848 consumer protocol"}},
+		how: "three nodes and three replicas; `KGO_TEST_RECORDS=5000` with and without TLS, and `KGO_TEST_RECORDS=100000` with a restart every 30 s until each node has restarted twice",
 	}
 	kafkaGo = suite{
 		name: "kafka-go", module: "github.com/segmentio/kafka-go", pkg: "github.com/segmentio/kafka-go",
@@ -328,7 +325,7 @@ func (s suite) compare(t *testing.T, all outcomes) {
 		}
 	}
 	for name := range all.skipped {
-		if !all.passed[name] && !matches(s.selfSkipping, name) {
+		if !all.passed[name] {
 			t.Errorf("%s of %s skips itself, and %s has no reason", name, s.name, s.file("leftout"))
 		}
 	}

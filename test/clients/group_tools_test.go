@@ -1,0 +1,136 @@
+package clients
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/test/proctest"
+)
+
+// mixedGroupSession runs while the group has a member of each protocol.
+var mixedGroupSession = []typed{
+	{line: "kafka-features --bootstrap-server {b} describe", want: []string{
+		`^Feature: group\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 1\s+FinalizedVersionLevel: 1\s`,
+		`^Feature: streams\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 1\s+FinalizedVersionLevel: 1\s`,
+	}},
+	{line: "kafka-groups --bootstrap-server {b} --list", want: []string{`^billing\s+Consumer\s+consumer`}},
+	{line: "kafka-consumer-groups --bootstrap-server {b} --list --type consumer --state stable", want: []string{`^billing\s+Consumer\s+Stable`}},
+	{line: "kafka-consumer-groups --bootstrap-server {b} --describe --group billing", want: []string{`^billing\s+events-a\s+3\s+1\s+1\s+0\s+\S+\s+/127`}},
+	{line: "kafka-consumer-groups --bootstrap-server {b} --describe --group billing --state --verbose", want: []string{`\suniform\s+Stable\s+\d+\s+\d+\s+2\s*$`}},
+	{line: "kafka-consumer-groups --bootstrap-server {b} --describe --group billing --members --verbose", want: []string{
+		`\s2\s+\d+\s+events-a:\d,\d\s+\d+\s+events-a:\d,\d\s+true`, `\s2\s+\d+\s+events-a:\d,\d\s+\d+\s+events-a:\d,\d\s+false`,
+	}},
+	{line: "kafka-dump-log --offsets-decoder --files {segment}", want: []string{
+		`"type":"3".*"epoch":\d`, `"type":"5".*"subscribedTopicRegex":"[^"]*events-`, `"type":"5".*"classicMemberMetadata":\{`,
+		`"type":"6".*"assignmentEpoch":\d`, `"type":"7".*"topicPartitions":\[\{`, `"type":"8".*"assignedPartitions":\[\{`, `"type":"16".*"topics":\["events-a"\]`,
+	}},
+	{
+		line: "kafka-console-consumer --bootstrap-server {b} --topic __consumer_offsets --from-beginning --max-messages {records}" +
+			" --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter",
+		want: []string{`"group":"billing","topic":"events-a","partition":3`},
+	},
+}
+
+// emptyGroupSession runs after the members have left.
+var emptyGroupSession = []typed{
+	{
+		line: "kafka-consumer-groups --bootstrap-server {b} --reset-offsets --group billing --all-topics --to-earliest --execute",
+		want: []string{`billing\s+events-a\s+3\s+0\s`},
+	},
+	{line: "kafka-consumer-groups --bootstrap-server {b} --delete-offsets --group billing --topic events-a:0", want: []string{`events-a\s+0\s+Successful`}},
+	{line: "kafka-consumer-groups --bootstrap-server {b} --delete --group billing", want: []string{`was successful`}},
+}
+
+// TestKafkaToolsOnConsumerGroups runs Kafka's tools on a group of type consumer.
+func TestKafkaToolsOnConsumerGroups(t *testing.T) {
+	classPath(t, javaKafka)
+	g := newGroupFixture(t, 1)
+	g.createTopic("events-a")
+	leaveConsumer, leaveClassic := startFranzMember(t, g.spec(groups.Consumer, "")), startFranzMember(t, g.spec(groups.Classic, ""))
+	g.settle(groups.Consumer, 2)
+	ends, err := g.client.Admin.ListEndOffsets(patient(t), "__consumer_offsets")
+	if err != nil {
+		t.Fatal(err)
+	}
+	fill := strings.NewReplacer("{b}", g.Bootstrap()[0], "{segment}", g.offsetsSegment(), "{records}", fmt.Sprint(ends["__consumer_offsets"][0].Offset))
+	run := func(session []typed) {
+		for _, s := range session {
+			t.Run(s.line, func(t *testing.T) { runTyped(patient(t), t, fill, s) })
+		}
+	}
+	run(mixedGroupSession)
+	leaveClassic()
+	leaveConsumer()
+	run(emptyGroupSession)
+}
+
+func (g *groupFixture) offsetsSegment() string {
+	return filepath.Join(g.Nodes[0].DataDir, "__consumer_offsets-0", "00000000000000000000.log")
+}
+
+// TestCommandsOnConsumerGroups runs Chronik's commands on a group whose first member does not release its partitions.
+func TestCommandsOnConsumerGroups(t *testing.T) {
+	g := newGroupFixture(t, 1)
+	g.createTopic("events-a")
+	bin, err := proctest.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect := func(line string, succeeds bool, want ...string) {
+		t.Helper()
+		args := append(strings.Fields(line), "-b", g.Bootstrap()[0])
+		if args[0] == "dump-log" {
+			args = append(strings.Fields(line), g.offsetsSegment())
+		}
+		out, err := exec.CommandContext(patient(t), bin, args...).CombinedOutput()
+		if t.Logf("%s\n%s", line, out); (err == nil) != succeeds || !matchesAll(string(out), want) {
+			t.Errorf("%s: error %v; want output that matches %q", line, err, want)
+		}
+	}
+	holding, release := context.WithCancel(t.Context())
+	stuck, err := kgo.NewClient(kgo.SeedBrokers(g.Bootstrap()...), kgo.ClientID("stuck"), kgo.ConsumerGroup(fixtureGroup), kgo.ConsumeTopics("events-a"),
+		kgo.ServerSideBalancer(), kgo.RebalanceTimeout(5*proctest.Patience),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, revoked map[string][]int32) {
+			if len(revoked) > 0 {
+				<-holding.Done()
+			}
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeStuck := sync.OnceFunc(stuck.Close)
+	t.Cleanup(closeStuck)
+	g.await("the first assignment", func(d groups.Description) bool { return d.State == "Stable" })
+	leave := startFranzMember(t, g.spec(groups.Consumer, ""))
+	g.await("a revocation", func(d groups.Description) bool {
+		return len(d.Members) == 2 && len(d.Members[0].Releasing)+len(d.Members[1].Releasing) > 0
+	})
+	expect("group list --type consumer", true, `^billing +Reconciling +consumer +\d +consumer$`)
+	expect("group list --type classic", true, `^no groups$`)
+	expect("group describe billing --members", true, `^type consumer, group epoch \d+, assignment epoch \d+$`,
+		`\(client stuck on 127.0.0.1, epoch \d+\) has not released events-a\[\d,\d\]$`, `^kgo .* events-a\[\d,\d\] +consumer$`)
+
+	release()
+	closeStuck()
+	g.settle(groups.Consumer, 1)
+	expect("group describe billing", true, `^billing: Stable, 1 member, lag 0, .* assignor uniform`, `^events-a +3 +1 +1 +0 +kgo`)
+	expect("group reset billing --to-earliest", false, `has 1 member \(Stable\)`)
+	for _, how := range []string{"--dry-run", "--yes"} {
+		expect("group delete billing "+how, false, `NON_EMPTY_GROUP`)
+		expect("group offset-delete billing --topic events-a "+how, false, `GROUP_SUBSCRIBED_TO_TOPIC`)
+	}
+	leave()
+	expect("group reset billing --to-earliest --execute", true)
+	expect("group describe billing", true, `^billing: Empty, 0 members, lag 4,`, `^type consumer`)
+	expect("group delete billing --yes", true, `^deleted billing$`)
+	expect("dump-log --records", true, `consumer-group .* epoch=\d`, `consumer-member .* clientId=stuck`, `consumer-target-epoch .* epoch=\d`,
+		`consumer-target .*:0,1,2,3`, `consumer-assignment .* revoking=.*:\d,\d`, `consumer-pattern .*events-a`, `consumer-group-deleted `)
+}
