@@ -66,7 +66,7 @@ race: ## 4 min | C compiler | run the short tests with the race detector
 sim: ## 6 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30)
 	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
-clients: ## 5 min | cc, kcat, npm | test seven Kafka clients; after make java also the Java client and Kafka's tools
+clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); after make java also the Java client and Kafka's tools
 	cd test/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
 
 .PHONY: console bench-console
@@ -159,6 +159,10 @@ bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounte
 
 bench-console: build ## 2 min | - | measure the web console's lists and searches, for docs/CONSOLE.md
 	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) TEST_MEASURE=1 $(GO) test -count=1 -timeout 20m -run TestMeasure -v .
+
+.PHONY: bench-groups
+bench-groups: build java ## 4 min | JDK, Maven | measure a consumer group of 500 members beside Apache Kafka
+	cd test/bench && $(GO) run ./groups -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
 growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
 	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
