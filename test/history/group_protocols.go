@@ -40,7 +40,8 @@ func (m *consumerMember) heartbeat(ctx context.Context) {
 		return
 	}
 	if err := m.errorFor(resp.ErrorCode); err != nil {
-		if isFenced(err) {
+		// As in Kafka, the group is not found if the removal of this member has made it classic.
+		if isFenced(err) || errors.Is(err, kerr.GroupIDNotFound) {
 			m.epoch = 0
 			m.own(ctx, nil)
 		}
