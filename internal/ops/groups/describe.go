@@ -56,7 +56,7 @@ func (c Client) Describe(ctx context.Context, names ...string) ([]Description, e
 	if len(names) == 0 {
 		return []Description{}, nil
 	}
-	classic, err := c.Admin.DescribeGroups(ctx, slices.Compact(slices.Sorted(slices.Values(names)))...)
+	classic, err := c.describeClassic(ctx, slices.Compact(slices.Sorted(slices.Values(names))))
 	failed := unreached(err)
 	if err = c.AllowPartial(err, "describe its groups"); err != nil {
 		return nil, err
@@ -124,6 +124,19 @@ func (ds descriptions) accept(name string, code int16, message *string) (*Descri
 	}
 	d.Err = ops.KafkaError(code, message)
 	return d, d.Err == nil
+}
+
+// describeClassic retries once with a new list of brokers, because kgo remembers a dead coordinator until then.
+func (c Client) describeClassic(ctx context.Context, names []string) (kadm.DescribedGroups, error) {
+	described, err := c.Admin.DescribeGroups(ctx, names...)
+	if len(unreached(err)) == 0 {
+		return described, err
+	}
+	brokers := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	if _, refreshErr := brokers.RequestWith(ctx, c.Kafka); refreshErr != nil {
+		return described, err
+	}
+	return c.Admin.DescribeGroups(ctx, names...)
 }
 
 func (c Client) describeConsumer(ctx context.Context, found descriptions) {
