@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/groups"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
@@ -76,25 +78,27 @@ func (g *groupFixture) offsetsSegment() string {
 	return filepath.Join(g.Nodes[0].DataDir, "__consumer_offsets-0", "00000000000000000000.log")
 }
 
+// expect runs a command of Chronik against the cluster, or dump-log on the offsets topic, and checks its output.
+func (g *groupFixture) expect(line string, succeeds bool, want ...string) {
+	g.t.Helper()
+	bin, err := proctest.Binary()
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	target := "--bootstrap-server=" + g.Bootstrap()[0]
+	if line == "dump-log" {
+		target = g.offsetsSegment()
+	}
+	out, err := exec.CommandContext(patient(g.t), bin, append(strings.Fields(line), target)...).CombinedOutput()
+	if (err == nil) != succeeds || !matchesAll(string(out), want) {
+		g.t.Errorf("%s: error %v; want output that matches %q:\n%s", line, err, want, out)
+	}
+}
+
 // TestCommandsOnConsumerGroups runs Chronik's commands on a group whose first member does not release its partitions.
 func TestCommandsOnConsumerGroups(t *testing.T) {
 	g := newGroupFixture(t, 1)
 	g.createTopic("events-a")
-	bin, err := proctest.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	expect := func(line string, succeeds bool, want ...string) {
-		t.Helper()
-		args := append(strings.Fields(line), "-b", g.Bootstrap()[0])
-		if args[0] == "dump-log" {
-			args = append(strings.Fields(line), g.offsetsSegment())
-		}
-		out, err := exec.CommandContext(patient(t), bin, args...).CombinedOutput()
-		if t.Logf("%s\n%s", line, out); (err == nil) != succeeds || !matchesAll(string(out), want) {
-			t.Errorf("%s: error %v; want output that matches %q", line, err, want)
-		}
-	}
 	holding, release := context.WithCancel(t.Context())
 	stuck, err := kgo.NewClient(kgo.SeedBrokers(g.Bootstrap()...), kgo.ClientID("stuck"), kgo.ConsumerGroup(fixtureGroup), kgo.ConsumeTopics("events-a"),
 		kgo.ServerSideBalancer(), kgo.RebalanceTimeout(5*proctest.Patience),
@@ -113,24 +117,69 @@ func TestCommandsOnConsumerGroups(t *testing.T) {
 	g.await("a revocation", func(d groups.Description) bool {
 		return len(d.Members) == 2 && len(d.Members[0].Releasing)+len(d.Members[1].Releasing) > 0
 	})
-	expect("group list --type consumer", true, `^billing +Reconciling +consumer +\d +consumer$`)
-	expect("group list --type classic", true, `^no groups$`)
-	expect("group describe billing --members", true, `^type consumer, group epoch \d+, assignment epoch \d+$`,
+	g.expect("group list --type consumer", true, `^billing +Reconciling +consumer +\d +consumer$`)
+	g.expect("group list --type classic", true, `^no groups$`)
+	g.expect("group describe billing --members", true, `^type consumer, group epoch \d+, assignment epoch \d+$`,
 		`\(client stuck on 127.0.0.1, epoch \d+\) has not released events-a\[\d,\d\]$`, `^kgo .* events-a\[\d,\d\] +consumer$`)
 
 	release()
 	closeStuck()
 	g.settle(groups.Consumer, 1)
-	expect("group describe billing", true, `^billing: Stable, 1 member, lag 0, .* assignor uniform`, `^events-a +3 +1 +1 +0 +kgo`)
-	expect("group reset billing --to-earliest", false, `has 1 member \(Stable\)`)
+	g.expect("group describe billing", true, `^billing: Stable, 1 member, lag 0, .* assignor uniform`, `^events-a +3 +1 +1 +0 +kgo`)
+	g.expect("group reset billing --to-earliest", false, `has 1 member \(Stable\)`)
 	for _, how := range []string{"--dry-run", "--yes"} {
-		expect("group delete billing "+how, false, `NON_EMPTY_GROUP`)
-		expect("group offset-delete billing --topic events-a "+how, false, `GROUP_SUBSCRIBED_TO_TOPIC`)
+		g.expect("group delete billing "+how, false, `NON_EMPTY_GROUP`)
+		g.expect("group offset-delete billing --topic events-a "+how, false, `GROUP_SUBSCRIBED_TO_TOPIC`)
 	}
 	leave()
-	expect("group reset billing --to-earliest --execute", true)
-	expect("group describe billing", true, `^billing: Empty, 0 members, lag 4,`, `^type consumer`)
-	expect("group delete billing --yes", true, `^deleted billing$`)
-	expect("dump-log --records", true, `consumer-group .* epoch=\d`, `consumer-member .* clientId=stuck`, `consumer-target-epoch .* epoch=\d`,
+	g.expect("group reset billing --to-earliest --execute", true)
+	g.expect("group describe billing", true, `^billing: Empty, 0 members, lag 4,`, `^type consumer`)
+	g.expect("group delete billing --yes", true, `^deleted billing$`)
+	g.expect("dump-log", true, `consumer-group .* epoch=\d`, `consumer-member .* clientId=stuck`, `consumer-target-epoch .* epoch=\d`,
 		`consumer-target .*:0,1,2,3`, `consumer-assignment .* revoking=.*:\d,\d`, `consumer-pattern .*events-a`, `consumer-group-deleted `)
+}
+
+// TestCommandsOnStreamsGroups runs Chronik's commands and kafka-groups on a streams group with one member.
+func TestCommandsOnStreamsGroups(t *testing.T) {
+	g := newGroupFixture(t, 1)
+	g.createTopic("events-a")
+	g.expect("config set --group billing streams.initial.rebalance.delay.ms=0", true)
+	g.expect("group reset billing --topic events-a --to-earliest --execute", true)
+	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	req.Group, req.MemberID, req.ProcessID, req.RebalanceTimeoutMillis = fixtureGroup, "thread-1", new("process-1"), 60_000
+	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"events-a"}}},
+	}
+	heartbeat := func() {
+		resp, err := req.RequestWith(patient(t), g.client.Kafka)
+		if err == nil {
+			err = ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.MemberEpoch, req.Topology = resp.MemberEpoch, nil
+	}
+	g.await("the tasks", func(d groups.Description) bool {
+		heartbeat()
+		return d.State == "Stable" && len(d.Members[0].Assigned) > 0
+	})
+	g.expect("group list", true, `^billing +Stable +streams +\d +streams$`)
+	g.expect("group describe billing", true, `^type streams, group epoch \d`, `^events-a +3 +0 +0 +0 +kgo`)
+	g.expect("group describe billing --members", true, `events-a\[0,1,2,3\] +thread-1 +\d+ +- +0\[0,1,2,3\] +-$`)
+	g.expect("group reset billing --to-latest", false, `has 1 member`)
+	g.expect("group offset-delete billing --topic events-a --dry-run", false, `GROUP_SUBSCRIBED_TO_TOPIC`)
+
+	req.MemberEpoch = -1
+	heartbeat()
+	if !withoutJava() {
+		runTyped(patient(t), t, strings.NewReplacer("{b}", g.Bootstrap()[0]),
+			typed{line: "kafka-groups --bootstrap-server {b} --list --streams", want: []string{`^billing\s+Streams\s+streams`}})
+	}
+	g.expect("group reset billing --to-latest --execute", true)
+	g.expect("group delete billing --yes", true)
+	g.expect("dump-log", true, `streams-group .* epoch=\d`, `streams-member .* process=process-1`, `streams-target-epoch .* epoch=\d`,
+		`streams-target .*active/0:0,1,2,3`, `streams-assignment .* state=stable assigned=\[active/0:0,1,2,3\]`,
+		`streams-topology .* sourceTopics=\[0:events-a\]`, `streams-group-deleted `)
 }

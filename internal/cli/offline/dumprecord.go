@@ -53,6 +53,8 @@ func offsetsRecord(r record.Record) item {
 		return committedRecord(key, r.Value)
 	case key.Kind == group.KeyGroup:
 		return groupRecord(key, r.Value)
+	case groupFormats[key.Version].decode != nil:
+		return modernGroupRecord(key, r.Value)
 	default:
 		return item{kind: "other", fields: append([]field{{"keyVersion", key.Version}}, bytesFields("key", r.Key)...)}
 	}

@@ -1,0 +1,134 @@
+package offline
+
+import (
+	"encoding/base64"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
+	"github.com/chronik-stream/chronik/internal/ops"
+)
+
+// groupFormats has the records of consumer and streams groups, by key version.
+var groupFormats = map[int16]struct {
+	kind   string
+	name   string // the field for the second part of the key, if there is one
+	decode decoder
+}{
+	consumer.KeyGroup:       {"consumer-group", "", decode(consumer.ParseGroup, consumerGroupFields)},
+	consumer.KeyProfile:     {"consumer-member", "member", decode(consumer.ParseProfile, consumerMemberFields)},
+	consumer.KeyTargetEpoch: {"consumer-target-epoch", "", decode(group.ParseTargetEpoch, targetEpochFields)},
+	consumer.KeyTarget:      {"consumer-target", "member", decode(consumer.ParseTarget, topicLabel.target)},
+	consumer.KeyCurrent:     {"consumer-assignment", "member", decode(consumer.ParseCurrent, topicLabel.current)},
+	consumer.KeyPattern:     {"consumer-pattern", "pattern", decode(consumer.ParsePattern, patternFields)},
+	streams.KeyGroup:        {"streams-group", "", decode(streams.ParseMetadata, streamsGroupFields)},
+	streams.KeyProfile:      {"streams-member", "member", decode(streams.ParseProfile, streamsMemberFields)},
+	streams.KeyTargetEpoch:  {"streams-target-epoch", "", decode(group.ParseTargetEpoch, targetEpochFields)},
+	streams.KeyTarget:       {"streams-target", "member", decode(streams.ParseTarget, taskLabel.target)},
+	streams.KeyCurrent:      {"streams-assignment", "member", decode(streams.ParseCurrent, taskLabel.current)},
+	streams.KeyTopology:     {"streams-topology", "", decode(streams.ParseTopology, topologyFields)},
+}
+
+// modernGroupRecord shows a record whose key version is in groupFormats.
+func modernGroupRecord(key group.Key, value []byte) item {
+	format, fields := groupFormats[key.Version], []field{{"group", key.Group}}
+	if format.name != "" {
+		fields = append(fields, field{format.name, key.Name})
+	}
+	if value == nil {
+		return item{kind: format.kind + "-deleted", fields: fields}
+	}
+	decoded, err := format.decode(value)
+	if err != nil {
+		return item{kind: "unreadable", fields: append(fields, field{"error", err.Error()})}
+	}
+	return item{kind: format.kind, fields: append(fields, decoded...)}
+}
+
+type decoder func(value []byte) ([]field, error)
+
+func decode[V any](parse func([]byte) (V, error), fields func(V) []field) decoder {
+	return func(value []byte) ([]field, error) {
+		v, err := parse(value)
+		if err != nil {
+			return nil, err
+		}
+		return fields(v), nil
+	}
+}
+
+func consumerGroupFields(v consumer.GroupValue) []field { return []field{{"epoch", v.Epoch}} }
+
+func streamsGroupFields(v streams.Metadata) []field {
+	return []field{{"epoch", v.Epoch}, {"standbyReplicas", v.Standbys}}
+}
+
+func targetEpochFields(v group.TargetEpoch) []field { return []field{{"epoch", v.Epoch}} }
+
+func patternFields(v *consumer.PatternValue) []field {
+	return []field{{"topics", ops.NonNil(v.Topics)}}
+}
+
+func memberFields[S membership.Spec](p *membership.Profile[S], more ...field) []field {
+	return append([]field{{"instanceId", p.InstanceID}, {"clientId", p.ClientID}, {"host", p.ClientHost}}, more...)
+}
+
+func consumerMemberFields(p *consumer.Profile) []field {
+	return memberFields(p, field{"topics", ops.NonNil(p.Spec.Topics)}, field{"pattern", p.Spec.Pattern},
+		field{"assignor", p.Spec.Assignor}, field{"classic", p.Spec.Classic != nil})
+}
+
+func streamsMemberFields(p *streams.Profile) []field {
+	return memberFields(p, field{"process", p.Spec.Process}, field{"topologyEpoch", p.Spec.TopologyEpoch})
+}
+
+func topologyFields(t *streams.Topology) []field {
+	sources, internal := []string{}, []string{}
+	for _, s := range t.Subtopologies {
+		for _, topic := range s.Sources {
+			sources = append(sources, s.ID+":"+topic)
+		}
+		for _, topic := range slices.Concat(s.RepartitionSources, s.Changelogs) {
+			internal = append(internal, s.ID+":"+topic.Name)
+		}
+	}
+	return []field{{"epoch", t.Epoch}, {"sourceTopics", sources}, {"internalTopics", internal}}
+}
+
+// label names the keys of an assignment.
+type label[K comparable] func(K) string
+
+var (
+	topicLabel label[consumer.TopicID] = func(id consumer.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+	taskLabel  label[streams.Role]     = func(r streams.Role) string {
+		if r.Standby {
+			return "standby/" + r.Subtopology
+		}
+		return "active/" + r.Subtopology
+	}
+)
+
+func (l label[K]) list(s membership.Set[K]) []string {
+	list := []string{}
+	for key, partitions := range s {
+		list = append(list, l(key)+":"+ops.IDs(partitions))
+	}
+	slices.Sort(list)
+	return list
+}
+
+func (l label[K]) target(s membership.Set[K]) []field { return []field{{"target", l.list(s)}} }
+
+var memberStates = map[membership.State]string{membership.Stable: "stable", membership.Unrevoked: "unrevoked", membership.Unreleased: "unreleased"}
+
+func (l label[K]) current(c *membership.Current[K]) []field {
+	return []field{
+		{"epoch", c.Epoch},
+		{"previousEpoch", c.PreviousEpoch},
+		{"state", memberStates[c.State]},
+		{"assigned", l.list(c.Assigned.Set())},
+		{"revoking", l.list(c.Revoking.Set())},
+	}
+}
