@@ -86,7 +86,7 @@ func (g *groupFixture) expect(line string, succeeds bool, want ...string) {
 		g.t.Fatal(err)
 	}
 	target := "--bootstrap-server=" + g.Bootstrap()[0]
-	if line == "dump-log" {
+	if strings.HasPrefix(line, "dump-log") {
 		target = g.offsetsSegment()
 	}
 	out, err := exec.CommandContext(patient(g.t), bin, append(strings.Fields(line), target)...).CombinedOutput()
@@ -135,7 +135,7 @@ func TestCommandsOnConsumerGroups(t *testing.T) {
 	g.expect("group reset billing --to-earliest --execute", true)
 	g.expect("group describe billing", true, `^billing: Empty, 0 members, lag 4,`, `^type consumer`)
 	g.expect("group delete billing --yes", true, `^deleted billing$`)
-	g.expect("dump-log", true, `consumer-group .* epoch=\d`, `consumer-member .* clientId=stuck`, `consumer-target-epoch .* epoch=\d`,
+	g.expect("dump-log --offsets", true, `consumer-group .* epoch=\d`, `consumer-member .* clientId=stuck`, `consumer-target-epoch .* epoch=\d`,
 		`consumer-target .*:0,1,2,3`, `consumer-assignment .* revoking=.*:\d,\d`, `consumer-pattern .*events-a`, `consumer-group-deleted `)
 }
 
@@ -152,7 +152,7 @@ func TestCommandsOnStreamsGroups(t *testing.T) {
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"events-a"}}},
 	}
 	heartbeat := func() {
-		resp, err := req.RequestWith(patient(t), g.client.Kafka)
+		resp, err := req.RequestWith(patient(t), g.client.Kafka.SeedBrokers()[0])
 		if err == nil {
 			err = ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 		}
@@ -179,7 +179,7 @@ func TestCommandsOnStreamsGroups(t *testing.T) {
 	}
 	g.expect("group reset billing --to-latest --execute", true)
 	g.expect("group delete billing --yes", true)
-	g.expect("dump-log", true, `streams-group .* epoch=\d`, `streams-member .* process=process-1`, `streams-target-epoch .* epoch=\d`,
+	g.expect("dump-log --offsets", true, `streams-group .* epoch=\d`, `streams-member .* process=process-1`, `streams-target-epoch .* epoch=\d`,
 		`streams-target .*active/0:0,1,2,3`, `streams-assignment .* state=stable assigned=\[active/0:0,1,2,3\]`,
 		`streams-topology .* sourceTopics=\[0:events-a\]`, `streams-group-deleted `)
 }
