@@ -41,8 +41,12 @@ func isProperty(name string) bool {
 			return true
 		}
 	}
-	ofClients := []string{"fetch.min.bytes", "retry.backoff.ms", "transaction.timeout.ms"}
-	return slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
+	ofClients := []string{
+		"fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
+		"partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
+	}
+	features := []string{"group.version", "streams.version"}
+	return slices.Contains(slices.Concat(properties.Names(), ofClients, features), name)
 }
 
 // isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.
