@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -45,7 +46,18 @@ func generate(version, dir string) error {
 
 var markup = regexp.MustCompile(`[\\*_<>\[\]|]`)
 
-func escape(text string) string { return markup.ReplaceAllString(text, `\$0`) }
+// escape converts plain text to Markdown. An indented paragraph is a table, and keeps its layout.
+func escape(text string) string {
+	paragraphs := strings.Split(text, "\n\n")
+	for i, p := range paragraphs {
+		if strings.HasPrefix(p, "  ") {
+			paragraphs[i] = "```\n" + p + "\n```"
+		} else {
+			paragraphs[i] = markup.ReplaceAllString(p, `\$0`)
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
 
 // escapeHelp protects the plain help texts of a command tree. Cobra reads them as Markdown, and would drop the
 // placeholder of CHRONIK_<NAME> as an HTML tag.

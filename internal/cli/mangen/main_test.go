@@ -20,6 +20,7 @@ func TestGenerate(t *testing.T) {
 		"man/chronik-server.1":              "CHRONIK_<NAME>",
 		"man/chronik-server-health.1":       "[livez|readyz|",
 		"man/chronik-server-topic-create.1": "Chronik 1.2.3",
+		"man/chronik-server-node-list.1":    "\n  active ",
 		"completions/_chronik-server":       "#compdef chronik-server",
 	} {
 		text, err := os.ReadFile(filepath.Join(dir, file))
