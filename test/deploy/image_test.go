@@ -27,11 +27,12 @@ func TestImageContents(t *testing.T) {
 	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		t.Run(arch, func(t *testing.T) {
 			name := "localhost/chronik:" + arch
-			var got struct {
+			var images [1]struct {
 				Architecture, User string
 				Size               int
 			}
-			podman.decode(t, &got, "image", "inspect", "--format={{json .}}", name)
+			podman.decode(t, &images, "image", "inspect", name)
+			got := images[0]
 			t.Logf("%+v", got)
 			if got.Architecture != arch || got.User != "1000" || got.Size > 60e6 {
 				t.Errorf("want %s, user 1000 and at most 60 MB", arch)

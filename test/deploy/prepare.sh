@@ -56,9 +56,11 @@ system=linux/$(go env GOARCH)
 make dist SYSTEMS="$system" DIST="$dir/dist"
 make dist SYSTEMS="$system" DIST="$dir/dist-next" VERSION=99.0.0
 
-flags="--build-arg BUILDER=localhost/builder --pull=never --network host"
+# Podman 4.3 does not predefine BUILDPLATFORM for FROM.
+flags="--build-arg BUILDER=localhost/builder --build-arg BUILDPLATFORM=$system --pull=never --network host"
 flags+=" -v $(go env GOROOT):/host/go:ro -v $(go env GOCACHE):/host/cache -v $(go env GOMODCACHE):/host/mod"
 for arch in amd64 arm64; do
 	make image DOCKER=podman IMAGE=chronik:$arch IMAGE_FLAGS="$flags --platform linux/$arch"
 done
 podman tag "chronik:${system#*/}" docker.io/library/chronik:latest
+podman image prune --force --filter until=24h
