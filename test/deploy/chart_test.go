@@ -6,6 +6,9 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +17,7 @@ import (
 )
 
 const (
+	password    = "a,b]c=d e$f"
 	chart       = top + "/deploy/helm/chronik"
 	imageValues = "--set=image.repository=docker.io/library/chronik,image.tag=latest"
 )
@@ -87,7 +91,6 @@ func TestChart(t *testing.T) {
 // createSecrets returns a client outside Kubernetes that uses the secrets.
 func createSecrets(t *testing.T, r *podRunner) command {
 	t.Helper()
-	const password = "a,b]c=d e$f"
 	ca := certstest.New(t, "chronik")
 	issued := ca.Issue(&x509.Certificate{
 		DNSNames:    []string{"*.chronik-nodes.secured.svc.cluster.local", "chronik-nodes.secured.svc.cluster.local", "chronik.secured.svc.cluster.local"},
@@ -144,18 +147,41 @@ func testSecuredRelease(t *testing.T) {
 	}
 	contains(t, inPod.run(t, "topic", "create", "clicks"), "7 partitions")
 
-	t.Log("the removed ID joins again")
-	r.release(4, "replicas=4")
+	t.Log("the removed ID joins again, and the console starts")
+	r.release(5, "replicas=4", "console.enabled=true")
 	awaitRacks(t, 4)
 	records.exchange(t, outside)
+	signInToConsole(t, r)
+}
+
+func signInToConsole(t *testing.T, r *podRunner) {
+	t.Helper()
+	uid := r.kubectl.run(t, "get", "pods", "-l=app.kubernetes.io/name=chronik-console", "-o=jsonpath={.items[0].metadata.uid}")
+	console := "http://" + r.addresses[uid] + ":8080"
+	jar, err := cookiejar.New(nil)
+	must(t, err)
+	browser := &http.Client{Jar: jar}
+	form := url.Values{"user": {"admin"}, "password": {password}}
+	request, err := http.NewRequest(http.MethodPost, console+"/sign-in", strings.NewReader(form.Encode()))
+	must(t, err)
+	request.Header = http.Header{"Origin": {console}, "Content-Type": {"application/x-www-form-urlencoded"}}
+	response, err := browser.Do(request)
+	must(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		t.Fatalf("sign-in: %s", response.Status)
+	}
+	awaitConsole(t, browser, console)
 }
 
 func TestChartValues(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	helm.run(t, "lint", "--strict", chart, imageValues)
+	contains(t, helm.run(t, "show", "chart", chart), "appVersion: "+unpackArchive(t).run(t, "version", "--format=name"))
 	helm.fails(t, "image.repository is required", "template", chart)
 	for values, message := range map[string]string{
 		"replica=3":                    "'replica' not allowed",
+		"console.enabled=true":         "console.allowAnonymous",
 		"replicas=0":                   "minimum",
 		"tls.enabled=true":             "'enabled' not allowed",
 		"tls.clientAuth=required":      "requires tls.secretName",

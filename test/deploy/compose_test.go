@@ -3,6 +3,9 @@
 package deploy
 
 import (
+	"bytes"
+	"fmt"
+	"net/http"
 	"path/filepath"
 	"testing"
 )
@@ -24,6 +27,18 @@ func clientContainer(t *testing.T, network, bootstrap string) command {
 	t.Helper()
 	podman.run(t, "run", "--detach", "--name=client", "--network="+network, "-e", "CHRONIK_BOOTSTRAP_SERVER="+bootstrap, image, "sleep", "1h")
 	return podman.with("exec", "client", "chronik-server")
+}
+
+// awaitConsole waits until a console lists the topic of the ledger.
+func awaitConsole(t *testing.T, browser *http.Client, url string) {
+	t.Helper()
+	eventually(t, func() error {
+		page, err := get(browser, url+"/topics")
+		if err == nil && !bytes.Contains(page, []byte("/topics/orders")) {
+			err = fmt.Errorf("the console does not list the topic:\n%s", page)
+		}
+		return err
+	})
 }
 
 func TestCompose(t *testing.T) {
@@ -50,6 +65,8 @@ func TestCompose(t *testing.T) {
 			compose.run(t, "kill", c.victim)
 			if c.replicated {
 				records.exchange(t, host, container)
+				podman.await(t, "healthcheck", "run", compose.run(t, "ps", "--quiet", "console"))
+				awaitConsole(t, http.DefaultClient, "http://localhost:8080")
 			}
 			compose.run(t, "start", c.victim)
 			verify()

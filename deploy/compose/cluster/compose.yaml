@@ -1,4 +1,4 @@
-# Three nodes with Prometheus (http://localhost:9090).
+# Three nodes with the web console (http://localhost:8080) and Prometheus (http://localhost:9090).
 # Clients on the host connect to localhost:9092, 9093 or 9094, and containers to chronik-1:19092 and so on.
 # Nothing requires authentication, so all ports are published on loopback only.
 name: chronik-cluster
@@ -44,6 +44,15 @@ services:
       CHRONIK_ADVERTISED_LISTENERS: CONTAINERS://chronik-3:19092,HOST://localhost:9094
     ports: ["127.0.0.1:9094:9092"]
     volumes: ["data-3:/var/lib/kafka/data"]
+
+  console:
+    image: chronik
+    pull_policy: never
+    restart: unless-stopped
+    command: console -b chronik-1:19092,chronik-2:19092,chronik-3:19092 --listen :8080 --allow-anonymous
+    healthcheck:
+      test: [CMD, wget, -qO-, "http://127.0.0.1:8080/healthz"]
+    ports: ["127.0.0.1:8080:8080"]
 
   prometheus:
     image: docker.io/prom/prometheus:v3.5.0

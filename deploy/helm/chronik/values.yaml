@@ -84,6 +84,16 @@ monitoring:
   # With SASL: a Secret with the username and password of a user that may describe the cluster.
   secretName: ""
 
+# The web console. With SASL, users sign in with their Kafka passwords.
+console:
+  enabled: false
+  # Required without SASL. Everyone who can reach the console then has full access to the cluster.
+  allowAnonymous: false
+  # More flags, such as --read-only, or --allowed-host=console.example.com behind an ingress.
+  extraArgs: []
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+
 clusterDomain: cluster.local
 podAnnotations: {}
 podLabels: {}

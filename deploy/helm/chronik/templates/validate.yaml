@@ -12,6 +12,12 @@
 {{- if and .external.enabled (eq .external.type "LoadBalancer") (not (contains "{id}" .external.host)) }}
 {{- fail "each load balancer needs its own DNS name; set external.host to a pattern such as kafka-{id}.example.com" }}
 {{- end }}
+{{- if and .console.enabled (ne .console.allowAnonymous (empty .sasl.secretName)) }}
+{{- fail "the console requires exactly one of sasl.secretName and console.allowAnonymous" }}
+{{- end }}
+{{- if and .console.enabled (eq .tls.clientAuth "required") }}
+{{- fail "the chart's console has no client certificate, which tls.clientAuth=required demands; run the console separately" }}
+{{- end }}
 {{- if and .monitoring.serviceMonitor .sasl.secretName (not (and .tls.secretName .monitoring.secretName)) }}
 {{- fail "with SASL, Prometheus must send a password over TLS; set monitoring.secretName and tls.secretName" }}
 {{- end }}
