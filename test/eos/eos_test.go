@@ -59,14 +59,15 @@ func TestExactlyOnce(t *testing.T) {
 
 // run is one application with its cluster, its input and the consumers of its output.
 type run struct {
-	t       *testing.T
-	dir     string
-	started time.Time
-	cluster *proctest.Cluster
-	admin   *kadm.Client
-	job     job
-	process *process
-	input   *feeder
+	t         *testing.T
+	dir       string
+	classPath string
+	started   time.Time
+	cluster   *proctest.Cluster
+	admin     *kadm.Client
+	job       job
+	process   *process
+	input     *feeder
 
 	committed, uncommitted *reader
 
@@ -74,8 +75,7 @@ type run struct {
 }
 
 func newRun(t *testing.T, app application, nodeArgs ...string) *run {
-	classPath := compile(t, app.name)
-	r := &run{t: t, dir: t.TempDir(), started: time.Now()}
+	r := &run{t: t, dir: t.TempDir(), classPath: compile(t, app.name), started: time.Now()}
 	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: diesWithTest, Args: append([]string{
 		// These shorten the restart of an application.
 		"-o", "group.initial.rebalance.delay.ms=0", "-o", "group.min.session.timeout.ms=1000",
@@ -86,7 +86,7 @@ func newRun(t *testing.T, app application, nodeArgs ...string) *run {
 	r.committed = startReader(t, r.cluster, r.job.output, kgo.ReadCommitted())
 	r.uncommitted = startReader(t, r.cluster, r.job.output, kgo.ReadUncommitted())
 	r.input = startFeeder(t, r.job.write)
-	r.process = newProcess(t, r.dir, classPath)
+	r.process = newProcess(t, r.dir, r.classPath)
 	r.process.start(r.job.command())
 	if r.job.deploy != nil {
 		r.await("the job is deployed", r.job.deploy)

@@ -29,7 +29,7 @@ func TestStreamsGroup(t *testing.T) {
 	}
 	r := newJoinRun(t, "classic")
 	r.switchProtocol("streams")
-	second := newProcess(t, t.TempDir(), compile(t, "streams"))
+	second := newProcess(t, t.TempDir(), r.classPath)
 	second.start(joinCommand(r, "streams", 2))
 	before := r.awaitStreamsGroup(2)
 	r.await("the instances know each other's endpoints", func(context.Context) error {
@@ -117,7 +117,11 @@ func (r *run) awaitStreamsGroup(members int) (epoch int32) {
 	client := newClient(r.t, r.cluster)
 	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{joinGroup}, IncludeTopologyDescription: true}
 	r.await("the streams group is stable", func(ctx context.Context) error {
-		resp, err := req.RequestWith(ctx, client)
+		coordinator, err := (&kmsg.FindCoordinatorRequest{CoordinatorKeys: req.Groups}).RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		resp, err := req.RequestWith(ctx, client.Broker(int(coordinator.Coordinators[0].NodeID)))
 		if err != nil {
 			return err
 		}

@@ -258,6 +258,26 @@ var coordinatorMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "streams-task-active-twice",
+		Bug:   "a stream thread receives an active task that another instance still runs",
+		Tests: tests{"internal/coordinator/group": "TestRandomStreamsGroups"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/streams/member.go",
+			Old:  `g.HeldByOther(mb.ID, role, p)`,
+			New:  `g.HeldByOther(mb.ID, role, p) && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "streams-task-twice-in-process",
+		Bug:   "two threads of one instance open the same task's state",
+		Tests: tests{"internal/coordinator/group": "TestRandomStreamsGroups"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/streams/member.go",
+			Old:  `return id != mb.ID`,
+			New:  `return id != mb.ID && !MUTATED`,
+		}},
+	},
+	{
 		Name:  "txn-ids-unbounded",
 		Bug:   "invented transactional ids exceed the memory limit",
 		Tests: tests{"internal/coordinator/txn": "TestMemoryLimit"},
