@@ -72,7 +72,7 @@ clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); a
 .PHONY: console bench-console
 console: build ## 1 min | Chromium, npm | type-check the web console's script, and test its pages in a browser; TEST_SCREENSHOTS=dir
 	npx --yes --package typescript@5.9.3 tsc --project test/console
-	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 .
+	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 $(TESTFLAGS) .
 
 java: ## 1 min | JDK, Maven | download the dependencies in test/clients/java/pom.xml
 	cd test/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .

@@ -34,6 +34,8 @@ func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 			"a committed offset below links to the next record, which may be failing; an open transaction also blocks read_committed consumers")
 	case d.LagSeconds != nil && *d.LagSeconds < normalLagSeconds:
 		return say("good", "The group keeps up with its producers.")
+	case len(sampled.History) < 2:
+		return say("info", "The group lags. Its trend is not known yet.")
 	case trend < 0:
 		return say("info", fmt.Sprintf("The group is catching up, and needs about %s at this rate.", view.Seconds(float64(d.Lag)/-trend)))
 	case trend > 0:

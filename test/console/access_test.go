@@ -15,6 +15,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/test/proctest"
 )
@@ -71,6 +72,12 @@ func (w world) permissions(t *testing.T, admin user) {
 		return w.run(t, "", "acl", "list", "--format", "name") == "--allow shop --operation create --topic shop. --prefix\n"
 	})
 	admin.open("/users")
+	admin.clickIn("shop", "Change password")
+	admin.submit("password", "another")
+	admin.submit("confirm", "shop")
+	admin.sees("Set the password of shop")
+	changed := w.client(t, kgo.SeedBrokers(w.BootstrapOf("SASL_PLAINTEXT")...), kgo.SASL(scram.Auth{User: "shop", Pass: "another"}.AsSha256Mechanism()))
+	eventually(t, "the new password", func() bool { return changed.Ping(t.Context()) == nil })
 	admin.clickIn("shop", "Delete")
 	admin.submit("confirm", "shop")
 	eventually(t, "one user", func() bool { return len(must(w.admin.DescribeUserSCRAMs(t.Context()))) == 1 })

@@ -9,7 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // world is shared by the scenarios, which each use their own topics and groups.
@@ -43,7 +46,12 @@ func TestConsole(t *testing.T) {
 		{"token", w.token},
 		{"failure", w.failure}, // last, because it kills nodes
 	} {
-		t.Run(scenario.name, func(t *testing.T) { scenario.run(t, user{t, tab, served.base}) })
+		t.Run(scenario.name, func(t *testing.T) {
+			if testing.Short() && slices.Contains([]string{"drain", "cancel", "protocols", "failure"}, scenario.name) {
+				t.Skip("waits for the cluster")
+			}
+			scenario.run(t, user{t, tab, served.base})
+		})
 	}
 }
 
@@ -105,7 +113,7 @@ func (w world) topics(t *testing.T, u user) {
 	u.sees("older records will be deleted")
 	u.submit("confirm", "invoices")
 	hasRetention("86400000")
-	u.sees("Changed retention.ms")
+	u.sees("Changed retention.ms", "24 h (86400000) Edit cleanup.policy")
 	u.clickIn("changed", "Edit")
 	u.click("Use the cluster's default instead")
 	u.click("Save")
@@ -193,6 +201,23 @@ func (w world) protocols(t *testing.T, u user) {
 	u.open("/group?id=ranking")
 	u.sees("consumer group", "Lag in records 30", "clicks: 0,1")
 	u.inspect("group-consumer")
+
+	beat := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	beat.Group, beat.MemberID, beat.ProcessID, beat.RebalanceTimeoutMillis = "counting", "member", new("process"), 60_000
+	beat.ActiveTasks, beat.StandbyTasks, beat.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	beat.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"clicks"}}},
+	}
+	eventually(t, "the tasks", func() bool {
+		coordinator := w.admin.FindGroupCoordinators(t.Context(), beat.Group)[beat.Group].NodeID
+		resp := must(beat.RequestWith(t.Context(), w.kafka.Broker(int(coordinator))))
+		check(t, ops.KafkaError(resp.ErrorCode, resp.ErrorMessage))
+		beat.MemberEpoch, beat.Topology = resp.MemberEpoch, nil
+		return len(resp.ActiveTasks) > 0
+	})
+	u.open("/group?id=counting")
+	u.sees("streams group", "Lag in records 30", "Active tasks 0: 0,1")
+	u.inspect("group-streams")
 }
 
 func (w world) transactions(t *testing.T, u user) {

@@ -60,7 +60,8 @@ func startCluster(t *testing.T, nodes int) *cluster {
 	for _, option := range []string{
 		"sasl.enabled.mechanisms=SCRAM-SHA-256", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:admin;User:ANONYMOUS", "initial.users=SCRAM-SHA-256=[name=admin,password=" + adminPassword + "]",
-		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
+		"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
+		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 	} {
 		layout.Args = append(layout.Args, "-o", option)
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,6 +141,11 @@ func (o *options) origin(bound *net.TCPAddr) string {
 }
 
 func serve(ctx context.Context, listener net.Listener, server *http.Server) (err error) {
+	// A search allocates a buffer per fetch and keeps almost nothing, so the collector would run every few fetches. This
+	// block is never touched, and spaces the collections out by a fixed amount; a higher GOGC would multiply a large heap.
+	ballast := make([]byte, 48<<20)
+	defer runtime.KeepAlive(ballast)
+
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	if server.TLSConfig != nil {
 		err = server.ServeTLS(listener, "", "")
