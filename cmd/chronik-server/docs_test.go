@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // dotted is a name in backticks that may be a property.
@@ -45,8 +46,8 @@ func isProperty(name string) bool {
 		"fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
 		"partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
 	}
-	features := []string{"group.version", "streams.version"}
-	return slices.Contains(slices.Concat(properties.Names(), ofClients, features), name)
+	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
+	return isFeature || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
 }
 
 // isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.
