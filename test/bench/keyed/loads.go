@@ -169,6 +169,17 @@ func (b *bench) measure(ctx context.Context, t trial) (figures, error) {
 	return f, nil
 }
 
+// fillWAL takes the write-ahead log through its first lap, during which it also writes zeros to allocate its file.
+func (b *bench) fillWAL(ctx context.Context) error {
+	const firstLap = 12 * time.Second
+	t := trial{b.ours, typical}
+	err := b.prepare(ctx, t)
+	for ran := time.Duration(0); err == nil && ran < firstLap; ran += b.opts.duration {
+		_, err = b.measure(ctx, t)
+	}
+	return err
+}
+
 // warmUpKafka repeats a load until three runs in a row fail to lower Kafka's best CPU per GB by 5 percent.
 func (b *bench) warmUpKafka(ctx context.Context) error {
 	t := trial{b.kafka, typical}

@@ -101,6 +101,9 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.ours.Name = "Chronik"
+	if err := b.fillWAL(ctx); err != nil {
+		return err
+	}
 	if b.opts.baseline != "" {
 		earlier, err := b.WithBinary(b.opts.baseline)
 		if err != nil {
