@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
@@ -124,6 +125,7 @@ func (d *Directory) recoverWAL(removed map[string]bool) (map[wal.Key]*replayedLo
 		}
 		d.wal.Release(key)
 	}
+	invariant.Sometimes(len(r.logs) > 0, "recovery replays the write-ahead log")
 	if len(r.logs) > 0 {
 		d.logger.Info("replayed the write-ahead log", "logs", len(r.logs), "bytes", d.wal.Used())
 	}

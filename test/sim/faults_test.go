@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/test/history"
@@ -252,15 +253,19 @@ func (p *plan) failRaft(a *testcluster.Node) event {
 	}}
 }
 
+// recordFiles draws a pattern that matches the segments or the write-ahead log.
+func (p *plan) recordFiles() string { return []string{"*.log", wal.FileName}[p.rng.IntN(2)] }
+
 func (p *plan) delayLog(a *testcluster.Node) event {
 	d := time.Duration(p.rng.IntN(3000)) * time.Millisecond
-	return event{fmt.Sprintf("delay a flush on %s by %v", a.Name, d), func() {
-		a.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Delay: d, Times: 1})
+	files := p.recordFiles()
+	return event{fmt.Sprintf("delay a flush of %s on %s by %v", files, a.Name, d), func() {
+		a.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: files, Delay: d, Times: 1})
 	}}
 }
 
 func (p *plan) failLog(a *testcluster.Node) event {
-	rule := vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Err: syscall.EIO, Times: 1}
+	rule := vfs.Rule{Ops: vfs.OpSync, Path: p.recordFiles(), Err: syscall.EIO, Times: 1}
 	what := "flush"
 	if p.rng.IntN(2) == 0 {
 		rule.Ops, rule.Short, what = vfs.OpWrite, -1, "write"
@@ -268,7 +273,7 @@ func (p *plan) failLog(a *testcluster.Node) event {
 	if p.rng.IntN(3) == 0 {
 		rule.Err = syscall.ENOSPC
 	}
-	return p.damage(fmt.Sprintf("fail a log's %s on %s: %v", what, a.Name, rule.Err), a, rule)
+	return p.damage(fmt.Sprintf("fail a %s of %s on %s: %v", what, rule.Path, a.Name, rule.Err), a, rule)
 }
 
 // failAnything makes one random change of the data directory fail.

@@ -101,6 +101,7 @@ var situations = []string{
 	"a retry is recognized of a batch that an earlier leader has taken",
 	"an eligible replica that is not in sync is elected",
 	"a replica that may have missed a tombstone copies the log again",
+	"recovery replays the write-ahead log",
 }
 
 // enoughSeeds is how many seeds must have reached every situation.
