@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func (g *globals) health() *cobra.Command {
@@ -64,7 +65,7 @@ func (g *globals) health() *cobra.Command {
 			return err
 		}
 		if err != nil {
-			return command.NotFoundf("no response from the admin port %s: %w; check that the node is running, or select another port with --admin-addr", addr, command.Cause(err))
+			return command.NotFoundf("no response from the admin port %s: %w; check that the node is running, or select another port with --admin-addr", addr, ops.Cause(err))
 		}
 		if err := healthResult(report).Print(g.Out, format); err != nil {
 			return err

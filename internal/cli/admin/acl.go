@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
@@ -142,7 +143,7 @@ func (c *client) aclCreate() *cobra.Command {
 				if _, err := access.FindACLs(ctx, c.Kafka, acl.Filter{Resource: acl.Cluster, Pattern: acl.Literal, Operation: acl.AnyOperation, Permission: acl.AnyPermission}); err != nil {
 					return err // so that it is told where there are no ACLs
 				}
-				return c.Print(aclResult(list, fmt.Sprintf("dry run: %s would be created", command.Plural(len(list), "ACL"))))
+				return c.Print(aclResult(list, fmt.Sprintf("dry run: %s would be created", ops.Plural(len(list), "ACL"))))
 			}
 			return c.createACLs(ctx, list)
 		})
@@ -158,7 +159,7 @@ func (c *client) createACLs(ctx context.Context, list []acl.Binding) error {
 	var created []acl.Binding
 	var failed error
 	for i, r := range results {
-		if err := command.KafkaError(r.ErrorCode, r.ErrorMessage); err == nil {
+		if err := ops.KafkaError(r.ErrorCode, r.ErrorMessage); err == nil {
 			created = append(created, list[i])
 		} else if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.SecurityDisabled) {
 			return err // it is the same for all
@@ -166,7 +167,7 @@ func (c *client) createACLs(ctx context.Context, list []acl.Binding) error {
 			failed = c.Failf("cannot create %s: %s", aclText(list[i]), c.KafkaErrorText(err, ""))
 		}
 	}
-	return errors.Join(c.Print(aclResult(created, "created "+command.Plural(len(created), "ACL"))), failed)
+	return errors.Join(c.Print(aclResult(created, "created "+ops.Plural(len(created), "ACL"))), failed)
 }
 
 func (c *client) aclDelete() *cobra.Command {
@@ -204,13 +205,13 @@ func (c *client) aclDelete() *cobra.Command {
 		case len(found) == 0:
 			return command.NotFoundf("no ACL matches; 'chronik-server acl list' lists the ACLs")
 		case dryRun:
-			return c.Print(aclResult(found, fmt.Sprintf("dry run: %s would be deleted", command.Plural(len(found), "ACL"))))
+			return c.Print(aclResult(found, fmt.Sprintf("dry run: %s would be deleted", ops.Plural(len(found), "ACL"))))
 		case !yes:
 			shown := &strings.Builder{}
 			if err := aclResult(found, "").Print(shown, "table"); err != nil {
 				return err
 			}
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("%sdelete %s?", shown, command.Plural(len(found), "ACL"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("%sdelete %s?", shown, ops.Plural(len(found), "ACL"))); err != nil {
 				return err
 			}
 		}
@@ -228,7 +229,7 @@ func (c *client) deleteACLs(ctx context.Context, list []acl.Binding) error {
 	var deleted []acl.Binding
 	var failed error
 	for i, r := range results {
-		err := command.KafkaError(r.ErrorCode, r.ErrorMessage)
+		err := ops.KafkaError(r.ErrorCode, r.ErrorMessage)
 		switch {
 		case errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return err
@@ -238,5 +239,5 @@ func (c *client) deleteACLs(ctx context.Context, list []acl.Binding) error {
 			deleted = append(deleted, list[i])
 		}
 	}
-	return errors.Join(c.Print(aclResult(deleted, "deleted "+command.Plural(len(deleted), "ACL"))), failed)
+	return errors.Join(c.Print(aclResult(deleted, "deleted "+ops.Plural(len(deleted), "ACL"))), failed)
 }

@@ -22,11 +22,11 @@ func (c *client) changeBalance(ctx context.Context, change *clusterv1.BalanceCha
 		return nil, err
 	}
 	resp, err := req.RequestWith(ctx, c.Kafka)
-	if command.Unserved(err) {
+	if ops.Unserved(err) {
 		return nil, health.ErrNoBalancer
 	}
 	if err == nil {
-		err = command.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+		err = ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if errors.Is(err, kerr.BrokerIDNotRegistered) || errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return nil, command.WithCode(command.ExitUnhealthy, err)

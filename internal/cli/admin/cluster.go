@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
@@ -67,12 +68,12 @@ func statusTable(t *command.Table, s *health.Status) {
 		leader = fmt.Sprintf("leader %d, term %d, committed %d", s.Leader, s.Term, s.Committed)
 	}
 	t.Line("metadata: %s", leader)
-	t.Line("topics: %d with %s", s.Topics, command.Plural(s.Partitions, "partition"))
+	t.Line("topics: %d with %s", s.Topics, ops.Plural(s.Partitions, "partition"))
 	if s.InternalTopics > 0 {
-		t.Line("internal topics: %d with %s", s.InternalTopics, command.Plural(s.InternalPartitions, "partition"))
+		t.Line("internal topics: %d with %s", s.InternalTopics, ops.Plural(s.InternalPartitions, "partition"))
 	}
 	if len(s.Moving) > 0 {
-		t.Line("moving: %s; 'partition list' shows the progress", command.Plural(len(s.Moving), "partition"))
+		t.Line("moving: %s; 'partition list' shows the progress", ops.Plural(len(s.Moving), "partition"))
 	}
 	if len(s.Unclean) > 0 {
 		t.Line("unclean elections that may have lost records:")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -102,7 +103,7 @@ func versionsResult(nodes []nodeVersions) command.Result {
 					shown[other.Node] = true
 				}
 			}
-			t.Line("node %s", command.IDs(alike))
+			t.Line("node %s", ops.IDs(alike))
 			t.Head("KEY", "API", "MIN", "MAX")
 			for _, a := range n.APIs {
 				t.Row(a.Key, a.Name, a.Min, a.Max)
@@ -215,7 +216,7 @@ func (c *client) allNodes(ctx context.Context) []health.Node {
 func describeDir(a kadm.DescribedLogDir) logDir {
 	d := logDir{Node: a.Broker, Dir: a.Dir, Size: a.Size(), Total: a.TotalBytes, Usable: a.UsableBytes, Partitions: []dirPartition{}}
 	if a.Err != nil {
-		d.Error = command.KafkaErrorText(a.Err, "")
+		d.Error = ops.ErrorText(a.Err, "")
 	}
 	for _, p := range a.Topics.Sorted() {
 		d.Partitions = append(d.Partitions, dirPartition{p.Topic, p.Partition, p.Size, p.OffsetLag, p.IsFuture})
@@ -238,7 +239,7 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 			if n < 0 {
 				return "-"
 			}
-			return command.FormatBytes(n)
+			return ops.FormatBytes(n)
 		}
 		t.Head("NODE", "DIRECTORY", "PARTITIONS", "SIZE", "FREE", "OF", "STATE")
 		for _, d := range dirs {
@@ -249,7 +250,7 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 			case d.Total > 0 && d.Usable >= 0 && uint64(d.Usable) < datadir.ReserveSize(uint64(d.Total)):
 				state = "full"
 			}
-			t.Row(d.Node, d.Dir, len(d.Partitions), command.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
+			t.Row(d.Node, d.Dir, len(d.Partitions), ops.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
 		}
 		if !partitions {
 			return
@@ -258,7 +259,7 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 		t.Head("NODE", "TOPIC", "PARTITION", "SIZE", "LAG")
 		for _, d := range dirs {
 			for _, p := range d.Partitions {
-				t.Row(d.Node, p.Topic, p.Partition, command.FormatBytes(p.Size), p.OffsetLag)
+				t.Row(d.Node, p.Topic, p.Partition, ops.FormatBytes(p.Size), p.OffsetLag)
 			}
 		}
 	}}

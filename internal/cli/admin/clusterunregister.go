@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func (c *client) clusterUnregister() *cobra.Command {
@@ -48,7 +49,7 @@ func (c *client) unregister(ctx context.Context, id int32) error {
 	if err != nil {
 		return err
 	}
-	if err := command.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := ops.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
 	return c.Print(command.Result{

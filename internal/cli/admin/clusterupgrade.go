@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // featureChange is a level that a cluster's nodes could all work at.
@@ -111,7 +112,7 @@ func oldNodes(answers kadm.BrokersApiVersions, changes []featureChange) error {
 	if len(old) == 0 {
 		return nil
 	}
-	return fmt.Errorf("not every node runs the newest version; upgrade node %s first", command.IDs(old))
+	return fmt.Errorf("not every node runs the newest version; upgrade node %s first", ops.IDs(old))
 }
 
 // updateFeatures raises all features, or none.
@@ -132,5 +133,5 @@ func (c *client) updateFeatures(ctx context.Context, changes []featureChange, dr
 	if err != nil {
 		return err
 	}
-	return command.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+	return ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 }

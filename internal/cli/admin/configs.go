@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/configops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 )
@@ -137,7 +138,7 @@ func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []
 			t.Line("changed %s", e)
 		}
 	}
-	return errors.Join(c.Print(command.Result{Value: command.NonNil(changed), Names: changed, Table: func(out *command.Table) { *out = *t }}), failed)
+	return errors.Join(c.Print(command.Result{Value: ops.NonNil(changed), Names: changed, Table: func(out *command.Table) { *out = *t }}), failed)
 }
 
 // checkUnsets finds misspelt names, because the cluster returns no error when an unknown configuration is unset.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
@@ -154,7 +155,7 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 			t.Line("")
 		}
 		t.Line("%s: %s, %s, lag %d, coordinator %d, assignor %s, lag in seconds %s",
-			d.Name, d.State, command.Plural(len(d.Members), "member"), d.Lag, d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
+			d.Name, d.State, ops.Plural(len(d.Members), "member"), d.Lag, d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
 		if d.Type != groups.Classic {
 			t.Line("type %s, group epoch %d, assignment epoch %d", d.Type, *d.GroupEpoch, *d.AssignmentEpoch)
 		}

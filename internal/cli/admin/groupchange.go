@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
@@ -105,7 +106,7 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 		r.reset = groups.Reset{Mode: groups.ShiftBy, N: r.shiftBy}
 	case "to-datetime":
 		r.reset.Mode = groups.ToTime
-		if r.reset.N, err = command.ParseTime("--to-datetime", r.toDatetime, now); err != nil {
+		if r.reset.N, err = ops.ParseTime("--to-datetime", r.toDatetime, now); err != nil {
 			return err
 		}
 	case "by-duration":
@@ -225,7 +226,7 @@ func (c *client) groupDelete() *cobra.Command {
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted or rejected without deleting it")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if !yes && !dryRun {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s and all committed offsets?", command.Plural(len(names), "group"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s and all committed offsets?", ops.Plural(len(names), "group"))); err != nil {
 				return err
 			}
 		}
@@ -254,7 +255,7 @@ func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) 
 		deleted = append(deleted, name)
 		if dryRun {
 			committed, _ := c.Admin.FetchOffsets(ctx, name)
-			t.Line("%s would be deleted, with its committed offsets for %s", name, command.Plural(len(committed.Sorted()), "partition"))
+			t.Line("%s would be deleted, with its committed offsets for %s", name, ops.Plural(len(committed.Sorted()), "partition"))
 		} else {
 			t.Line("deleted %s", name)
 		}
@@ -286,7 +287,7 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 			return command.Usagef("group offset-delete needs --topic, such as --topic orders or --topic orders:0,2")
 		}
 		if !yes && !dryRun {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete the committed offsets of group %s for %s?", args[0], command.Plural(len(scopes), "topic"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete the committed offsets of group %s for %s?", args[0], ops.Plural(len(scopes), "topic"))); err != nil {
 				return err
 			}
 		}

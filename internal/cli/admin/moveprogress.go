@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -85,15 +85,15 @@ func (b *progressBar) line() string {
 	}
 	filled := int(share * barWidth)
 	line := fmt.Sprintf("[%s%s] %s of %s", strings.Repeat("#", filled), strings.Repeat(".", barWidth-filled),
-		command.FormatBytes(last.copied), command.FormatBytes(total))
+		ops.FormatBytes(last.copied), ops.FormatBytes(total))
 	if last.copied > first.copied {
 		rate := float64(last.copied-first.copied) / last.at.Sub(first.at).Seconds()
-		line += fmt.Sprintf(", %s/s", command.FormatBytes(int64(rate)))
+		line += fmt.Sprintf(", %s/s", ops.FormatBytes(int64(rate)))
 		if left := float64(b.work.GetBytes()) / rate; left < (1000 * time.Hour).Seconds() {
 			line += fmt.Sprintf(", %v left", time.Duration(left+0.5)*time.Second)
 		}
 	}
-	return line + ", " + command.Plural(b.work.GetPartitions(), "partition") + " to go"
+	return line + ", " + ops.Plural(b.work.GetPartitions(), "partition") + " to go"
 }
 
 // explain prints the reasons for waiting that are new.
@@ -127,12 +127,12 @@ func describeWork(work *clusterv1.BalanceStatus_Work) string {
 		return "planning"
 	}
 	return fmt.Sprintf("%s to go, %d in progress, %s to copy",
-		command.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), command.FormatBytes(work.GetBytes()))
+		ops.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), ops.FormatBytes(work.GetBytes()))
 }
 
 func describeRate(rate int64) string {
 	if rate == 0 {
 		return "copy rate: adapts to each node's disk (replica.copy.rate=0)"
 	}
-	return fmt.Sprintf("copy rate: at most %s/s per node (replica.copy.rate=%d)", command.FormatBytes(rate), rate)
+	return fmt.Sprintf("copy rate: at most %s/s per node (replica.copy.rate=%d)", ops.FormatBytes(rate), rate)
 }

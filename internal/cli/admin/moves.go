@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -94,7 +95,7 @@ func (c *client) confirmMoves(ctx context.Context, f moveFlags, job moveJob, pla
 	case job.permanent:
 		return c.Confirm(ctx, "A removed node can only rejoin with an empty data directory. Continue?")
 	case plan.Copies > 0 && c.AtTerminal() && c.ErrIsTerminal():
-		return c.Confirm(ctx, fmt.Sprintf("Copy %s?", command.FormatBytes(plan.Bytes)))
+		return c.Confirm(ctx, fmt.Sprintf("Copy %s?", ops.FormatBytes(plan.Bytes)))
 	}
 	return nil
 }
@@ -174,7 +175,7 @@ type plannedMove struct {
 func newMovePlan(p *clusterv1.BalancePlan, dryRun bool) *movePlan {
 	plan := &movePlan{
 		DryRun: dryRun, Nodes: []plannedNode{}, Partitions: p.GetPartitions(), Copies: p.GetCopies(), Bytes: p.GetBytes(),
-		Moves: []plannedMove{}, Notes: command.NonNil(p.GetNotes()),
+		Moves: []plannedMove{}, Notes: ops.NonNil(p.GetNotes()),
 	}
 	load := func(l *clusterv1.BalancePlan_Load) nodeLoad {
 		return nodeLoad{l.GetReplicas(), l.GetLeaders(), l.GetBytes()}
@@ -202,7 +203,7 @@ func (p *movePlan) table(t *command.Table) {
 	if p.DryRun && len(p.Moves) > 0 {
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "NEW REPLICAS", "TO COPY", "REASON")
 		for _, m := range p.Moves {
-			t.Row(m.Topic, m.Partition, command.IDs(m.Replicas), command.IDs(m.To), command.FormatBytes(m.Bytes), m.Reason)
+			t.Row(m.Topic, m.Partition, ops.IDs(m.Replicas), ops.IDs(m.To), ops.FormatBytes(m.Bytes), m.Reason)
 		}
 		if more := int(p.Partitions) - len(p.Moves); more > 0 {
 			t.Line("and %d more", more)
@@ -218,7 +219,7 @@ func (p *movePlan) table(t *command.Table) {
 	t.Head("NODE", "STATE", "REPLICAS", "LEADERS", "SIZE", "RACK")
 	for _, n := range p.Nodes {
 		t.Row(n.ID, n.State, arrow(n.Before.Replicas, n.After.Replicas), arrow(n.Before.Leaders, n.After.Leaders),
-			arrow(command.FormatBytes(n.Before.Bytes), command.FormatBytes(n.After.Bytes)), command.OrDash(n.Rack))
+			arrow(ops.FormatBytes(n.Before.Bytes), ops.FormatBytes(n.After.Bytes)), command.OrDash(n.Rack))
 	}
 	for _, note := range p.Notes {
 		t.Line("note: %s", note)
@@ -226,7 +227,7 @@ func (p *movePlan) table(t *command.Table) {
 	if p.Partitions == 0 {
 		t.Line("no partition needs to move")
 	} else {
-		t.Line("%s to reassign, %s to copy (%s)", command.Plural(p.Partitions, "partition"), command.Plural(p.Copies, "replica"), command.FormatBytes(p.Bytes))
+		t.Line("%s to reassign, %s to copy (%s)", ops.Plural(p.Partitions, "partition"), ops.Plural(p.Copies, "replica"), ops.FormatBytes(p.Bytes))
 	}
 	if p.DryRun {
 		t.Line("dry run: nothing was changed")

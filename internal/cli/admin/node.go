@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -83,7 +84,7 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 	work := s.GetAll()
 	list := nodeList{
 		Nodes: []listedNode{}, Rebalancing: s.GetRebalancing(), AutoBalance: s.GetAuto(),
-		Remaining: remaining{work.GetPartitions(), work.GetInProgress(), work.GetBytes(), command.NonNil(work.GetWaiting())},
+		Remaining: remaining{work.GetPartitions(), work.GetInProgress(), work.GetBytes(), ops.NonNil(work.GetWaiting())},
 	}
 	var names []string
 	for _, n := range s.GetNodes() {
@@ -103,7 +104,7 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 			if n == nil {
 				return "-"
 			}
-			return command.FormatBytes(*n)
+			return ops.FormatBytes(*n)
 		}
 		t.Head("NODE", "STATE", "RUNNING", "REPLICAS", "LEADERS", "SIZE", "FREE", "RACK")
 		for _, n := range list.Nodes {
@@ -154,7 +155,7 @@ func (c *client) nodeStateCommand(state metadata.NodeState, cmd *cobra.Command) 
 				return err
 			}
 			return c.Print(command.Result{
-				Value: map[string]any{"ids": ids, "state": state.String()}, Names: strings.Split(command.IDs(ids), ","),
+				Value: map[string]any{"ids": ids, "state": state.String()}, Names: strings.Split(ops.IDs(ids), ","),
 				Table: func(t *command.Table) { t.Line("%s %s", nodesAre(ids), state.String()) },
 			})
 		})
@@ -196,7 +197,7 @@ func (c *client) drainCommand(state metadata.NodeState, cmd *cobra.Command) *cob
 			return err
 		}
 		job := moveJob{
-			change: stateChange(ids, state), name: "drain", cancel: "node uncordon " + strings.ReplaceAll(command.IDs(ids), ",", " "),
+			change: stateChange(ids, state), name: "drain", cancel: "node uncordon " + strings.ReplaceAll(ops.IDs(ids), ",", " "),
 			outcome: nodesAre(ids) + " drained", work: (*clusterv1.BalanceStatus).GetDrains,
 			finished: func(s *clusterv1.BalanceStatus) (bool, error) { return drained(s, ids, state) },
 		}
@@ -246,5 +247,5 @@ func nodesAre(ids []int32) string {
 	if len(ids) == 1 {
 		return fmt.Sprintf("node %d is", ids[0])
 	}
-	return fmt.Sprintf("nodes %s are", command.IDs(ids))
+	return fmt.Sprintf("nodes %s are", ops.IDs(ids))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -72,7 +73,7 @@ func parseOffsets(in io.Reader) (kadm.Offsets, error) {
 			continue
 		}
 		if len(fields) != 3 {
-			return nil, fmt.Errorf("line %d has %s", line, command.Plural(len(fields), "field"))
+			return nil, fmt.Errorf("line %d has %s", line, ops.Plural(len(fields), "field"))
 		}
 		partition, err := strconv.ParseInt(fields[1], 10, 32)
 		if err != nil || partition < 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
@@ -105,10 +106,10 @@ func movingResult(list []health.Move) command.Result {
 		for _, p := range list {
 			copied := "-"
 			if p.Copied != nil {
-				copied = command.FormatBytes(*p.Copied) + " of " + command.FormatBytes(*p.Size)
+				copied = ops.FormatBytes(*p.Copied) + " of " + ops.FormatBytes(*p.Size)
 			}
-			t.Row(p.Topic, p.Partition, command.IDs(p.Replicas), command.OrDash(command.IDs(p.ISR)), command.OrDash(command.IDs(p.Adding)),
-				command.OrDash(command.IDs(p.Removing)), copied, command.OrDash(p.WaitsFor))
+			t.Row(p.Topic, p.Partition, ops.IDs(p.Replicas), command.OrDash(ops.IDs(p.ISR)), command.OrDash(ops.IDs(p.Adding)),
+				command.OrDash(ops.IDs(p.Removing)), copied, command.OrDash(p.WaitsFor))
 		}
 	}}
 	for _, p := range list {

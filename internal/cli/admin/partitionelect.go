@@ -124,7 +124,7 @@ func (c *client) findLosses(ctx context.Context, m *replicaMap, list []election)
 	for i := range list {
 		e := &list[i]
 		p := m.Topics[e.Topic].Partitions[e.Partition]
-		e.MayLose = command.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Down(p.Replicas), leaders[e.Topic][e.Partition]).WaitsFor)
+		e.MayLose = ops.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Down(p.Replicas), leaders[e.Topic][e.Partition]).WaitsFor)
 	}
 }
 
@@ -154,7 +154,7 @@ func givenUp(list []election) string {
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
 	return fmt.Sprintf("%s: acknowledged records that only node %s has will be lost permanently, even if it returns. Elect new leaders?",
-		command.Plural(partitions, "partition"), strings.ReplaceAll(command.IDs(nodes), ",", " or "))
+		ops.Plural(partitions, "partition"), strings.ReplaceAll(ops.IDs(nodes), ",", " or "))
 }
 
 // elect has the cluster elect leaders, and returns the partitions that got one.
@@ -184,7 +184,7 @@ func (c *client) elect(ctx context.Context, list []election, unclean bool) (done
 }
 
 func electedResult(list []election, dryRun bool) command.Result {
-	r := command.Result{Value: command.NonNil(list), Table: func(t *command.Table) {
+	r := command.Result{Value: ops.NonNil(list), Table: func(t *command.Table) {
 		if len(list) == 0 {
 			t.Line("no partition needs an election")
 			return
@@ -196,7 +196,7 @@ func electedResult(list []election, dryRun bool) command.Result {
 		}
 		t.Head(head...)
 		for _, e := range list {
-			before, after := "none", "of "+command.IDs(e.Replicas)
+			before, after := "none", "of "+ops.IDs(e.Replicas)
 			if e.Leader >= 0 {
 				before = fmt.Sprint(e.Leader)
 			}
@@ -205,7 +205,7 @@ func electedResult(list []election, dryRun bool) command.Result {
 			}
 			row := []any{e.Topic, e.Partition, before, after}
 			if lost {
-				row = append(row, command.OrDash(command.IDs(e.MayLose)))
+				row = append(row, command.OrDash(ops.IDs(e.MayLose)))
 			}
 			t.Row(row...)
 		}

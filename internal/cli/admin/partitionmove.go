@@ -58,7 +58,7 @@ func (c *client) partitionMove() *cobra.Command {
 		case len(to) == 0 && !replaces || len(to) > 1 && replaces:
 			return command.Usagef("partition move needs --to with the new replicas, or --from with at most one node in --to")
 		case len(slices.Compact(slices.Sorted(slices.Values(to)))) < len(to):
-			return command.Usagef("--to %s: contains a node twice", command.IDs(to))
+			return command.Usagef("--to %s: contains a node twice", ops.IDs(to))
 		}
 		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			for _, id := range to {
@@ -117,7 +117,7 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 	}
 	if len(full) > 0 {
 		return nil, fmt.Errorf("partitions of %s already have replicas on every other node; add a node, or lower the replication factor with 'chronik-server topic alter %s --replication-factor %d'",
-			command.Plural(len(full), "topic"), strings.Join(full, " "), len(m.open()))
+			ops.Plural(len(full), "topic"), strings.Join(full, " "), len(m.open()))
 	}
 	return plan, nil
 }
@@ -261,7 +261,7 @@ func (m *replicaMap) risks(plan []reassignment) (risks []string) {
 		}
 	}
 	for _, risk := range slices.Sorted(maps.Keys(affected)) {
-		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, command.Plural(len(affected[risk]), "partition"), ops.Some(affected[risk])))
+		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, ops.Plural(len(affected[risk]), "partition"), ops.Some(affected[risk])))
 	}
 	return risks
 }
@@ -273,11 +273,11 @@ const reassignAtOnce = 1000
 func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reassignment, failed error) {
 	for part := range slices.Chunk(plan, reassignAtOnce) {
 		resp, err := reassignRequest(ctx, part).RequestWith(ctx, c.Kafka)
-		if command.Unserved(err) {
+		if ops.Unserved(err) {
 			return nil, errors.New(controller.NoReassignments())
 		}
 		if err == nil {
-			err = command.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+			err = ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return done, err
@@ -285,7 +285,7 @@ func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reas
 		rejected := map[string]error{}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				rejected[fmt.Sprintf("%s-%d", t.Topic, p.Partition)] = command.KafkaError(p.ErrorCode, p.ErrorMessage)
+				rejected[fmt.Sprintf("%s-%d", t.Topic, p.Partition)] = ops.KafkaError(p.ErrorCode, p.ErrorMessage)
 			}
 		}
 		for _, r := range part {
@@ -320,7 +320,7 @@ func reassignRequest(ctx context.Context, plan []reassignment) *kmsg.AlterPartit
 }
 
 func reassignedResult(list []reassignment, dryRun bool) command.Result {
-	r := command.Result{Value: command.NonNil(list), Table: func(t *command.Table) {
+	r := command.Result{Value: ops.NonNil(list), Table: func(t *command.Table) {
 		if len(list) == 0 {
 			t.Line("nothing to change")
 			return
@@ -328,7 +328,7 @@ func reassignedResult(list []reassignment, dryRun bool) command.Result {
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "NEW REPLICAS")
 		copies := false
 		for _, p := range list {
-			t.Row(p.Topic, p.Partition, command.IDs(p.Replicas), command.IDs(p.To))
+			t.Row(p.Topic, p.Partition, ops.IDs(p.Replicas), ops.IDs(p.To))
 			copies = copies || len(ops.Without(p.To, p.Replicas)) > 0
 		}
 		switch {

@@ -101,14 +101,14 @@ func (c *client) createTopics(ctx context.Context, names []string, partitions in
 				t.Line("created %s", name)
 				continue
 			}
-			t.Line("created %s: %s, replication factor %d", name, command.Plural(a.NumPartitions, "partition"), a.ReplicationFactor)
+			t.Line("created %s: %s, replication factor %d", name, ops.Plural(a.NumPartitions, "partition"), a.ReplicationFactor)
 		case ifNotExists && errors.Is(err, kerr.TopicAlreadyExists):
 			t.Line("%s already exists", name)
 		default:
 			failed = c.Failf("cannot create %s: %s", name, c.KafkaErrorText(err, a.ErrMessage))
 		}
 	}
-	r := command.Result{Value: command.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
+	r := command.Result{Value: ops.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
 	for _, row := range rows {
 		r.Names = append(r.Names, row.Name)
 	}
@@ -138,7 +138,7 @@ func (c *client) topicList() *cobra.Command {
 				}
 				rows = append(rows, describeRow(t))
 			}
-			r := command.Result{Value: command.NonNil(rows), Table: func(t *command.Table) {
+			r := command.Result{Value: ops.NonNil(rows), Table: func(t *command.Table) {
 				if len(rows) == 0 {
 					t.Line("no topics")
 					return
@@ -240,8 +240,8 @@ func describeTopic(t kadm.TopicDetail, leaders map[int32]health.Eligible, starts
 	}
 	for _, p := range t.Partitions.Sorted() {
 		d.Partitions = append(d.Partitions, partitionRow{
-			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: command.NonNil(p.Replicas), ISR: command.NonNil(p.ISR),
-			ELR: command.NonNil(leaders[p.Partition].Replicas), LastELR: command.NonNil(leaders[p.Partition].LastKnown), Offline: command.NonNil(p.OfflineReplicas),
+			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: ops.NonNil(p.Replicas), ISR: ops.NonNil(p.ISR),
+			ELR: ops.NonNil(leaders[p.Partition].Replicas), LastELR: ops.NonNil(leaders[p.Partition].LastKnown), Offline: ops.NonNil(p.OfflineReplicas),
 			Start: offset(starts, p.Partition), End: offset(ends, p.Partition),
 		})
 	}
@@ -259,7 +259,7 @@ func topicTable(t *command.Table, list []topicDescription) {
 		if i > 0 {
 			t.Line("")
 		}
-		t.Line("%s: %s, replication factor %d, id %s", d.Name, command.Plural(len(d.Partitions), "partition"), d.ReplicationFactor, d.ID)
+		t.Line("%s: %s, replication factor %d, id %s", d.Name, ops.Plural(len(d.Partitions), "partition"), d.ReplicationFactor, d.ID)
 		head := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}
 		replicated := d.ReplicationFactor > 1
 		if replicated {
@@ -271,9 +271,9 @@ func topicTable(t *command.Table, list []topicDescription) {
 			if p.Leader < 0 {
 				leader = "none"
 			}
-			row := []any{p.Partition, leader, p.LeaderEpoch, command.IDs(p.Replicas), command.IDs(p.ISR), text(p.Start), text(p.End)}
+			row := []any{p.Partition, leader, p.LeaderEpoch, ops.IDs(p.Replicas), ops.IDs(p.ISR), text(p.Start), text(p.End)}
 			if replicated {
-				row = slices.Insert(row, 5, any(command.OrDash(command.IDs(p.ELR))))
+				row = slices.Insert(row, 5, any(command.OrDash(ops.IDs(p.ELR))))
 			}
 			t.Row(row...)
 		}
@@ -370,7 +370,7 @@ func (c *client) deleteTopics(ctx context.Context, names []string) error {
 		}
 		deleted = append(deleted, name)
 	}
-	return errors.Join(c.Print(command.Result{Value: command.NonNil(deleted), Names: deleted, Table: func(t *command.Table) {
+	return errors.Join(c.Print(command.Result{Value: ops.NonNil(deleted), Names: deleted, Table: func(t *command.Table) {
 		for _, name := range deleted {
 			t.Line("deleted %s", name)
 		}

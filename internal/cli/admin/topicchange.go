@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func (c *client) topicAlter() *cobra.Command {
@@ -106,7 +107,7 @@ func (c *client) addPartitions(ctx context.Context, topics kadm.TopicDetails, na
 		}
 		answers, err := request(ctx, want, name)
 		if err != nil && len(rows) > 0 { // what is done cannot be taken back
-			c.Notef("chronik-server: stopped at %s, which may have %s or %d", name, command.Plural(want, "partition"), had)
+			c.Notef("chronik-server: stopped at %s, which may have %s or %d", name, ops.Plural(want, "partition"), had)
 			failed = err
 			break
 		}
@@ -118,19 +119,19 @@ func (c *client) addPartitions(ctx context.Context, topics kadm.TopicDetails, na
 			err = a.Err
 		}
 		if err != nil {
-			failed = c.Failf("cannot expand %s to %s from %d: %s", name, command.Plural(want, "partition"), had, c.KafkaErrorText(err, a.ErrMessage))
+			failed = c.Failf("cannot expand %s to %s from %d: %s", name, ops.Plural(want, "partition"), had, c.KafkaErrorText(err, a.ErrMessage))
 			continue
 		}
 		row := describeRow(topics[name])
 		row.Partitions = want
 		rows = append(rows, row)
 		if dryRun {
-			t.Line("dry run: %s would have %s instead of %d", name, command.Plural(want, "partition"), had)
+			t.Line("dry run: %s would have %s instead of %d", name, ops.Plural(want, "partition"), had)
 		} else {
-			t.Line("%s now has %s (previously %d)", name, command.Plural(want, "partition"), had)
+			t.Line("%s now has %s (previously %d)", name, ops.Plural(want, "partition"), had)
 		}
 	}
-	r := command.Result{Value: command.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
+	r := command.Result{Value: ops.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
 	for _, row := range rows {
 		r.Names = append(r.Names, row.Name)
 	}

@@ -40,7 +40,7 @@ func (c *client) topicOffsets() *cobra.Command {
 		millis := int64(-1)
 		if cmd.Flags().Changed("at") {
 			var err error
-			if millis, err = command.ParseTime("--at", strings.TrimPrefix(at, "@"), time.Now()); err != nil {
+			if millis, err = ops.ParseTime("--at", strings.TrimPrefix(at, "@"), time.Now()); err != nil {
 				return err
 			}
 		}
@@ -72,7 +72,7 @@ func offsetsResult(list []topicops.Offsets, timed bool) command.Result {
 		for _, o := range list {
 			size := "-"
 			if o.Size != nil {
-				size = command.FormatBytes(*o.Size)
+				size = ops.FormatBytes(*o.Size)
 			}
 			cells := []any{o.Topic, o.Partition, orUnknown(o.Start), orUnknown(o.End), orUnknown(o.Records), size}
 			if timed {
@@ -135,7 +135,7 @@ func (c *client) topicTruncate() *cobra.Command {
 				for _, p := range plan {
 					records += p.NewStart - p.Start
 				}
-				if err := c.Confirm(ctx, fmt.Sprintf("delete %s from %s?", command.Plural(records, "record"), command.Plural(len(plan), "partition"))); err != nil {
+				if err := c.Confirm(ctx, fmt.Sprintf("delete %s from %s?", ops.Plural(records, "record"), ops.Plural(len(plan), "partition"))); err != nil {
 					return err
 				}
 			}
@@ -193,7 +193,7 @@ func truncationResult(list []topicops.Truncation, what string) command.Result {
 			return
 		}
 		for _, p := range list {
-			t.Line("%s-%d: %s %s, new start offset %d", p.Topic, p.Partition, command.Plural(p.NewStart-p.Start, "record"), what, p.NewStart)
+			t.Line("%s-%d: %s %s, new start offset %d", p.Topic, p.Partition, ops.Plural(p.NewStart-p.Start, "record"), what, p.NewStart)
 		}
 	}}
 	for _, p := range list {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func e2eCommand(c *command.Client) *cobra.Command {
@@ -87,7 +88,7 @@ func (b *benchmark) endToEnd(ctx context.Context, opts []kgo.Opt, ends kadm.List
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			err = fmt.Errorf("%s acknowledged, but only %d were read within the following %v", command.Plural(written.Load(), "record"), read.Load(), b.c.Timeout)
+			err = fmt.Errorf("%s acknowledged, but only %d were read within the following %v", ops.Plural(written.Load(), "record"), read.Load(), b.c.Timeout)
 		}
 	}
 	stop()

@@ -182,7 +182,7 @@ func (c *Client) Explain(err error) error {
 		return c.Explain(shards.Errs[0].Err)
 	case errors.As(err, &ke):
 		return errors.New(c.KafkaErrorText(err, "") + ops.Remedy(ke))
-	case Unserved(err):
+	case ops.Unserved(err):
 		return errors.New("the cluster does not support a request that this command needs; 'chronik-server cluster api-versions' lists the supported APIs; " +
 			"once every node runs this version, 'chronik-server cluster upgrade' enables the rest")
 	default:
@@ -208,7 +208,7 @@ func (c *Client) AllowPartial(err error, what string) error {
 		if s.Broker.NodeID < 0 {
 			continue // there is no broker to ask; the caller reports missing partitions
 		}
-		c.Notef("chronik-server: node %d did not %s: %s; the result is incomplete", s.Broker.NodeID, what, KafkaErrorText(s.Err, ""))
+		c.Notef("chronik-server: node %d did not %s: %s; the result is incomplete", s.Broker.NodeID, what, ops.ErrorText(s.Err, ""))
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // lostAfter is how long every login may be refused before a command ends that has been let in. A node learns of another's new user within a second.
@@ -149,5 +151,5 @@ func (c *Client) missingRight(err error) string {
 
 // KafkaErrorText words an error of the broker, and says how to get a right that is missing.
 func (c *Client) KafkaErrorText(err error, message string) string {
-	return KafkaErrorText(err, message) + c.missingRight(err)
+	return ops.ErrorText(err, message) + c.missingRight(err)
 }

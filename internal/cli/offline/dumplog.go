@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -106,7 +107,7 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 			}
 		}
 		if d.bad > 0 {
-			return fmt.Errorf("found %s; see the output above", command.Plural(d.bad, "problem"))
+			return fmt.Errorf("found %s; see the output above", ops.Plural(d.bad, "problem"))
 		}
 		return nil
 	}
@@ -367,7 +368,7 @@ func (r *segmentReader) torn(at int64) error {
 	if grows(r.f, r.size, r.patience) {
 		return io.EOF
 	}
-	return fmt.Errorf("the file ends %s into a batch; the next start truncates this partial write", command.Plural(r.size-at, "byte"))
+	return fmt.Errorf("the file ends %s into a batch; the next start truncates this partial write", ops.Plural(r.size-at, "byte"))
 }
 
 // grows waits for a file to become larger than it was; false if it does not within patience.

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -275,8 +275,8 @@ func partitionFields(r *metadatav1.Partition) []field {
 		{"leader", r.GetLeader()},
 		{"leaderEpoch", r.GetLeaderEpoch()},
 		{"partitionEpoch", r.GetPartitionEpoch()},
-		{"replicas", command.NonNil(r.GetReplicas())},
-		{"isr", command.NonNil(r.GetIsr())},
+		{"replicas", ops.NonNil(r.GetReplicas())},
+		{"isr", ops.NonNil(r.GetIsr())},
 	}
 }
 
@@ -293,16 +293,16 @@ func changeFields(r *metadatav1.PartitionChange) []field {
 		fields = append(fields, field{"partitionEpoch", r.GetPartitionEpoch()})
 	}
 	if r.Replicas != nil {
-		fields = append(fields, field{"replicas", command.NonNil(r.GetReplicas().GetIds())})
+		fields = append(fields, field{"replicas", ops.NonNil(r.GetReplicas().GetIds())})
 	}
 	if r.Directories != nil {
 		fields = append(fields, field{"directories", uuidTexts(r.GetDirectories().GetIds())})
 	}
 	if r.Isr != nil {
-		fields = append(fields, field{"isr", command.NonNil(r.GetIsr().GetIds())})
+		fields = append(fields, field{"isr", ops.NonNil(r.GetIsr().GetIds())})
 	}
 	if r.LastKnownElr != nil {
-		fields = append(fields, field{"lastKnownElr", command.NonNil(r.GetLastKnownElr().GetIds())})
+		fields = append(fields, field{"lastKnownElr", ops.NonNil(r.GetLastKnownElr().GetIds())})
 	}
 	return fields
 }

@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -88,7 +87,7 @@ func groupRecord(key group.Key, value []byte) item {
 	}
 	return item{kind: "group", fields: append(fields,
 		field{"generation", m.Generation}, field{"protocolType", m.ProtocolType}, field{"protocol", m.Protocol},
-		field{"leader", m.Leader}, field{"members", command.NonNil(members)})}
+		field{"leader", m.Leader}, field{"members", ops.NonNil(members)})}
 }
 
 // timeText is a timestamp in UTC, "none" where there is none.

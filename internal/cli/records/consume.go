@@ -255,7 +255,7 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 	}
 	defer func() {
 		if n := len(s.unserved); err == nil && n > 0 {
-			err = fmt.Errorf("%s not read because no leader is available; check 'chronik-server cluster status'", command.Plural(n, "partition"))
+			err = fmt.Errorf("%s not read because no leader is available; check 'chronik-server cluster status'", ops.Plural(n, "partition"))
 		}
 	}()
 	if ends, err = c.bounds(lookup, s, ends); err != nil {
@@ -479,7 +479,7 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 	for _, topic := range s.topics {
 		for _, p := range s.partitions {
 			if _, ok := topics[topic].Partitions[p]; !ok {
-				return nil, command.NotFoundf("topic %s has no partition %d; it has %s", topic, p, command.Plural(len(topics[topic].Partitions), "partition"))
+				return nil, command.NotFoundf("topic %s has no partition %d; it has %s", topic, p, ops.Plural(len(topics[topic].Partitions), "partition"))
 			}
 		}
 		begin[topic] = map[int32]int64{}

@@ -382,7 +382,7 @@ func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *se
 		}
 	}
 	if doubts > 0 {
-		c.Notef("chronik-server: %s after the acknowledged ones may or may not have been written", command.Plural(doubts, "record"))
+		c.Notef("chronik-server: %s after the acknowledged ones may or may not have been written", ops.Plural(doubts, "record"))
 	}
 	return failure
 }
@@ -416,11 +416,11 @@ func writeError(c *command.Client, topic string, err error, size int) error {
 
 func (p production) result() command.Result {
 	r := command.Result{Value: p, Table: func(t *command.Table) {
-		t.Line("wrote %s to %s", command.Plural(p.Records, "record"), p.Topic)
+		t.Line("wrote %s to %s", ops.Plural(p.Records, "record"), p.Topic)
 		for _, part := range p.Partitions {
 			switch {
 			case part.First < 0:
-				t.Line("  partition %d: %s", part.Partition, command.Plural(part.Records, "record"))
+				t.Line("  partition %d: %s", part.Partition, ops.Plural(part.Records, "record"))
 			case part.First == part.Last:
 				t.Line("  partition %d: offset %d", part.Partition, part.First)
 			default:

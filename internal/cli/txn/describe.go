@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/txns"
 )
 
@@ -93,7 +94,7 @@ func describeTable(t *command.Table, list []description) {
 		}
 		var partitions []string
 		for _, topic := range slices.Sorted(maps.Keys(d.Partitions)) {
-			partitions = append(partitions, fmt.Sprintf("%s:%s", topic, command.IDs(d.Partitions[topic])))
+			partitions = append(partitions, fmt.Sprintf("%s:%s", topic, ops.IDs(d.Partitions[topic])))
 		}
 		timeout := time.Duration(d.TimeoutMillis) * time.Millisecond
 		t.Row(d.ID, d.State, d.ProducerID, d.ProducerEpoch, d.Coordinator, timeout, open, command.OrDash(strings.Join(partitions, " ")))
