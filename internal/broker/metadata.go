@@ -43,12 +43,14 @@ func (c *call) awaitPlace() bool {
 //   - 12: topics by their ids.
 //   - 13: a code for the whole answer (KIP-1102); it is always 0 here.
 func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
+	repeated := c.session.servedMetadata.Swap(true)
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
 		return b.allTopics(c, req)
 	}
-	if len(req.Topics) > 0 && b.o.Replicas.Deposed() {
+	if repeated && len(req.Topics) > 0 && b.o.Replicas.Deposed() {
 		// The image names leaders that have been replaced, and clients keep asking a broker to which they are
-		// connected. A closed connection makes them ask another one.
+		// connected. A closed connection makes them ask another one. The first request is served: a new client needs
+		// the other addresses, and franz-go fails its records if a connection closes before its first response.
 		return nil
 	}
 	refused, ok := c.hiddenTopics(req.Topics)

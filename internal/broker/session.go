@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +34,8 @@ type session struct {
 	read     time.Time     // when the requests that are being served were read
 	begun    time.Duration // from read until the next request is served; negative if that is not known
 	wall     int64         // the wall clock for all requests that are settled together; 0 until it is needed
+
+	servedMetadata atomic.Bool
 
 	// These are of the request that is being served.
 	call        call  // not of one whose handler is blocking

@@ -157,9 +157,16 @@ func TestClientsLeaveALeaderThatLostTheController(t *testing.T) {
 
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new("t")}}
-		if _, err := k.SeedBrokers()[0].Request(c.ctx, req); err == nil {
-			t.Error("the replaced leader still serves its stale metadata")
+		probe := c.Client("probe", kgo.SeedBrokers(leader.Addr()))
+		defer probe.Close()
+		_, err = probe.SeedBrokers()[0].Request(c.ctx, req)
+		c.must(err)
+		if _, err := probe.SeedBrokers()[0].Request(c.ctx, req); err == nil {
+			t.Error("the replaced leader keeps serving its stale metadata")
 		}
+		newcomer := c.Client("newcomer", kgo.SeedBrokers(leader.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer newcomer.Close()
+		c.must(newcomer.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Partition: p.Index}).FirstErr())
 		c.Heal()
 		time.Sleep(2 * time.Second)
 		_, err = k.SeedBrokers()[0].Request(c.ctx, req)
