@@ -63,7 +63,7 @@ race: ## 4 min | C compiler | run the short tests with the race detector
 	GORACE="atexit_sleep_ms=0 $$GORACE" CGO_ENABLED=1 $(GO) test -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) ./...
 
 # In the folder of the package, so that its summary is shown while it passes too.
-sim: ## 6 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30)
+sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30)
 	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); after make java also the Java client and Kafka's tools
