@@ -1,0 +1,57 @@
+package share
+
+import "strconv"
+
+// State is the delivery state of a record. The values are the ones that Kafka stores.
+type State int8
+
+// The delivery states.
+const (
+	Available    State = 0 // waits for a consumer
+	Acquired     State = 1 // locked by a consumer; never stored
+	Acknowledged State = 2 // accepted
+	Archiving    State = 3 // rejected or exhausted, and not yet in the dead-letter topic
+	Archived     State = 4 // will not be delivered again
+)
+
+func (s State) String() string {
+	if s < Available || s > Archived {
+		return "state " + strconv.Itoa(int(s))
+	}
+	return [...]string{"available", "acquired", "acknowledged", "archiving", "archived"}[s]
+}
+
+// Terminal reports whether the start offset may pass a record in this state.
+func (s State) Terminal() bool { return s == Acknowledged || s == Archived }
+
+// Batch is a range of offsets with the same state and delivery count. It need not match a record batch.
+type Batch struct {
+	First, Last int64
+	State       State
+	Deliveries  int16
+}
+
+// Len returns the number of offsets in the batch.
+func (b Batch) Len() int64 { return b.Last - b.First + 1 }
+
+// NoOffset is the start offset of a share partition to which share.auto.offset.reset has yet to be applied.
+const NoOffset int64 = -1
+
+// Snapshot is the complete stored state of a share partition.
+type Snapshot struct {
+	// StartOffset is the offset below which delivery is complete.
+	StartOffset int64
+	// Batches are ascending and disjoint. An offset from StartOffset on that is in no batch is available.
+	Batches []Batch
+}
+
+// Completed returns the number of offsets from StartOffset on whose delivery is complete. They do not count as lag.
+func (s Snapshot) Completed() int32 {
+	var n int64
+	for _, b := range s.Batches {
+		if b.State.Terminal() {
+			n += b.Len()
+		}
+	}
+	return int32(min(n, 1<<31-1))
+}
