@@ -79,9 +79,14 @@ var shapes = map[int16]string{
 	69: "[str] i8",
 	74: "[i8]@1",
 	75: "[{str}] i32 ?{str i32}",
+	76: "str str i32 str [str]",
+	77: "[str] i8",
 	88: "str str i32 i32 str str i32 ?{i32 [{str [str] [str] " + topicInfos + " [str] " + topicInfos + " [{[i16] [i16] [i16]}]}]} " +
 		"[{str [i32]}] [{str [i32]}] [{str [i32]}] str ?{str i16} [{str str}] [{str i32 i64}] [{str i32 i64}] i8",
 	89: "[str] i8 i8@1",
+	90: "[{str [{str [i32]}]}]",
+	91: "str [{str [{i32 i64}]}]",
+	92: "str [{str}]",
 	93: "str str i32 {[{str [" + processorNode + "]}] [{" + processorNode + " " + processorNode + "}]}",
 }
 
