@@ -164,6 +164,15 @@ type Settings struct {
 	TransactionTopicPartitions        int32         // transaction.state.log.num.partitions
 	TransactionTopicSegmentBytes      int32         // transaction.state.log.segment.bytes
 
+	ShareMaxSessions            int32         // group.share.max.share.sessions
+	ShareTopicReplicationFactor int16         // share.coordinator.state.topic.replication.factor; 0 when not set
+	ShareTopicMinISR            int16         // share.coordinator.state.topic.min.isr; 0 when not set
+	ShareTopicPartitions        int32         // share.coordinator.state.topic.num.partitions
+	ShareTopicSegmentBytes      int32         // share.coordinator.state.topic.segment.bytes
+	ShareWriteTimeout           time.Duration // share.coordinator.write.timeout.ms
+	DeadLetterPrefix            string        // errors.deadletterqueue.topic.name.prefix
+	DeadLetterAutoCreate        bool          // errors.deadletterqueue.auto.create.topics.enable
+
 	OffsetsTopicReplicationFactor int16         // offsets.topic.replication.factor; 0 when not set
 	OffsetsTopicPartitions        int32         // offsets.topic.num.partitions
 	OffsetsTopicSegmentBytes      int32         // offsets.topic.segment.bytes

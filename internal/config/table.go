@@ -41,6 +41,7 @@ var sections = []struct {
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},
+	{"Share groups", concat(shareGroupProperties, shareCoordinatorProperties)},
 	{"Transactions", transactionProperties},
 	{"Segments and flushes", segmentProperties},
 	{"Compaction", cleanerProperties},

@@ -9,16 +9,16 @@ import (
 
 const (
 	noRefresh  = "Patterns are matched again whenever topics or ACLs change" + shownOnly
-	noShare    = "Share groups are not implemented" + shownOnly
+	noShare    = "Share groups have no equivalent setting" + shownOnly
 	stickyOnly = "Streams groups always use the sticky assignor, which ignores client tags" + shownOnly
 	noPush     = "Client metrics are not collected" + shownOnly
 )
 
 // groupProperties declares the settings of a group, in name order.
 func groupProperties() []Property {
-	of := func(kind, rest, limitless string, limit Limit, noEffect, doc string) Property {
+	of := func(kind, rest, limitless string, limit Limit, doc string) Property {
 		return Property{
-			Name: kind + "." + rest, Type: Int, Default: limitless, Limit: limit, Change: PerGroup, NoEffect: noEffect, Doc: doc,
+			Name: kind + "." + rest, Type: Int, Default: limitless, Limit: limit, Change: PerGroup, Doc: doc,
 			Synonyms: []string{"group." + kind + "." + rest},
 		}
 	}
@@ -28,51 +28,51 @@ func groupProperties() []Property {
 		session    = "How long a member may miss heartbeats before it is removed from the group."
 	)
 	return []Property{
-		of("consumer", "assignment.interval.ms", "1000", atLeast(0), "", assignment),
-		of("consumer", "heartbeat.interval.ms", "5000", atLeast(1), "", heartbeat),
-		of("consumer", "session.timeout.ms", "45000", atLeast(1), "", session),
+		of("consumer", "assignment.interval.ms", "1000", atLeast(0), assignment),
+		of("consumer", "heartbeat.interval.ms", "5000", atLeast(1), heartbeat),
+		of("consumer", "session.timeout.ms", "45000", atLeast(1), session),
 		{
-			Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Change: PerGroup, NoEffect: noShare,
-			Doc: "Whether a share group copies the whole record to its dead-letter queue.",
+			Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Change: PerGroup,
+			Doc: "Whether a share group copies a record's key and value to its dead-letter topic, in addition to the headers that identify it.",
 		},
 		{
-			Name: "errors.deadletterqueue.topic.name", Type: String, Unset: true, Change: PerGroup, NoEffect: noShare,
+			Name: "errors.deadletterqueue.topic.name", Type: String, Unset: true, Change: PerGroup,
 			Limit: checked("a topic name that does not start with __", checkDeadLetters),
 			Doc:   "The dead-letter queue topic of a share group; empty means none.",
 		},
-		of("share", "assignment.interval.ms", "1000", atLeast(0), noShare, assignment),
+		of("share", "assignment.interval.ms", "1000", atLeast(0), assignment),
 		{
-			Name: "share.auto.offset.reset", Type: String, Default: "latest", Change: PerGroup, NoEffect: noShare,
+			Name: "share.auto.offset.reset", Type: String, Default: "latest", Change: PerGroup,
 			Limit: checked("latest, earliest or by_duration:PnDTnHnMn.nS", checkOffsetReset),
 			Doc:   "The offset at which a share group starts in a partition that it has not read before.",
 		},
-		of("share", "delivery.count.limit", "5", atLeast(2), noShare, "The maximum number of delivery attempts for a record."),
-		of("share", "heartbeat.interval.ms", "5000", atLeast(1), noShare, heartbeat),
+		of("share", "delivery.count.limit", "5", atLeast(2), "The maximum number of delivery attempts for a record."),
+		of("share", "heartbeat.interval.ms", "5000", atLeast(1), heartbeat),
 		{
-			Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Change: PerGroup, NoEffect: noShare,
+			Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Change: PerGroup,
 			Limit: oneOf("read_committed", "read_uncommitted"),
 			Doc:   "Whether a share group receives records of open and aborted transactions.",
 		},
-		of("share", "partition.max.record.locks", "2000", atLeast(100), noShare, "The maximum number of delivered but unacknowledged records per partition."),
-		of("share", "record.lock.duration.ms", "30000", atLeast(1000), noShare, "How long a delivered record stays locked to its member."),
+		of("share", "partition.max.record.locks", "2000", atLeast(100), "The maximum number of delivered but unacknowledged records per partition."),
+		of("share", "record.lock.duration.ms", "30000", atLeast(1000), "How long a delivered record stays locked to its member."),
 		{
-			Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Change: PerGroup, NoEffect: noShare,
+			Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Change: PerGroup,
 			Doc: "Whether a member may renew its lock on a record.",
 		},
-		of("share", "session.timeout.ms", "45000", atLeast(1), noShare, session),
-		of("streams", "assignment.interval.ms", "1000", atLeast(0), "", assignment),
+		of("share", "session.timeout.ms", "45000", atLeast(1), session),
+		of("streams", "assignment.interval.ms", "1000", atLeast(0), assignment),
 		{
 			Name: "streams.assignor.name", Type: String, Default: "sticky", Limit: oneOf("sticky"), Change: PerGroup, NoEffect: stickyOnly,
 			Doc: "The assignor of the group.", Synonyms: []string{"group.streams.assignors"},
 		},
-		of("streams", "heartbeat.interval.ms", "5000", atLeast(1), "", heartbeat),
-		of("streams", "initial.rebalance.delay.ms", "3000", atLeast(0), "", "How long a new group waits for more members before its first assignment."),
-		of("streams", "num.standby.replicas", "0", atLeast(0), "", "The number of standby replicas of each stateful task."),
+		of("streams", "heartbeat.interval.ms", "5000", atLeast(1), heartbeat),
+		of("streams", "initial.rebalance.delay.ms", "3000", atLeast(0), "How long a new group waits for more members before its first assignment."),
+		of("streams", "num.standby.replicas", "0", atLeast(0), "The number of standby replicas of each stateful task."),
 		{
 			Name: "streams.rack.aware.assignment.tags", Type: List, Unset: true, Change: PerGroup, NoEffect: stickyOnly,
 			Doc: "The client tags across which standby replicas are spread.", Synonyms: []string{"group.streams.rack.aware.assignment.tags"},
 		},
-		of("streams", "session.timeout.ms", "45000", atLeast(1), "", session),
+		of("streams", "session.timeout.ms", "45000", atLeast(1), session),
 	}
 }
 
@@ -105,27 +105,6 @@ func groupBoundProperties() []Property {
 		least("share.record.lock.duration.ms", "15000", between(1000, 30_000)), most("share.record.lock.duration.ms", "60000", between(30_000, 3_600_000)),
 		most("streams.num.standby.replicas", "2", atLeast(0)),
 	)
-}
-
-// duration8601 matches the durations that java.time.Duration reads, if they are not negative.
-var duration8601 = regexp.MustCompile(`^P(\d+D)?(T(\d+H)?(\d+M)?(\d+(\.\d{1,9})?S)?)?$`)
-
-func checkDeadLetters(topic string) error {
-	if strings.HasPrefix(topic, "__") {
-		return fmt.Errorf("must not start with __, which is reserved for internal topics")
-	}
-	return nil
-}
-
-func checkOffsetReset(s string) error {
-	length, byDuration := strings.CutPrefix(s, "by_duration:")
-	switch {
-	case s == "latest" || s == "earliest":
-		return nil
-	case byDuration && duration8601.MatchString(length) && strings.ContainsAny(length, "DHMS") && !strings.HasSuffix(length, "T"):
-		return nil
-	}
-	return fmt.Errorf("must be latest, earliest, or by_duration: followed by a duration such as PT30M")
 }
 
 // metricsProperties declares the settings of a subscription of client metrics, in name order.

@@ -79,9 +79,8 @@ func topicRecordProperties() []Property {
 		},
 		{
 			Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false",
-			NoEffect: noShare,
-			Doc:      "Whether share groups may use the topic as their dead-letter queue.",
-			topic:    func(t *Topic) any { return &t.DeadLetterQueue },
+			Doc:   "Whether share groups may use the topic as their dead-letter queue.",
+			topic: func(t *Topic) any { return &t.DeadLetterQueue },
 		},
 	}
 }

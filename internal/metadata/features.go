@@ -22,6 +22,9 @@ const (
 	ShareVersion       = "share.version"
 )
 
+// LevelDeadLetters is the level of ShareVersion that adds dead-letter topics (KIP-1191). Level 1 adds share groups.
+const LevelDeadLetters int32 = 2
+
 // GroupVersion is Kafka's feature for the consumer groups of KIP-848.
 const GroupVersion = "group.version"
 
@@ -65,6 +68,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},
+		{Name: ShareVersion, Max: LevelDeadLetters},
 	}
 }
 
