@@ -24,6 +24,7 @@ import (
 	decisions "github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -177,11 +178,12 @@ func (b *box) start() {
 	b.group.Config, b.group.Authorizer = live.Config, b.rights
 	groups := binding.NewGroups(coordinators, b.group)
 	txns := binding.NewTransactions(coordinators, b.txns, groups, noPeers{})
+	shareState := binding.NewShareState(coordinators, 0, b.ctl, sharerpc.NewStateClient(nil))
 	account := memory.New(listener.DefaultMemory)
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
-		TxnCoordinator: txns, Transactions: txns,
+		TxnCoordinator: txns, Transactions: txns, ShareState: shareState,
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Logins: func(c *listener.Client) *Logins {
 			if c.Endpoint().Name == "OUTSIDE" {
 				return nil
@@ -206,7 +208,7 @@ func (b *box) start() {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	for name, run := range map[string]func(context.Context) error{"storage": dir.Run, "replicas": replicas.Run, "groups": groups.Run, "txns": txns.Run, "listener": l.Run} {
+	for name, run := range map[string]func(context.Context) error{"storage": dir.Run, "replicas": replicas.Run, "groups": groups.Run, "txns": txns.Run, "share state": shareState.Run, "listener": l.Run} {
 		running.Go(func() {
 			if err := run(ctx); err != nil && !errors.Is(err, context.Canceled) {
 				b.t.Errorf("%s ended: %v", name, err)
@@ -214,7 +216,7 @@ func (b *box) start() {
 		})
 	}
 	b.ctl.register(1, b.lives, directory)
-	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, groups, txns, b.broker)
+	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, shareState, groups, txns, b.broker)
 	b.ctl.unfence(1)
 	b.end = func() {
 		b.ctl.subscribe()

@@ -47,6 +47,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/sasl"
+	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -107,6 +108,10 @@ type Options struct {
 
 	// TxnCoordinator serves the requests of transactional producers and admin clients.
 	TxnCoordinator *binding.Transactions
+	// ShareState reaches the stored state of share groups on any node.
+	ShareState *binding.ShareState
+	// StuckQueues returns this broker's share partitions that cannot write their dead letters.
+	StuckQueues func() []wire.StuckQueue
 
 	// Logins returns how the client of a connection must log in; nil if it must not. Nil: no client must.
 	Logins func(*listener.Client) *Logins

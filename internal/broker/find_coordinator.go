@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -37,7 +38,7 @@ const (
 //   - 5: TRANSACTION_ABORTABLE among the errors (KIP-890).
 //   - 6: share groups (KIP-932).
 //
-// Left out: share groups, which get INVALID_REQUEST.
+// Left out: share coordinators, which get INVALID_REQUEST. Only Kafka's brokers look them up.
 func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	keys := req.CoordinatorKeys
 	if c.version < 4 {
@@ -144,7 +145,7 @@ func (b *Broker) internalTopic(ctx context.Context, name string) (*metadata.Topi
 	if t := b.ctl.Image().TopicByName(name); t != nil {
 		return t, nil
 	}
-	created, err := b.createInternal(ctx, b.newInternalTopic(name))
+	created, err := binding.CreateTopic(ctx, b.ctl, b.newInternalTopic(name))
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot create %s: %v", errNoCoordinator, name, err)
 	}
@@ -158,28 +159,8 @@ func (b *Broker) newInternalTopic(name string) *clusterv1.CreateTopics_Topic {
 		return b.o.Groups.NewTopic()
 	case name == txn.Topic && b.requireTransactions() == nil:
 		return b.o.TxnCoordinator.NewTopic()
+	case name == metadata.ShareGroupStateTopic && b.ctl.Image().FeatureLevel(metadata.ShareVersion) > 0:
+		return b.o.ShareState.NewTopic()
 	}
 	return nil
-}
-
-// createInternal creates an internal topic. It is no error if another broker has just created it.
-func (b *Broker) createInternal(ctx context.Context, topic *clusterv1.CreateTopics_Topic) (*metadata.Topic, error) {
-	answer, err := b.ctl.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{
-		CreateTopics: &clusterv1.CreateTopics{Topics: []*clusterv1.CreateTopics_Topic{topic}},
-	}})
-	if err != nil {
-		return nil, err
-	}
-	if err := metadata.AnswerError(answer); err != nil {
-		return nil, err
-	}
-	for _, t := range answer.GetCreateTopics().GetTopics() {
-		if c := int16(t.GetCode()); c != codeNone && c != codeTopicAlreadyExists {
-			return nil, &metadata.Error{Code: c, Message: t.GetMessage()}
-		}
-	}
-	if t := b.ctl.Image().TopicByName(topic.GetName()); t != nil {
-		return t, nil
-	}
-	return nil, fmt.Errorf("%w: %s was created but is not in this broker's metadata yet", errNoCoordinator, topic.GetName())
 }

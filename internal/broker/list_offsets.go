@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -90,7 +92,19 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	if _, ok := wire.Tag(&req.UnknownTags, wire.TagStuckQueues); ok {
+		b.addStuckQueues(c.session, resp)
+	}
 	return resp
+}
+
+// addStuckQueues adds the stuck queues that the client may describe, for "cluster status".
+func (b *Broker) addStuckQueues(s *session, resp *kmsg.ListOffsetsResponse) {
+	stuck := slices.DeleteFunc(b.o.StuckQueues(), func(q wire.StuckQueue) bool {
+		return !s.allowed(acl.Describe, acl.Group, q.Group) || !s.allowed(acl.Describe, acl.Topic, q.Topic)
+	})
+	encoded, _ := json.Marshal(stuck) // strings and integers always encode
+	resp.UnknownTags.Set(wire.TagStuckQueues, encoded)
 }
 
 // tellUnreadable adds an error to the response if records of the partition could not be read.

@@ -50,6 +50,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/share/deadletter"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -96,6 +97,9 @@ type Node struct {
 	broker   *broker.Broker
 	exporter *exporter.Exporter
 	listener *listener.Listener
+
+	shareState  *binding.ShareState
+	deadLetters *deadletter.Writer
 
 	certificates chan struct{} // has a token when properties have changed, so that keys and certificates are read at once
 	reconfigurer *reconfigurer
@@ -199,6 +203,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if n.users, err = n.initialUsers(); err != nil {
 		return err
 	}
+	n.shareState, n.deadLetters = n.newShareStores()
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
@@ -225,6 +230,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.quotas)
 	n.cluster.Subscribe(n.replicas)
 	n.cluster.Subscribe(n.fetchers)
+	n.cluster.Subscribe(n.shareState)
 	n.cluster.Subscribe(n.groups)
 	n.cluster.Subscribe(n.txns)
 	n.cluster.Subscribe(n.unclean)
@@ -334,6 +340,8 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("storage", n.storage.Run)
 	n.parts.start("replication", n.fetchers.Run)
 	n.parts.start("replicas", n.replicas.Run)
+	n.parts.start("share state", n.shareState.Run)
+	n.parts.start("dead letters", n.deadLetters.Run)
 	n.parts.start("groups", n.groups.Run)
 	n.parts.start("transactions", n.txns.Run)
 

@@ -81,6 +81,9 @@ func (n *Node) clusterOptions() cluster.Options {
 	if c.TransactionTopicReplicationFactor != 0 {
 		o.FixedReplication = append(o.FixedReplication, metadata.TransactionStateTopic)
 	}
+	if c.ShareTopicReplicationFactor != 0 {
+		o.FixedReplication = append(o.FixedReplication, metadata.ShareGroupStateTopic)
+	}
 	if c.Given("cluster.balance.auto") {
 		o.AutoBalance = &c.AutoBalance
 	}
@@ -257,6 +260,8 @@ func (n *Node) brokerOptions() broker.Options {
 		Unclean:    n.unclean.texts,
 
 		TxnCoordinator: n.txns,
+		ShareState:     n.shareState,
+		StuckQueues:    n.deadLetters.Stuck,
 		Transactions:   n.txns,
 
 		Settings: broker.Settings{

@@ -185,3 +185,44 @@ func (c *Coordinator[M]) NewTopic() *clusterv1.CreateTopics_Topic {
 		},
 	}
 }
+
+// newCleanTopic is NewTopic without unclean elections. A minISR of 0 leaves the broker's default.
+func (c *Coordinator[M]) newCleanTopic(minISR int) *clusterv1.CreateTopics_Topic {
+	topic := c.NewTopic()
+	topic.Configs = append(topic.Configs, &clusterv1.ConfigEntry{Name: "unclean.leader.election.enable", Value: "false"})
+	if minISR > 0 {
+		topic.Configs = append(topic.Configs, &clusterv1.ConfigEntry{Name: "min.insync.replicas", Value: strconv.Itoa(minISR)})
+	}
+	return topic
+}
+
+// activeIn returns a function that reports whether a node is an unfenced broker.
+func activeIn(img *metadata.Image) func(node int32) bool {
+	return func(node int32) bool {
+		b := img.Broker(node)
+		return b != nil && !b.Fenced
+	}
+}
+
+// await submits an event and waits for its outcome. If ctx ends first, the event may still take effect.
+func await[K, M, T any](
+	ctx context.Context,
+	submit func(K, func(M, coordinator.Now) coordinator.Result, func(error)),
+	key K,
+	run func(M, coordinator.Now, func(T, error)) coordinator.Result,
+) (none T, _ error) {
+	type outcome struct {
+		value T
+		err   error
+	}
+	result := make(chan outcome, 1)
+	submit(key, func(m M, now coordinator.Now) coordinator.Result {
+		return run(m, now, func(value T, err error) { result <- outcome{value, err} })
+	}, func(err error) { result <- outcome{err: err} })
+	select {
+	case r := <-result:
+		return r.value, r.err
+	case <-ctx.Done():
+		return none, coordinator.ErrTimedOut
+	}
+}

@@ -3,7 +3,6 @@ package binding
 import (
 	"context"
 	"errors"
-	"strconv"
 	"sync"
 	"time"
 
@@ -83,21 +82,13 @@ func (t *Transactions) OnImage(img *metadata.Image, d *metadata.Delta) {
 		return // a topic with the coordinator's name belongs to a user
 	}
 	t.Coordinator.OnImage(img, d)
-	t.peers.Retain(func(node int32) bool {
-		b := img.Broker(node)
-		return b != nil && !b.Fenced
-	})
+	t.peers.Retain(activeIn(img))
 }
 
 // NewTopic returns the request that creates __transaction_state.
 func (t *Transactions) NewTopic() *clusterv1.CreateTopics_Topic {
-	topic := t.Coordinator.NewTopic()
 	// An unclean election could lose a decision after some of its markers are written.
-	topic.Configs = append(topic.Configs, &clusterv1.ConfigEntry{Name: "unclean.leader.election.enable", Value: "false"})
-	if minISR := int(t.settings.MinISR); minISR > 0 {
-		topic.Configs = append(topic.Configs, &clusterv1.ConfigEntry{Name: "min.insync.replicas", Value: strconv.Itoa(minISR)})
-	}
-	return topic
+	return t.newCleanTopic(int(t.settings.MinISR))
 }
 
 // Handle serves a request of a producer, and returns the identity for its next request.
@@ -174,29 +165,6 @@ func (t *Transactions) List(ctx context.Context, match func(*txn.Metadata) bool)
 
 func (t *Transactions) submitTo(partition int32, run func(*txn.Machine, coordinator.Now) coordinator.Result, fail func(error)) {
 	t.shards.Submit(partition, coordinator.Event[*txn.Machine]{Run: run, Fail: fail})
-}
-
-// await submits an event and waits for its outcome. If ctx ends first, the event may still take effect.
-func await[K, T any](
-	ctx context.Context,
-	submit func(K, func(*txn.Machine, coordinator.Now) coordinator.Result, func(error)),
-	key K,
-	run func(*txn.Machine, coordinator.Now, func(T, error)) coordinator.Result,
-) (none T, _ error) {
-	type outcome struct {
-		value T
-		err   error
-	}
-	result := make(chan outcome, 1)
-	submit(key, func(m *txn.Machine, now coordinator.Now) coordinator.Result {
-		return run(m, now, func(value T, err error) { result <- outcome{value, err} })
-	}, func(err error) { result <- outcome{err: err} })
-	select {
-	case r := <-result:
-		return r.value, r.err
-	case <-ctx.Done():
-		return none, coordinator.ErrTimedOut
-	}
 }
 
 // callTimeout bounds a request between a coordinator and a leader, on both sides.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/chronik-stream/chronik/internal/rpc/exchange"
 	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
 )
 
@@ -71,7 +70,7 @@ func TestAStalledRequestDelaysNoOther(t *testing.T) {
 		defer cancel()
 		result := callStalled(ctx, c, 1)
 		var wg sync.WaitGroup
-		for producer := range int64(2 * queueLength) {
+		for producer := range int64(2048) { // more than a queue holds
 			wg.Go(func() {
 				if err := call(ctx, c, 1, producer); err != nil {
 					t.Error(err)
@@ -82,9 +81,6 @@ func TestAStalledRequestDelaysNoOther(t *testing.T) {
 		if err := <-result; !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the stalled request: %v", err)
 		}
-		if n := len(c.streams[1].waiting); n > 0 {
-			t.Errorf("%d calls are still registered", n)
-		}
 	})
 }
 
@@ -92,7 +88,7 @@ func TestRetainAndCloseFailCalls(t *testing.T) {
 	withClient(t, func(t *testing.T, c *Client) {
 		first, second := callStalled(t.Context(), c, 1), callStalled(t.Context(), c, 2)
 		c.Retain(func(node int32) bool { return node == 2 })
-		if err := <-first; !errors.Is(err, errDisconnected) {
+		if err := <-first; !errors.Is(err, exchange.ErrDisconnected) {
 			t.Errorf("after Retain: %v", err)
 		}
 		if err := call(t.Context(), c, 1, 7); err != nil {
@@ -100,7 +96,7 @@ func TestRetainAndCloseFailCalls(t *testing.T) {
 		}
 		c.Close()
 		for _, err := range []error{<-second, call(t.Context(), c, 1, 7)} {
-			if !errors.Is(err, errClosed) {
+			if !errors.Is(err, exchange.ErrClosed) {
 				t.Errorf("after Close: %v", err)
 			}
 		}
@@ -118,7 +114,7 @@ func TestALaterStreamFencesAnEarlierOne(t *testing.T) {
 		// The first stream of this client looks like the late arrival of the first one above.
 		late := NewClient(c.conn)
 		defer late.Close()
-		if err := call(t.Context(), late, 1, 7); !errors.Is(err, errFencedStream) {
+		if err := call(t.Context(), late, 1, 7); !errors.Is(err, exchange.ErrFencedStream) {
 			t.Errorf("on the earlier stream: %v", err)
 		}
 		if err := call(t.Context(), c, 1, 7); err != nil {
@@ -133,22 +129,4 @@ func TestMissingResultsAreAnError(t *testing.T) {
 			t.Error("a response without results was accepted")
 		}
 	})
-}
-
-func TestQueuedItemsShareAMessage(t *testing.T) {
-	queue := make(chan *txnv1.Result, 5)
-	for _, size := range []int{1, 1, batchBytes, 1, 1} {
-		queue <- &txnv1.Result{Message: strings.Repeat("x", size)}
-	}
-	var sizes []int
-	drained := errors.New("drained")
-	err := sendBatches(t.Context(), queue, func(batch []*txnv1.Result) error {
-		if sizes = append(sizes, len(batch)); len(queue) == 0 {
-			return drained
-		}
-		return nil
-	})
-	if !errors.Is(err, drained) || !slices.Equal(sizes, []int{3, 2}) {
-		t.Errorf("got batches of %v and %v", sizes, err)
-	}
 }

@@ -51,6 +51,8 @@ type Status struct {
 
 	Overdue []OverdueTransaction `json:"overdueTransactions"`
 
+	StuckQueues []wire.StuckQueue `json:"stuckQueues"`
+
 	QuorumRackAtRisk string `json:"quorumRackAtRisk,omitempty"` // its loss would take the quorum, although the racks allow better
 
 	voterChange string                                   // that is due
@@ -79,7 +81,7 @@ type Node struct {
 // nodes that are down. patience bounds the wait for responses that are not essential.
 func Check(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broker, patience time.Duration) (*Status, error) {
 	s := &Status{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Warnings: []string{}, Nodes: []Node{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
-	s.Overdue = []OverdueTransaction{}
+	s.Overdue, s.StuckQueues = []OverdueTransaction{}, []wire.StuckQueue{}
 	var failed error
 	for _, b := range brokers {
 		if failed = s.ask(ctx, b, patience); failed == nil {
@@ -251,6 +253,7 @@ func (s *Status) logs(ctx context.Context, cl *kgo.Client, patience time.Duratio
 			req.ReplicaID, req.Topics = -1, s.led[n.ID]
 			req.UnknownTags.Set(wire.TagUnreadable, []byte{})
 			req.UnknownTags.Set(wire.TagOverdueTransaction, []byte{})
+			req.UnknownTags.Set(wire.TagStuckQueues, []byte{})
 			resp, err := cl.Broker(int(n.ID)).Request(ctx, req)
 			mu.Lock()
 			defer mu.Unlock()
@@ -258,7 +261,9 @@ func (s *Status) logs(ctx context.Context, cl *kgo.Client, patience time.Duratio
 				s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report the state of its logs", n.ID))
 				return
 			}
-			for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+			offsets := resp.(*kmsg.ListOffsetsResponse)
+			s.addStuckQueues(&offsets.UnknownTags)
+			for _, t := range offsets.Topics {
 				for _, p := range t.Partitions {
 					name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
 					if p.ErrorCode == kerr.KafkaStorageError.Code {
@@ -342,6 +347,7 @@ func (s *Status) judge() {
 	if len(s.Overdue) > 0 {
 		s.Problems = append(s.Problems, s.overdueProblem())
 	}
+	s.Problems = append(s.Problems, s.stuckQueueProblems()...)
 	if len(s.AtRackRisk) > 0 {
 		s.Warnings = append(s.Warnings, ops.Plural(len(s.AtRackRisk), "partition")+
 			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: "+ops.Some(s.AtRackRisk))

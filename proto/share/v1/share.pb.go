@@ -37,8 +37,8 @@ const (
 	Operation_OPERATION_WRITE Operation = 2
 	// From any node: return the state without its batches.
 	Operation_OPERATION_SUMMARY Operation = 3
-	// From a group coordinator: start new_state_epoch at the snapshot's start offset.
-	Operation_OPERATION_RESET Operation = 4
+	// From a group coordinator: start the state epoch at the snapshot's start offset.
+	Operation_OPERATION_INITIALIZE Operation = 4
 	// From a group coordinator: remove the state.
 	Operation_OPERATION_DELETE Operation = 5
 	// To a partition leader: load the share partition, because it has unwritten dead letters.
@@ -54,7 +54,7 @@ var (
 		1: "OPERATION_READ",
 		2: "OPERATION_WRITE",
 		3: "OPERATION_SUMMARY",
-		4: "OPERATION_RESET",
+		4: "OPERATION_INITIALIZE",
 		5: "OPERATION_DELETE",
 		6: "OPERATION_RESUME",
 		7: "OPERATION_APPEND",
@@ -64,7 +64,7 @@ var (
 		"OPERATION_READ":        1,
 		"OPERATION_WRITE":       2,
 		"OPERATION_SUMMARY":     3,
-		"OPERATION_RESET":       4,
+		"OPERATION_INITIALIZE":  4,
 		"OPERATION_DELETE":      5,
 		"OPERATION_RESUME":      6,
 		"OPERATION_APPEND":      7,
@@ -260,16 +260,14 @@ type Request struct {
 	Group     []byte `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
 	TopicId   []byte `protobuf:"bytes,4,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Partition int32  `protobuf:"varint,5,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The sender's epoch as the leader of the partition, or as the coordinator of the group.
+	// The leader epoch of the partition.
 	LeaderEpoch int32 `protobuf:"varint,6,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	// The state epoch that the sender expects, or -1 if it expects no state.
-	StateEpoch    int32 `protobuf:"varint,7,opt,name=state_epoch,json=stateEpoch,proto3" json:"state_epoch,omitempty"`
-	NewStateEpoch int32 `protobuf:"varint,8,opt,name=new_state_epoch,json=newStateEpoch,proto3" json:"new_state_epoch,omitempty"`
+	StateEpoch  int32 `protobuf:"varint,7,opt,name=state_epoch,json=stateEpoch,proto3" json:"state_epoch,omitempty"`
 	// Orders the writes of one leader.
-	Sequence uint64    `protobuf:"varint,9,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Snapshot *Snapshot `protobuf:"bytes,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Sequence uint64    `protobuf:"varint,8,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Snapshot *Snapshot `protobuf:"bytes,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// A record batch.
-	Records       []byte `protobuf:"bytes,11,opt,name=records,proto3" json:"records,omitempty"`
+	Records       []byte `protobuf:"bytes,10,opt,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -349,13 +347,6 @@ func (x *Request) GetLeaderEpoch() int32 {
 func (x *Request) GetStateEpoch() int32 {
 	if x != nil {
 		return x.StateEpoch
-	}
-	return 0
-}
-
-func (x *Request) GetNewStateEpoch() int32 {
-	if x != nil {
-		return x.NewStateEpoch
 	}
 	return 0
 }
@@ -612,7 +603,7 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"\brequests\x18\x01 \x03(\v2\x19.chronik.share.v1.RequestR\brequests\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\"E\n" +
 	"\tResponses\x128\n" +
-	"\tresponses\x18\x01 \x03(\v2\x1a.chronik.share.v1.ResponseR\tresponses\"\xfd\x02\n" +
+	"\tresponses\x18\x01 \x03(\v2\x1a.chronik.share.v1.ResponseR\tresponses\"\xd5\x02\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x129\n" +
 	"\toperation\x18\x02 \x01(\x0e2\x1b.chronik.share.v1.OperationR\toperation\x12\x14\n" +
@@ -621,12 +612,11 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"\tpartition\x18\x05 \x01(\x05R\tpartition\x12!\n" +
 	"\fleader_epoch\x18\x06 \x01(\x05R\vleaderEpoch\x12\x1f\n" +
 	"\vstate_epoch\x18\a \x01(\x05R\n" +
-	"stateEpoch\x12&\n" +
-	"\x0fnew_state_epoch\x18\b \x01(\x05R\rnewStateEpoch\x12\x1a\n" +
-	"\bsequence\x18\t \x01(\x04R\bsequence\x126\n" +
-	"\bsnapshot\x18\n" +
-	" \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x18\n" +
-	"\arecords\x18\v \x01(\fR\arecords\"`\n" +
+	"stateEpoch\x12\x1a\n" +
+	"\bsequence\x18\b \x01(\x04R\bsequence\x126\n" +
+	"\bsnapshot\x18\t \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x18\n" +
+	"\arecords\x18\n" +
+	" \x01(\fR\arecords\"`\n" +
 	"\bSnapshot\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x121\n" +
 	"\abatches\x18\x02 \x03(\v2\x17.chronik.share.v1.BatchR\abatches\"g\n" +
@@ -646,13 +636,13 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"stateEpoch\x12\x1a\n" +
 	"\bsequence\x18\x06 \x01(\x04R\bsequence\x126\n" +
 	"\bsnapshot\x18\a \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x1c\n" +
-	"\tcompleted\x18\b \x01(\x05R\tcompleted*\xbd\x01\n" +
+	"\tcompleted\x18\b \x01(\x05R\tcompleted*\xc2\x01\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eOPERATION_READ\x10\x01\x12\x13\n" +
 	"\x0fOPERATION_WRITE\x10\x02\x12\x15\n" +
-	"\x11OPERATION_SUMMARY\x10\x03\x12\x13\n" +
-	"\x0fOPERATION_RESET\x10\x04\x12\x14\n" +
+	"\x11OPERATION_SUMMARY\x10\x03\x12\x18\n" +
+	"\x14OPERATION_INITIALIZE\x10\x04\x12\x14\n" +
 	"\x10OPERATION_DELETE\x10\x05\x12\x14\n" +
 	"\x10OPERATION_RESUME\x10\x06\x12\x14\n" +
 	"\x10OPERATION_APPEND\x10\a*\x8a\x01\n" +

@@ -1,4 +1,4 @@
-package txnrpc
+package exchange
 
 import (
 	"context"

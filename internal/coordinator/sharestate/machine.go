@@ -1,0 +1,210 @@
+package sharestate
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/share"
+)
+
+const (
+	// SweepInterval is the delay before a machine looks for deleted topics and unwritten dead letters.
+	SweepInterval = 2 * time.Second
+	// sweepBytes bounds the tombstones of one sweep, so that they fit into a batch.
+	sweepBytes = 256 << 10
+)
+
+var (
+	errSuperseded = errors.New("a later write has replaced this one")
+	errGroupID    = errors.New("the group id is too long")
+)
+
+// Options connect a machine to its node. Both functions are required, and must not block.
+type Options struct {
+	// Exists reports whether the key's partition is in this node's metadata.
+	Exists func(Key) bool
+	// Resume is called every SweepInterval for a share partition with unwritten dead letters. After a failover, only a
+	// consumer would otherwise make the new leader load them.
+	Resume func(Key)
+}
+
+// Done receives the state after a request, once that state is committed.
+type Done = func(State, error)
+
+// Machine holds the share partitions of one partition of Topic. It implements coordinator.Machine.
+type Machine struct {
+	o        Options
+	states   map[Key]State
+	sweepDue bool // the timer is set
+}
+
+// New returns an empty machine.
+func New(o Options) *Machine { return &Machine{o: o, states: map[Key]State{}} }
+
+// Initialize starts a state epoch at an offset. A repeated request keeps the progress since the first one.
+func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, start int64, done Done) coordinator.Result {
+	s, found := m.states[key]
+	switch {
+	case len(key.Group) > math.MaxInt16:
+		return reject(key, errGroupID, done)
+	case !m.o.Exists(key):
+		return reject(key, ErrUnknownPartition, done)
+	case found && stateEpoch < s.StateEpoch:
+		return reject(key, ErrFencedStateEpoch, done)
+	case !found || stateEpoch > s.StateEpoch:
+		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, share.Snapshot{StartOffset: start}, now.Millis
+	}
+	return m.store(now, key, s, done)
+}
+
+// Read returns the state to a leader and fences earlier leaders. It always writes, because only a commit proves that
+// this coordinator has not been replaced.
+func (m *Machine) Read(now coordinator.Now, key Key, leaderEpoch int32, done Done) coordinator.Result {
+	s, found := m.states[key]
+	switch {
+	case !found:
+		return reject(key, ErrNotInitialized, done)
+	case leaderEpoch < s.LeaderEpoch:
+		return reject(key, ErrFencedLeaderEpoch, done)
+	}
+	s.LeaderEpoch = leaderEpoch
+	return m.store(now, key, s, done)
+}
+
+// Write replaces the snapshot. The start offset may decrease: a leader rolls back a write whose outcome it does not know.
+func (m *Machine) Write(now coordinator.Now, key Key, f Fence, snapshot share.Snapshot, done Done) coordinator.Result {
+	s, found := m.states[key]
+	switch {
+	case !found:
+		return reject(key, ErrNotInitialized, done)
+	case f.LeaderEpoch != s.LeaderEpoch:
+		return reject(key, ErrFencedLeaderEpoch, done)
+	case f.StateEpoch != s.StateEpoch:
+		return reject(key, ErrFencedStateEpoch, done)
+	case f.Sequence < s.Sequence:
+		return reject(key, errSuperseded, done)
+	}
+	s.Fence, s.Snapshot = f, snapshot
+	return m.store(now, key, s, done)
+}
+
+// Delete removes the state, unless it was initialized again after stateEpoch. Like Read it always writes.
+func (m *Machine) Delete(key Key, stateEpoch int32, done Done) coordinator.Result {
+	switch s, found := m.states[key]; {
+	case len(key.Group) > math.MaxInt16:
+		return reject(key, errGroupID, done)
+	case found && s.StateEpoch > stateEpoch:
+		return reject(key, ErrFencedStateEpoch, done)
+	}
+	return respond(key, func(err error) { done(State{}, err) }, tombstone(key))
+}
+
+// Describe returns the state without changing it.
+func (m *Machine) Describe(key Key, done Done) coordinator.Result {
+	s, found := m.states[key]
+	if !found {
+		return reject(key, ErrNotInitialized, done)
+	}
+	return respond(key, func(err error) { done(s, err) })
+}
+
+func (m *Machine) store(now coordinator.Now, key Key, s State, done Done) coordinator.Result {
+	if err := check(s.Snapshot); err != nil {
+		return reject(key, err, done)
+	}
+	s.SnapshotEpoch, s.WriteMillis = s.SnapshotEpoch+1, now.Millis
+	res := respond(key, func(err error) { done(s, err) }, s.Record(key))
+	if s.hasDeadLetters() {
+		res.Timers = m.sweepAfter(SweepInterval)
+	}
+	return res
+}
+
+func respond(key Key, reply coordinator.Reply, records ...coordinator.Record) coordinator.Result {
+	return coordinator.Result{Key: key.Group, Records: records, Replies: []coordinator.Reply{reply}}
+}
+
+// reject reports cause once the state that it is based on has committed.
+func reject(key Key, cause error, done Done) coordinator.Result {
+	return respond(key, func(err error) {
+		if err == nil {
+			err = cause
+		}
+		done(State{}, err)
+	})
+}
+
+// TopicsDeleted schedules the removal of the state of topics that no longer exist.
+func (m *Machine) TopicsDeleted(coordinator.Now) coordinator.Result {
+	return coordinator.Result{Timers: m.sweepAfter(0)}
+}
+
+// Loaded implements coordinator.Machine. The sweep finishes what the previous coordinator left.
+func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
+	return coordinator.Result{Timers: m.sweepAfter(SweepInterval)}
+}
+
+// sweepAfter returns the timer of a sweep. It never postpones one that is already scheduled.
+func (m *Machine) sweepAfter(d time.Duration) []coordinator.Timer {
+	if m.sweepDue {
+		return nil
+	}
+	m.sweepDue = true
+	return []coordinator.Timer{{ID: "sweep", After: d}}
+}
+
+// Expire implements coordinator.Machine. It sweeps all share partitions.
+//
+// A partition that does not exist was deleted: Initialize found it in this image or an older one, because the image
+// that makes this broker a coordinator is newer than those of earlier coordinators.
+func (m *Machine) Expire(coordinator.Now, any) (res coordinator.Result) {
+	m.sweepDue = false
+	size, again := 0, false
+	for key, s := range m.states {
+		switch exists := m.o.Exists(key); {
+		case exists && s.hasDeadLetters():
+			m.o.Resume(key)
+			again = true
+		case exists:
+		case size < sweepBytes:
+			res.Records = append(res.Records, tombstone(key))
+			size += coordinator.Size(res.Records[len(res.Records)-1:])
+		default:
+			again = true
+		}
+	}
+	if again {
+		res.Timers = m.sweepAfter(SweepInterval)
+	}
+	return res
+}
+
+// Apply implements coordinator.Machine.
+func (m *Machine) Apply(r coordinator.Record) error {
+	if r.Transaction != nil {
+		return nil // an operator can write a marker to any partition
+	}
+	key, known, err := ParseKey(r.Key)
+	if !known {
+		return err
+	}
+	if r.Value == nil {
+		delete(m.states, key)
+		return nil
+	}
+	s, err := ParseValue(r.Value)
+	if err != nil {
+		return fmt.Errorf("share partition %q: %w", key, err)
+	}
+	m.states[key] = s
+	return nil
+}
+
+// Committed implements coordinator.Machine. All replies wait for their commit, so the machine needs no journal.
+func (*Machine) Committed(coordinator.Position) {}
+
+// Unload implements coordinator.Machine.
+func (*Machine) Unload() []coordinator.Reply { return nil }

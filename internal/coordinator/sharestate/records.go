@@ -1,0 +1,115 @@
+package sharestate
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/wire"
+)
+
+// The records are ShareSnapshotKey and ShareSnapshotValue of Kafka 4.4.
+const (
+	snapshotType = 0
+
+	tagCompleted uint32 = 0
+	tagSequence  uint32 = 0x4348 // Chronik's own, which Kafka ignores
+
+	keyBytes   = 24 // without the group id
+	valueBytes = 64 // at most, without batches
+	batchBytes = 20
+)
+
+// ParseKey decodes the key of a record. known is false for a record that is not a snapshot.
+func ParseKey(b []byte) (key Key, known bool, err error) {
+	r := wire.Reader{B: b}
+	if r.Int16() != snapshotType {
+		return Key{}, false, nil
+	}
+	key = Key{Group: string(r.String(false)), Topic: r.UUID(), Partition: r.Int32()}
+	if err := r.Err(); err != nil {
+		return Key{}, false, fmt.Errorf("key of a share snapshot: %w", err)
+	}
+	return key, true, nil
+}
+
+// ParseValue decodes the value of a snapshot.
+func ParseValue(b []byte) (State, error) {
+	var s State
+	r := wire.ReadValue(b)
+	s.SnapshotEpoch, s.StateEpoch, s.LeaderEpoch = r.Int32(), r.Int32(), r.Int32()
+	s.StartOffset, s.CreateMillis, s.WriteMillis = r.Int64(), r.Int64(), r.Int64()
+	if n := r.Array(true, batchBytes); n > 0 {
+		s.Batches = make([]share.Batch, n)
+	}
+	for i := range s.Batches {
+		s.Batches[i] = share.Batch{First: r.Int64(), Last: r.Int64(), State: share.State(r.Int8()), Deliveries: r.Int16()}
+		r.Tags(nil)
+	}
+	r.TaggedFields(func(tag uint32, field *wire.Reader) {
+		if tag == tagSequence {
+			s.Sequence = uint64(field.Int64())
+		}
+	})
+	err := r.Err()
+	if err == nil {
+		err = check(s.Snapshot)
+	}
+	if err != nil {
+		return State{}, fmt.Errorf("value of a share snapshot: %w", err)
+	}
+	return s, nil
+}
+
+// check returns an error for a snapshot that a leader could not load.
+func check(s share.Snapshot) error {
+	if s.StartOffset < share.NoOffset {
+		return fmt.Errorf("invalid start offset %d", s.StartOffset)
+	}
+	last := int64(-1)
+	for _, b := range s.Batches {
+		stored := b.State == share.Available || b.State == share.Archiving || b.State.Terminal()
+		if !stored || b.First <= last || b.Last < b.First || b.Last == math.MaxInt64 || b.Deliveries < 0 {
+			return fmt.Errorf("invalid or overlapping batch %+v", b)
+		}
+		last = b.Last
+	}
+	return nil
+}
+
+func tombstone(k Key) coordinator.Record {
+	w := wire.Writer{B: make([]byte, 0, keyBytes+len(k.Group))}
+	w.Int16(snapshotType)
+	w.Int16(int16(len(k.Group)))
+	w.B = append(w.B, k.Group...)
+	w.UUID(k.Topic)
+	w.Int32(k.Partition)
+	return coordinator.Record{Key: w.B}
+}
+
+// Record returns the record that stores s for a key.
+func (s *State) Record(k Key) coordinator.Record {
+	w := wire.Writer{B: make([]byte, 0, valueBytes+batchBytes*len(s.Batches))}
+	w.Int16(0) // the version
+	w.Int32(s.SnapshotEpoch)
+	w.Int32(s.StateEpoch)
+	w.Int32(s.LeaderEpoch)
+	w.Int64(s.StartOffset)
+	w.Int64(s.CreateMillis)
+	w.Int64(s.WriteMillis)
+	w.Array(len(s.Batches))
+	for _, b := range s.Batches {
+		w.Int64(b.First)
+		w.Int64(b.Last)
+		w.Int8(int8(b.State))
+		w.Int16(b.Deliveries)
+		w.Tags(0)
+	}
+	w.Tags(2)
+	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(s.Completed()) })
+	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(s.Sequence)) })
+	r := tombstone(k)
+	r.Value = w.B
+	return r
+}

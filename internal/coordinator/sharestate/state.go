@@ -1,0 +1,72 @@
+// Package sharestate is the state machine of the share coordinator. It stores the delivery state of share partitions
+// in __share_group_state, and runs on package coordinator.
+//
+// Every record is a complete snapshot of one share partition, so the topic is compacted like the other internal topics.
+//
+// # Fencing
+//
+// Three numbers, all stored with the snapshot, reject requests that arrive late:
+//
+//   - The group coordinator raises the state epoch with every initialization, reset and deletion.
+//   - A partition leader records its leader epoch when it reads the state. Only that epoch may then write.
+//   - A leader numbers its writes, so that one that timed out cannot replace a later one.
+package sharestate
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/share"
+)
+
+// Topic is the internal topic of the share coordinator.
+const Topic = metadata.ShareGroupStateTopic
+
+// Errors of requests. Only a request that failed with ErrUnavailable can be retried, and it may have taken effect.
+var (
+	ErrFencedLeaderEpoch = errors.New("the share partition belongs to another leader epoch")
+	ErrFencedStateEpoch  = errors.New("the share partition was reset")
+	ErrNotInitialized    = errors.New("the share partition is not initialized")
+	ErrUnknownPartition  = errors.New("the partition does not exist")
+	ErrUnavailable       = errors.New("the share coordinator is not available")
+)
+
+// Key identifies a share partition.
+type Key struct {
+	Group     string
+	Topic     metadata.ID
+	Partition int32
+}
+
+// String returns the text that Kafka hashes to choose the key's partition of Topic.
+func (k Key) String() string {
+	return k.Group + ":" + metadata.FormatID(k.Topic) + ":" + strconv.Itoa(int(k.Partition))
+}
+
+// State is the stored state of a share partition. Its batches are immutable.
+type State struct {
+	share.Snapshot
+	Fence
+	// SnapshotEpoch counts the records of the key. It wraps around.
+	SnapshotEpoch             int32
+	CreateMillis, WriteMillis int64
+}
+
+// Fence orders the writes to a share partition.
+type Fence struct {
+	StateEpoch, LeaderEpoch int32
+	Sequence                uint64
+}
+
+// Summary is a State without its batches.
+type Summary struct {
+	StartOffset             int64 // share.NoOffset if the group has not started on the partition
+	StateEpoch, LeaderEpoch int32
+	Completed               int32 // see share.Snapshot.Completed
+}
+
+func (s *State) hasDeadLetters() bool {
+	return slices.ContainsFunc(s.Batches, func(b share.Batch) bool { return b.State == share.Archiving })
+}

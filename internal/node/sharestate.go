@@ -1,0 +1,32 @@
+package node
+
+import (
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/share/deadletter"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// newShareStores returns the share coordinator and the dead-letter writer, connected to those of the other nodes.
+func (n *Node) newShareStores() (*binding.ShareState, *deadletter.Writer) {
+	c := n.cfg
+	o := n.coordinatorOptions("share", binding.TopicSettings{
+		Partitions:        c.ShareTopicPartitions,
+		ReplicationFactor: c.ShareTopicReplicationFactor,
+		SegmentBytes:      max(c.ShareTopicSegmentBytes, minSegmentBytes),
+		WriteTimeout:      c.ShareWriteTimeout,
+	})
+	state := binding.NewShareState(o, int(c.ShareTopicMinISR), n.cluster, sharerpc.NewStateClient(n.cluster.Conn))
+	deadLetters := deadletter.New(deadletter.Options{
+		NodeID: c.NodeID, Image: n.cluster.Image, Config: n.live.Config, Replicas: n.replicas, Memory: n.memory,
+		Peers: sharerpc.NewDeadLetterClient(n.cluster.Conn), Clock: n.env.Clock, Logger: o.Logger,
+		CreateTopic: func(ctx context.Context, topic *clusterv1.CreateTopics_Topic) (*metadata.Topic, error) {
+			return binding.CreateTopic(ctx, n.cluster, topic)
+		},
+	})
+	sharerpc.Register(n.cluster, state.Serve, deadLetters.Serve)
+	return state, deadLetters
+}
