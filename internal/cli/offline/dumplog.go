@@ -18,8 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -36,9 +34,8 @@ type dump struct {
 	out     io.Writer
 	format  string
 	records bool
-	offsets bool
-	txns    bool
-	bad     int // places that cannot be read
+	decode  func(record.Record) item // nil for a topic that is not internal
+	bad     int                      // places that cannot be read
 	// patience is how long a file that ends within something may take to grow: then the rest is being written.
 	patience time.Duration
 	stopped  <-chan struct{} // closed when the command is to end
@@ -58,8 +55,8 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 		Use:   "dump-log PATH...",
 		Short: "Print and verify the contents of log files",
 		Long: "Prints and checks the batches in segment files (*.log) or in a partition directory, or the aborted\n" +
-			"transactions in a *.txnindex file. The records of __consumer_offsets and __transaction_state are decoded;\n" +
-			"for a single segment or a renamed directory, add --offsets or --transactions. --raft reads the\n" +
+			"transactions in a *.txnindex file. The records of internal topics are decoded; for a single segment\n" +
+			"or a renamed directory, add --offsets, --transactions or --share-state. --raft reads the\n" +
 			"metadata log and its snapshots; stop the node first. --verify prints one line per segment instead of the\n" +
 			"batches, and also checks offsets and indexes.\n\n" +
 			"For shared.wal, it lists the entries of the write-ahead log. After a power loss, segments may lack these\n" +
@@ -74,21 +71,26 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 	flags := cmd.Flags()
 	command.FormatVar(flags, &d.format)
 	flags.BoolVar(&d.records, "records", false, "also print the records of each batch, or with --raft of each entry and snapshot")
-	flags.BoolVar(&d.offsets, "offsets", false, "decode the records of __consumer_offsets")
-	flags.BoolVar(&d.txns, "transactions", false, "decode the records of __transaction_state")
+	selected := make([]bool, len(topicDecoders))
+	for i, dec := range topicDecoders {
+		flags.BoolVar(&selected[i], dec.flag, false, "decode the records of "+dec.topic)
+	}
 	flags.BoolVar(&verify, "verify", false, "verify segments and their indexes, and print one line per segment")
 	flags.BoolVar(&raft, "raft", false, "read the metadata log in a data directory or its __raft_metadata-0")
 	flags.Uint64Var(&from, "from", 0, "start at offset or Raft index `n`")
 	cmd.RunE = func(cmd *cobra.Command, paths []string) error {
 		d.out, d.stopped = g.Out, cmd.Context().Done()
-		if raft && d.offsets {
-			return command.Usagef("--raft and --offsets are mutually exclusive: the metadata log contains no committed offsets")
+		for i, dec := range topicDecoders {
+			if !selected[i] {
+				continue
+			}
+			if raft || verify || d.decode != nil {
+				return command.Usagef("--%s cannot be combined with --raft, --verify or the decoder of another topic", dec.flag)
+			}
+			d.decode = dec.decode
 		}
-		if d.txns && (raft || verify || d.offsets) {
-			return command.Usagef("--transactions cannot be combined with --raft, --verify or --offsets")
-		}
-		if verify && (raft || d.records || d.offsets || from > 0) {
-			return command.Usagef("--verify cannot be combined with --raft, --records, --offsets or --from")
+		if verify && (raft || d.records || from > 0) {
+			return command.Usagef("--verify cannot be combined with --raft, --records or --from")
 		}
 		if verify {
 			d.one = func(path string, _ int64) error { return d.verify(path) }
@@ -239,13 +241,10 @@ func (d *dump) path(path string, from int64) error {
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", path, err)
 	}
-	if !d.offsets && strings.HasPrefix(filepath.Base(path), group.Topic+"-") {
-		d.offsets = true
-		defer func() { d.offsets = false }()
-	}
-	if !d.txns && strings.HasPrefix(filepath.Base(path), txn.Topic+"-") {
-		d.txns = true
-		defer func() { d.txns = false }()
+	if i := slices.IndexFunc(topicDecoders, func(dec topicDecoder) bool { return strings.HasPrefix(filepath.Base(path), dec.topic+"-") }); i >= 0 {
+		selected := d.decode
+		d.decode = topicDecoders[i].decode
+		defer func() { d.decode = selected }()
 	}
 	if err := d.pendingInWAL(path); err != nil {
 		return err
@@ -441,7 +440,7 @@ func (d *dump) batch(path string, at int64, b record.Batch) error {
 	if err != nil {
 		return d.problem(fmt.Sprintf("%s:%d", path, at), err)
 	}
-	if !d.records && !d.offsets && !d.txns {
+	if !d.records && d.decode == nil {
 		return nil
 	}
 	for r, err := range b.Records(dumpLimit) {

@@ -11,12 +11,8 @@ import (
 
 func (d *dump) record(b record.Batch, r record.Record) error {
 	fields := []field{{"offset", b.BaseOffset() + int64(r.OffsetDelta)}, {"timestamp", timeText(b.Timestamp(r))}}
-	if (d.offsets || d.txns) && !b.IsControl() {
-		decode := offsetsRecord
-		if d.txns {
-			decode = transactionRecord
-		}
-		i := decode(r)
+	if d.decode != nil && !b.IsControl() {
+		i := d.decode(r)
 		i.fields = append(fields, i.fields...)
 		i.indent = "    "
 		return d.show(i)
@@ -47,7 +43,7 @@ func offsetsRecord(r record.Record) item {
 	key, err := group.ParseKey(r.Key)
 	switch {
 	case err != nil:
-		return item{kind: "unreadable", fields: append([]field{{"error", err.Error()}}, bytesFields("key", r.Key)...)}
+		return undecodedKey(r.Key, err)
 	case key.Kind == group.KeyOffset:
 		return committedRecord(key, r.Value)
 	case key.Kind == group.KeyGroup:

@@ -10,11 +10,8 @@ import (
 // transactionRecord decodes a record of __transaction_state.
 func transactionRecord(r record.Record) item {
 	id, known, err := txn.ParseKey(r.Key)
-	switch {
-	case err != nil:
-		return item{kind: "unreadable", fields: append([]field{{"error", err.Error()}}, bytesFields("key", r.Key)...)}
-	case !known:
-		return item{kind: "other", fields: bytesFields("key", r.Key)}
+	if !known {
+		return undecodedKey(r.Key, err)
 	}
 	fields := []field{{"transactionalId", id}}
 	if r.Value == nil {

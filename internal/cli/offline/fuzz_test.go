@@ -45,7 +45,10 @@ func FuzzDump(f *testing.F) {
 		var bad []int
 		for _, format := range []string{"table", "json", "name"} {
 			var out bytes.Buffer
-			d := &dump{fs: fsys, out: &out, format: format, records: !offsets, offsets: offsets}
+			d := &dump{fs: fsys, out: &out, format: format, records: !offsets}
+			if offsets {
+				d.decode = offsetsRecord
+			}
 			if err := d.segment(path, 0); err != nil {
 				t.Fatal(err)
 			}

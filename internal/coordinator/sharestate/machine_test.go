@@ -1,0 +1,182 @@
+package sharestate
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/share"
+)
+
+// rig runs a machine as a shard would, with a compacted log that commits immediately.
+type rig struct {
+	t                   *testing.T
+	m                   *Machine
+	log                 map[string][]byte
+	timer, topicDeleted bool
+	resumed             int
+
+	state State // of the last reply
+	err   error
+}
+
+var now coordinator.Now
+
+func newRig(t *testing.T) *rig {
+	r := &rig{t: t, log: map[string][]byte{}}
+	r.failOver()
+	return r
+}
+
+func (r *rig) failOver() {
+	r.timer = false
+	r.m = New(Options{Exists: func(Key) bool { return !r.topicDeleted }, Resume: func(Key) { r.resumed++ }})
+	for k, v := range r.log {
+		r.apply(coordinator.Record{Key: []byte(k), Value: v})
+	}
+	r.expect(nil, r.m.Loaded(now))
+}
+
+func (r *rig) apply(rec coordinator.Record) {
+	if err := r.m.Apply(rec); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rig) done(s State, err error) { r.state, r.err = s, err }
+
+func (r *rig) expect(want error, res coordinator.Result) {
+	r.t.Helper()
+	r.err, r.timer = nil, r.timer || len(res.Timers) > 0
+	for _, rec := range res.Records {
+		r.apply(rec)
+		r.log[string(rec.Key)] = rec.Value
+	}
+	for _, reply := range res.Replies {
+		reply(nil)
+	}
+	if !errors.Is(r.err, want) || want != nil && len(res.Records) > 0 || coordinator.Size(res.Records) > 2*sweepBytes {
+		r.t.Fatalf("got %v and %d records, want %v", r.err, len(res.Records), want)
+	}
+}
+
+func (r *rig) sweep() {
+	if r.timer {
+		r.timer = false
+		r.expect(nil, r.m.Expire(now, nil))
+	}
+}
+
+func (r *rig) write(f Fence, start int64, batches ...share.Batch) coordinator.Result {
+	return r.m.Write(now, key, f, share.Snapshot{StartOffset: start, Batches: batches}, r.done)
+}
+
+func (r *rig) wantStart(want int64) {
+	r.t.Helper()
+	if r.expect(nil, r.m.Describe(key, r.done)); r.state.StartOffset != want {
+		r.t.Fatalf("the start offset is %d, want %d", r.state.StartOffset, want)
+	}
+}
+
+func TestLeadersAreFenced(t *testing.T) {
+	r := newRig(t)
+	r.expect(ErrNotInitialized, r.m.Read(now, key, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, share.NoOffset, r.done))
+	r.expect(nil, r.m.Read(now, key, 4, r.done))
+	r.expect(nil, r.write(Fence{LeaderEpoch: 4}, 10))
+	r.expect(nil, r.m.Read(now, key, 5, r.done))
+	r.failOver()
+	r.expect(ErrFencedLeaderEpoch, r.write(Fence{LeaderEpoch: 4}, 20))
+	r.expect(ErrFencedLeaderEpoch, r.write(Fence{LeaderEpoch: 6}, 20)) // it has not read
+	r.expect(ErrFencedLeaderEpoch, r.m.Read(now, key, 4, r.done))
+	r.wantStart(10)
+	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(ErrFencedLeaderEpoch, r.m.Read(now, key, 4, r.done))
+}
+
+func TestALateWriteIsDropped(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
+	r.expect(nil, r.write(Fence{Sequence: 2}, 20))
+	r.failOver()
+	r.expect(errSuperseded, r.write(Fence{Sequence: 1}, 10))
+	r.expect(nil, r.write(Fence{Sequence: 2}, 20)) // a retry
+	r.expect(nil, r.write(Fence{Sequence: 3}, 15)) // after a rollback
+	r.wantStart(15)
+}
+
+func TestStateEpochs(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(nil, r.write(Fence{StateEpoch: 1}, 10, share.Batch{First: 12, Last: 12, State: share.Archived}))
+	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
+	r.wantStart(10)
+
+	r.expect(nil, r.m.Initialize(now, key, 2, 5, r.done))
+	r.failOver()
+	r.expect(ErrFencedStateEpoch, r.write(Fence{StateEpoch: 1}, 20))
+	r.expect(ErrFencedStateEpoch, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(ErrFencedStateEpoch, r.m.Delete(key, 1, r.done))
+	if r.wantStart(5); len(r.state.Batches) > 0 {
+		t.Errorf("the reset left %v", r.state.Batches)
+	}
+
+	r.expect(nil, r.m.Delete(key, 3, r.done))
+	r.failOver()
+	r.expect(ErrNotInitialized, r.write(Fence{StateEpoch: 2}, 20))
+	r.expect(nil, r.m.Delete(key, 3, r.done))
+}
+
+// A record that cannot be loaded would take all share partitions of its shard offline.
+func TestInvalidStateIsNotStored(t *testing.T) {
+	r := newRig(t)
+	r.expect(errGroupID, r.m.Initialize(now, Key{Group: strings.Repeat("g", 1<<15)}, 0, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
+	for i, res := range []coordinator.Result{
+		r.write(Fence{}, -2),
+		r.write(Fence{}, 0, share.Batch{First: 2, Last: 1}),
+		r.write(Fence{}, 0, share.Batch{State: share.Acquired}),
+		r.write(Fence{}, 0, share.Batch{Last: 1}, share.Batch{First: 1, Last: 2}),
+	} {
+		if res.Replies[0](nil); r.err == nil || len(res.Records) > 0 {
+			t.Errorf("snapshot %d was accepted", i)
+		}
+	}
+}
+
+func TestStateOfDeletedTopicsIsRemoved(t *testing.T) {
+	for name, notice := range map[string]func(*rig){
+		"event":    func(r *rig) { r.expect(nil, r.m.TopicsDeleted(now)) },
+		"failover": (*rig).failOver,
+	} {
+		r := newRig(t)
+		for p := range int32(100) { // more than one sweep removes
+			r.expect(nil, r.m.Initialize(now, Key{Group: strings.Repeat("g", 10_000), Partition: p}, 0, 0, r.done))
+		}
+		r.sweep()
+		r.topicDeleted = true
+		for notice(r); r.timer; {
+			r.sweep()
+		}
+		r.expect(ErrUnknownPartition, r.m.Initialize(now, key, 0, 0, r.done))
+		if r.failOver(); len(r.m.states) > 0 {
+			t.Errorf("%s: %d states remain", name, len(r.m.states))
+		}
+	}
+}
+
+func TestLeadersAreRemindedOfDeadLetters(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
+	r.sweep()
+	r.expect(nil, r.write(Fence{}, 0, share.Batch{State: share.Archiving}))
+	r.sweep()
+	r.sweep()
+	r.failOver()
+	r.sweep()
+	r.expect(nil, r.write(Fence{}, 1))
+	if r.sweep(); r.resumed != 3 || r.timer {
+		t.Errorf("%d reminders, want 3; timer still set: %v", r.resumed, r.timer)
+	}
+}
