@@ -33,6 +33,7 @@ func TestAnAPIIsListedFromTheLevelOfItsFeature(t *testing.T) {
 
 func TestAReservedTopicIsNotCreatedAutomatically(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
+		b.ctl.apply(metadata.FeatureRecord(metadata.ShareVersion, 0))
 		req := kmsg.NewPtrMetadataRequest()
 		req.AllowAutoTopicCreation = true
 		req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(metadata.ShareGroupStateTopic)}}
