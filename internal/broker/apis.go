@@ -73,6 +73,8 @@ func apis() []row {
 		deferred(0, 1, groupCoordinator, (*Broker).streamsGroupHeartbeat).needs(acl.Read, acl.Group).needs(acl.Describe, acl.Topic).since(metadata.StreamsVersion, 1),
 		deferred(0, 1, groupCoordinator, (*Broker).streamsGroupDescribe).needs(acl.Describe, acl.Group, acl.Topic).since(metadata.StreamsVersion, 1),
 		deferred(0, 0, groupCoordinator, (*Broker).streamsGroupTopologyDescriptionUpdate).needs(acl.Read, acl.Group).since(metadata.StreamsVersion, 1),
+		deferred(1, 2, leader, (*Broker).shareFetch).needs(acl.Read, acl.Group, acl.Topic).since(metadata.ShareVersion, 1),
+		deferred(1, 2, leader, (*Broker).shareAcknowledge).needs(acl.Read, acl.Group, acl.Topic).since(metadata.ShareVersion, 1),
 		blocking(0, 1, anyBroker, (*Broker).saslHandshake).free(),
 		immediate(0, 5, anyBroker, (*Broker).apiVersions).free(),
 		blocking(2, 7, controller, (*Broker).createTopics).needs(acl.Create, acl.Topic).or(acl.Create, acl.Cluster).needs(acl.DescribeConfigs, acl.Topic).to("receive the topic's configuration"),

@@ -72,6 +72,7 @@ type box struct {
 
 	superseded bool // another broker may lead what this one leads
 	audit      *audit.Log
+	shareStore *faultyShareStore
 }
 
 // boxPort is the port of the listener PLAINTEXT, outsidePort that of OUTSIDE, which the brokers in boxController.outside have too.
@@ -180,10 +181,11 @@ func (b *box) start() {
 	txns := binding.NewTransactions(coordinators, b.txns, groups, noPeers{})
 	shareState := binding.NewShareState(coordinators, 0, b.ctl, sharerpc.NewStateClient(nil))
 	account := memory.New(listener.DefaultMemory)
+	shares := b.newShares(live, replicas, shareState)
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
-		TxnCoordinator: txns, Transactions: txns, ShareState: shareState,
+		TxnCoordinator: txns, Transactions: txns, ShareState: shareState, Shares: shares,
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Logins: func(c *listener.Client) *Logins {
 			if c.Endpoint().Name == "OUTSIDE" {
 				return nil
@@ -208,7 +210,7 @@ func (b *box) start() {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	for name, run := range map[string]func(context.Context) error{"storage": dir.Run, "replicas": replicas.Run, "groups": groups.Run, "txns": txns.Run, "share state": shareState.Run, "listener": l.Run} {
+	for name, run := range map[string]func(context.Context) error{"storage": dir.Run, "replicas": replicas.Run, "groups": groups.Run, "txns": txns.Run, "share state": shareState.Run, "shares": shares.Run, "listener": l.Run} {
 		running.Go(func() {
 			if err := run(ctx); err != nil && !errors.Is(err, context.Canceled) {
 				b.t.Errorf("%s ended: %v", name, err)

@@ -47,6 +47,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/sasl"
+	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -112,6 +113,9 @@ type Options struct {
 	ShareState *binding.ShareState
 	// StuckQueues returns this broker's share partitions that cannot write their dead letters.
 	StuckQueues func() []wire.StuckQueue
+
+	// Shares delivers records to share groups.
+	Shares *fetch.Manager
 
 	// Logins returns how the client of a connection must log in; nil if it must not. Nil: no client must.
 	Logins func(*listener.Client) *Logins

@@ -97,19 +97,29 @@ type reply struct {
 // send sets the version of resp, completes the request with it, and writes it when the responses before it are written. It
 // must be called exactly once, from any goroutine, and never blocks.
 func (r *reply) send(resp kmsg.Response) {
+	timing := r.timing()
+	if r.quota != nil {
+		r.b.charge(r.slot.Client(), r.quota, timing.Local, 0, resp)
+	}
+	resp.SetVersion(r.version)
+	r.slot.Buf = encode(r.slot.Buf, r.row.key, r.version, r.correlationID, resp)
+	r.finish(timing, len(r.slot.Buf))
+}
+
+// timing returns how the request has spent its time so far.
+func (r *reply) timing() listener.Timing {
 	served := time.Since(r.start) - r.queue
 	local := served
 	if l := r.local.Load(); l >= 0 {
 		local = min(time.Duration(l), served)
 	}
-	if r.quota != nil {
-		r.b.charge(r.slot.Client(), r.quota, local, 0, resp)
-	}
-	resp.SetVersion(r.version)
-	r.slot.Buf = encode(r.slot.Buf, r.row.key, r.version, r.correlationID, resp)
-	r.slot.Time(listener.Timing{
-		Key: r.row.key, Requests: 1, Bytes: len(r.slot.Buf), Read: r.start, Queue: r.queue, Local: local, Remote: served - local,
-	})
+	return listener.Timing{Key: r.row.key, Requests: 1, Read: r.start, Queue: r.queue, Local: local, Remote: served - local}
+}
+
+// finish completes the slot, which holds a response of the given size.
+func (r *reply) finish(timing listener.Timing, bytes int) {
+	timing.Bytes = bytes
+	r.slot.Time(timing)
 	c := r.slot.Client()
 	r.slot.Done()
 	c.Flush()

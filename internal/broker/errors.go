@@ -9,10 +9,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -102,9 +105,13 @@ const (
 	codeMismatchedEndpointType      int16 = 114
 	codeUnsupportedEndpointType     int16 = 115
 	codeTransactionAbortable        int16 = 120
+	codeInvalidRecordState          int16 = 121
+	codeShareSessionNotFound        int16 = 122
+	codeInvalidShareSessionEpoch    int16 = 123
 	codeInvalidRegularExpression    int16 = 128
 	codeRebootstrapRequired         int16 = 129
 	codeStreamsInvalidTopology      int16 = 130
+	codeShareSessionLimitReached    int16 = 133
 	codeDescriptionUpdateFailed     int16 = 135
 )
 
@@ -170,6 +177,16 @@ var codes = []struct {
 	{txn.ErrNotInTransaction, codeTransactionAbortable},
 	{txn.ErrTooManyPartitions, codeInvalidRequest},
 	{txn.ErrNoRoom, codeCoordinatorLoadInProgress}, // clients repeat the request at the same broker
+	{sharestate.ErrUnavailable, codeCoordinatorNotAvailable},
+	{sharestate.ErrFencedLeaderEpoch, codeNotLeaderOrFollower},
+	{sharestate.ErrFencedStateEpoch, codeNotLeaderOrFollower},
+	{sharestate.ErrUnknownPartition, codeUnknownTopicOrPartition},
+	{share.ErrInvalidAck, codeInvalidRequest},
+	{share.ErrNotLocked, codeInvalidRecordState},
+	{share.ErrRenewalDisabled, codeInvalidRecordState},
+	{fetch.ErrSessionNotFound, codeShareSessionNotFound},
+	{fetch.ErrSessionEpoch, codeInvalidShareSessionEpoch},
+	{fetch.ErrSessionLimit, codeShareSessionLimitReached},
 	{errCommitTooLarge, codeInvalidCommitOffsetSize},
 	{errInvalidRequest, codeInvalidRequest},
 	{errNotCreatedYet, codeLeaderNotAvailable},

@@ -325,6 +325,23 @@ var questions = map[int16][]question{
 		}
 		return req
 	}}},
+	78: {{ask: func(w *rightsWorld, _ int16) kmsg.Request {
+		req := &kmsg.ShareFetchRequest{GroupID: new(seen), MemberID: new("m")}
+		for _, topic := range []string{seen, hidden} { // the partition does not exist, so the group needs no state
+			req.Topics = append(req.Topics, kmsg.ShareFetchRequestTopic{TopicID: w.ids[topic], Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: 7}}})
+		}
+		return req
+	}}},
+	79: {{ask: func(w *rightsWorld, version int16) kmsg.Request {
+		if w.dial != nil { // open the session, unless the test only wants a request
+			w.response(rightsSuper, &kmsg.ShareFetchRequest{GroupID: new(seen), MemberID: new("m")}, version)
+		}
+		req := &kmsg.ShareAcknowledgeRequest{GroupID: new(seen), MemberID: new("m"), ShareSessionEpoch: 1}
+		for _, topic := range []string{seen, hidden} {
+			req.Topics = append(req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: w.ids[topic], Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{Partition: 7}}})
+		}
+		return req
+	}}},
 	48: {{ask: func(*rightsWorld, int16) kmsg.Request { return kmsg.NewPtrDescribeClientQuotasRequest() }}},
 	49: {{ask: func(*rightsWorld, int16) kmsg.Request {
 		return &kmsg.AlterClientQuotasRequest{ValidateOnly: true, Entries: []kmsg.AlterClientQuotasRequestEntry{{

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -52,7 +53,8 @@ type session struct {
 		allowed bool
 	}
 	fetching wire.Fetch
-	plain    *fetchSet // for fetches without a fetch session
+	plain    *fetchSet   // for fetches without a fetch session
+	shares   *fetch.Conn // nil until the first request of a share consumer
 
 	mu        sync.Mutex
 	waiting   map[*fetchSet]struct{} // fetches of this connection that wait
@@ -335,6 +337,9 @@ func (s *session) Written() {
 func (s *session) Close() {
 	if s.login != nil {
 		s.b.loggedIn.remove(s)
+	}
+	if s.shares != nil {
+		s.b.o.Shares.Disconnect(s.shares)
 	}
 	s.mu.Lock()
 	sets := slices.Collect(maps.Keys(s.waiting))

@@ -42,7 +42,7 @@ var traps = [...]struct {
 	{what: "a node that starts again answers nobody before it knows its metadata"},
 	{what: "leaders are among the brokers of the answer, brokers have addresses"},
 	{what: "leader epochs rise at every change and survive restarts"},
-	{what: "a leader hint that is none says -1", unserved: []int16{78, 79}},
+	{what: "a leader hint that is none says -1"},
 	{what: "acks=0 is never answered; an error ends its connection"},
 	{what: "the CRC is Castagnoli's, big-endian, over all from the attributes on"},
 	{what: "batches are kept byte for byte but for offset and epoch"},

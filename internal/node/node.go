@@ -51,6 +51,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/share/deadletter"
+	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -100,6 +101,7 @@ type Node struct {
 
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
+	shares      *fetch.Manager
 
 	certificates chan struct{} // has a token when properties have changed, so that keys and certificates are read at once
 	reconfigurer *reconfigurer
@@ -204,6 +206,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 		return err
 	}
 	n.shareState, n.deadLetters = n.newShareStores()
+	n.shares = n.newShares()
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
@@ -342,6 +345,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("replicas", n.replicas.Run)
 	n.parts.start("share state", n.shareState.Run)
 	n.parts.start("dead letters", n.deadLetters.Run)
+	n.parts.start("share delivery", n.shares.Run)
 	n.parts.start("groups", n.groups.Run)
 	n.parts.start("transactions", n.txns.Run)
 

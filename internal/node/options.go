@@ -261,6 +261,7 @@ func (n *Node) brokerOptions() broker.Options {
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,
+		Shares:         n.shares,
 		StuckQueues:    n.deadLetters.Stuck,
 		Transactions:   n.txns,
 

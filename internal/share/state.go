@@ -34,6 +34,11 @@ type Batch struct {
 // Len returns the number of offsets in the batch.
 func (b Batch) Len() int64 { return b.Last - b.First + 1 }
 
+// continuedBy reports whether b and next can be one batch.
+func (b Batch) continuedBy(next Batch) bool {
+	return b.Last+1 == next.First && b.State == next.State && b.Deliveries == next.Deliveries
+}
+
 // NoOffset is the start offset of a share partition to which share.auto.offset.reset has yet to be applied.
 const NoOffset int64 = -1
 

@@ -79,7 +79,10 @@ func appendEndpoints(dst []byte, endpoints []Endpoint) []byte {
 			size++
 		}
 	}
-	dst = binary.AppendUvarint(dst, uint64(size))
+	return appendEndpointArray(binary.AppendUvarint(dst, uint64(size)), endpoints)
+}
+
+func appendEndpointArray(dst []byte, endpoints []Endpoint) []byte {
 	dst = appendLen(dst, len(endpoints), true)
 	for _, e := range endpoints {
 		dst = appendInt32(dst, e.Node)

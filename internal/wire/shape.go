@@ -81,6 +81,8 @@ var shapes = map[int16]string{
 	75: "[{str}] i32 ?{str i32}",
 	76: "str str i32 str [str]",
 	77: "[str] i8",
+	78: "str str i32 i32 i32 i32 i32 i32 i8@2 i8@2 " + acknowledgements + " [{uuid [i32]}]",
+	79: "str str i32 i8@2 " + acknowledgements,
 	88: "str str i32 i32 str str i32 ?{i32 [{str [str] [str] " + topicInfos + " [str] " + topicInfos + " [{[i16] [i16] [i16]}]}]} " +
 		"[{str [i32]}] [{str [i32]}] [{str [i32]}] str ?{str i16} [{str str}] [{str i32 i64}] [{str i32 i64}] i8",
 	89: "[str] i8 i8@1",
@@ -95,6 +97,10 @@ const (
 	topicInfos    = "[{str i32 i16 [{str str}]}]"
 	processorNode = "{str i8 [str] str [str] [str]}"
 )
+
+// acknowledgements is the topics of ShareFetch and ShareAcknowledge. The array with a type for each record counts as
+// bytes, which it equals in encoding and in memory.
+const acknowledgements = "[{uuid [{i32 [{i64 i64 bytes}]}]}]"
 
 // kind is the type of a field.
 type kind int8

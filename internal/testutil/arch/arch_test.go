@@ -22,7 +22,7 @@ const module = "github.com/chronik-stream/chronik/"
 var levels = map[string]int{
 	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/txn/v1": 0, "proto/share/v1": 0,
 	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
-	"internal/share": 0,
+	"internal/share": 0, "internal/share/fetch": 4,
 
 	"internal/coordinator/group/membership": 0, "internal/coordinator/group/consumer": 2,
 	"internal/coordinator/group/assign": 0, "internal/coordinator/group/streams": 2,

@@ -1,0 +1,162 @@
+package share
+
+import "time"
+
+// maxOvershoot is how far a record batch may exceed the lock limit before it is delivered in parts. It bounds
+// the size of a snapshot.
+const maxOvershoot = 10_000
+
+// Extent is a range of the log: one record batch, or offsets with nothing to deliver.
+type Extent struct {
+	First, Last int64
+	Gap         bool // compacted away, a transaction marker, or aborted
+}
+
+// Demand is what a consumer requests from a partition.
+type Demand struct {
+	Owner      Owner
+	MaxRecords int
+	// Strict makes MaxRecords and the lock limit exact (KIP-1206). Otherwise the last record batch is completed.
+	Strict bool
+	// BatchSize is the length at which an acquired range ends with its record batch. Strict overrides it.
+	BatchSize int
+}
+
+// Acquisition is the result of Acquire.
+type Acquisition struct {
+	Ranges  []Batch // ascending
+	Records int
+	// Suspect reports that the records are near the delivery limit. A response should have only one such
+	// acquisition.
+	Suspect bool
+}
+
+// room returns how many more records may enter delivery. As in Kafka, a complete record counts until the start
+// offset has passed it. Gaps do not count.
+func (p *Partition) room() int64 {
+	room := int64(p.Rules.MaxLocks)
+	for i := range p.spans {
+		if s := &p.spans[i]; s.State != Archived || s.Deliveries > 0 {
+			room -= s.Len()
+		}
+	}
+	return room
+}
+
+// Wanted returns the range of the log that has the next n available records, if it has no unknown gaps. It
+// reports false if the lock limit allows none.
+func (p *Partition) Wanted(n int) (first, last int64, ok bool) {
+	left := int64(n)
+	add := func(from, count int64) {
+		if count = min(count, left); count <= 0 {
+			return
+		}
+		if !ok {
+			first, ok = from, true
+		}
+		last, left = from+count-1, left-count
+	}
+	for i := range p.spans {
+		if s := &p.spans[i]; s.State == Available {
+			add(s.First, s.Len())
+		}
+	}
+	add(p.end(), p.room())
+	return first, last, ok
+}
+
+// Acquire locks available records in a contiguous part of the log, and archives the gaps that it passes.
+func (p *Partition) Acquire(now time.Duration, d Demand, log []Extent) Acquisition {
+	a := acquirer{p: p, Demand: d, room: p.room(), lock: lock{owner: d.Owner, deadline: now + p.Rules.LockDuration}}
+	for _, e := range log {
+		if e.Gap {
+			p.update(e.First, e.Last, func(s *span) {
+				if s.State == Available {
+					p.archive(s)
+				}
+			})
+		} else if a.Records >= a.MaxRecords || !a.takeBatch(e) {
+			break
+		}
+	}
+	p.normalize()
+	return a.Acquisition
+}
+
+// acquirer is the state of one call of Acquire.
+type acquirer struct {
+	Demand
+	Acquisition
+	p    *Partition
+	room int64
+	lock lock
+}
+
+// takeBatch locks the available records of a record batch. It reports false if a limit stopped it.
+func (a *acquirer) takeBatch(e Extent) bool {
+	p := a.p
+	for next := max(e.First, p.start); next <= e.Last; {
+		run, fresh := Batch{First: next, Last: e.Last}, true
+		if i := p.find(next); i < len(p.spans) {
+			run, fresh = p.spans[i].Batch, false
+			run.First = next
+		}
+		if run.State != Available {
+			next = run.Last + 1
+			continue
+		}
+		n := min(a.allowance(run, fresh), e.Last-next+1)
+		if n <= 0 {
+			return false
+		}
+		if fresh {
+			a.room -= n
+		}
+		a.take(Batch{First: next, Last: next + n - 1, State: Acquired, Deliveries: run.Deliveries + 1}, next == e.First)
+		next += n
+	}
+	return true
+}
+
+// allowance returns how many records may be taken from the start of an available run. A fresh run is beyond
+// all spans, so it needs room under the lock limit.
+func (a *acquirer) allowance(run Batch, fresh bool) int64 {
+	// From half the delivery limit on, each attempt takes half of the records that failed together, and the last
+	// attempt takes one. This separates a poison record from its neighbors. The thresholds are Kafka's.
+	limit := a.p.Rules.DeliveryLimit
+	switch suspect := run.Deliveries >= max(2, (limit+1)/2); {
+	case suspect && a.Records == 0:
+		a.Suspect, a.Strict = true, true
+		a.MaxRecords = int(min(int64(a.MaxRecords), (run.Len()+1)/2))
+		if run.Deliveries >= limit-1 {
+			a.MaxRecords = 1
+		}
+	case (suspect || a.Suspect) && run.Deliveries+1 != a.Ranges[0].Deliveries:
+		return 0
+	}
+	n := run.Len()
+	if a.Strict {
+		n = min(n, int64(a.MaxRecords-a.Records))
+	}
+	switch {
+	case !fresh:
+		return n
+	case a.Strict || a.room <= 0:
+		return min(n, a.room)
+	default:
+		return min(n, a.room+maxOvershoot)
+	}
+}
+
+func (a *acquirer) take(b Batch, startsBatch bool) {
+	a.p.update(b.First, b.Last, func(s *span) { s.State, s.Deliveries, s.lock = Acquired, b.Deliveries, a.lock })
+	a.Records += int(b.Len())
+	if n := len(a.Ranges); n > 0 {
+		previous := &a.Ranges[n-1]
+		if full := startsBatch && !a.Strict && previous.Len() >= int64(a.BatchSize); !full && previous.continuedBy(b) {
+			previous.Last = b.Last
+			return
+		}
+	}
+	a.Ranges = append(a.Ranges, b)
+}

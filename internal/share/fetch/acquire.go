@@ -1,0 +1,126 @@
+package fetch
+
+import (
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// confirmInterval is how often a partition with fetches rereads its state epoch. That reveals a reset to a
+// member that was removed from its group and has kept its session.
+const confirmInterval = 30 * time.Second
+
+// demand is what remains of a fetch's limits.
+type demand struct {
+	share.Demand
+	maxBytes int
+	minOne   bool // the first batch may exceed maxBytes
+}
+
+// delivery is the records that a fetch has acquired from a partition.
+type delivery struct {
+	share.Acquisition
+	batches storage.Slice
+	retry   bool // nothing was acquired, but another attempt would read other offsets
+}
+
+// window is the part of the log that has the next available records.
+type window struct {
+	first, last int64
+	committed   bool
+}
+
+// window reports false if the session can acquire nothing now.
+func (p *partition) window(s *session, maxRecords int) (w window, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.servesLocked(s) {
+		return w, false
+	}
+	if p.m.now()-p.requestedAt >= confirmInterval {
+		p.requestReadLocked()
+	}
+	w.first, w.last, ok = p.state.Wanted(maxRecords)
+	w.committed = p.settings.ReadCommitted
+	return w, ok && w.first < p.source.HighWatermark()
+}
+
+// servesLocked reports whether the session may acquire records. A leader that may have been replaced delivers
+// none, because its successor may already have confirmed their acceptance.
+func (p *partition) servesLocked(s *session) bool {
+	awaited, joined := p.sessions[s]
+	return joined && p.read >= awaited && p.refreshLocked() && !p.source.Superseded()
+}
+
+func (p *partition) readLog(w window, maxBytes int) (replica.ReadResult, error) {
+	return p.source.ReadLeader(replica.ReadRequest{
+		Offset: w.first, LeaderEpoch: p.leaderEpoch, LastFetchedEpoch: -1, MaxBytes: maxBytes, MinOne: true, Committed: w.committed,
+	})
+}
+
+// available returns the bytes that follow the first available record, up to enough. An error counts as enough,
+// so that acquire reports it.
+func (p *partition) available(s *session, enough int) int {
+	w, ok := p.window(s, 1)
+	if !ok {
+		return 0
+	}
+	r, err := p.readLog(w, enough)
+	r.Records.Release()
+	if err != nil || r.More {
+		return enough
+	}
+	return r.Records.Len
+}
+
+// acquire locks records for a session, and returns the record batches that contain them.
+func (p *partition) acquire(s *session, d demand) (delivery, error) {
+	select {
+	case p.reading <- struct{}{}:
+		defer func() { <-p.reading }()
+	case <-p.ctx.Done():
+		return delivery{retry: true}, nil
+	}
+	w, ok := p.window(s, d.MaxRecords)
+	if !ok {
+		return delivery{}, nil
+	}
+	r, err := p.readLog(w, d.maxBytes)
+	if errors.Is(err, storage.ErrOutOfRange) { // the log start offset has just moved
+		return delivery{retry: true}, nil
+	}
+	if err != nil || r.Records.Len > d.maxBytes && !d.minOne {
+		r.Records.Release()
+		return delivery{}, err
+	}
+	l := layouts.Get().(*layout)
+	defer layouts.Put(l)
+	if err := l.scan(&r, w); err != nil {
+		r.Records.Release()
+		if log := p.source.Replica(); log != nil {
+			log.Suspect(w.first)
+		}
+		return delivery{}, err
+	}
+	a := p.lock(s, d.Demand, l.extents)
+	if a.Records == 0 {
+		r.Records.Release()
+		next, ok := p.window(s, 1)
+		return delivery{retry: ok && next.first != w.first}, nil
+	}
+	p.m.metrics.countDeliveries(a)
+	return delivery{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
+}
+
+func (p *partition) lock(s *session, d share.Demand, log []share.Extent) share.Acquisition {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.servesLocked(s) {
+		return share.Acquisition{}
+	}
+	defer p.scheduleLocked()
+	return p.state.Acquire(p.m.now(), d, log)
+}

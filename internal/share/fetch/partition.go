@@ -1,0 +1,211 @@
+package fetch
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/share"
+)
+
+// partition is a share partition in one leader epoch and one state epoch. It is unloaded when either changes, or
+// when it has no sessions and nothing left to write.
+type partition struct {
+	m           *Manager
+	key         sharestate.Key
+	source      *replica.Partition
+	leaderEpoch int32
+
+	ctx     context.Context // ends when the partition is unloaded
+	unload  context.CancelFunc
+	work    signal        // wakes run
+	reading chan struct{} // a semaphore: concurrent fetches would all read the same batches
+
+	// These belong to run.
+	stateEpoch int32
+	resetTo    int64 // the result of share.auto.offset.reset, kept across failed writes
+
+	mu        sync.Mutex
+	state     *share.Partition // nil until it is loaded
+	loadErr   error            // why it cannot be loaded
+	settings  groupSettings
+	next      *commit // of the acknowledgements that wait for the next write
+	archiving bool    // writeDeadLetters is running
+	timer     *time.Timer
+	timerAt   time.Duration // 0 while the timer is not running
+
+	// A reset or deletion changes the stored state without notice to the leader. It requires an empty group, so a
+	// session gets no records until a read that started after it joined has confirmed the state epoch.
+	sessions        map[*session]uint64 // the read that each waits for
+	requested, read uint64
+	requestedAt     time.Duration
+	confirmed       sync.Cond // follows each read, and the unload
+}
+
+// commit is the outcome of a state write.
+type commit struct {
+	done chan struct{}
+	err  error
+}
+
+func (c *commit) finish(err error) {
+	if c != nil {
+		c.err = err
+		close(c.done)
+	}
+}
+
+func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, leaderEpoch int32) *partition {
+	p := &partition{
+		m: m, key: key, source: source, leaderEpoch: leaderEpoch, resetTo: share.NoOffset, requested: 1,
+		work: newSignal(), reading: make(chan struct{}, 1), sessions: map[*session]uint64{},
+	}
+	p.confirmed.L = &p.mu
+	p.ctx, p.unload = context.WithCancel(m.ctx)
+	return p
+}
+
+// live reports whether the partition is still in use. It unloads one whose leader epoch has passed.
+func (p *partition) live() bool {
+	if _, epoch := p.source.LeaderEpoch(); epoch != p.leaderEpoch || p.source.Deleted() {
+		p.unload()
+	}
+	return p.ctx.Err() == nil
+}
+
+func (p *partition) loadError() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.loadErr
+}
+
+// join adds s, unless it is nil, and rereads the state epoch for it. It reports false after the unload.
+func (p *partition) join(s *session) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s != nil {
+		p.requestReadLocked()
+		p.sessions[s] = p.requested
+	}
+	return p.ctx.Err() == nil
+}
+
+func (p *partition) requestReadLocked() {
+	p.requested++
+	p.requestedAt = p.m.now()
+	p.work.notify()
+}
+
+// leave removes a session and releases its records.
+func (p *partition) leave(s *session) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.sessions, s)
+	if p.refreshLocked() {
+		p.state.Abandon(p.m.now(), s.owner)
+		p.changedLocked()
+	}
+	p.work.notify()
+}
+
+// leaveIfIdle removes a session unless it has locks, and reports whether it did.
+func (p *partition) leaveIfIdle(s *session) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.refreshLocked() && p.state.Holds(s.owner) {
+		return false
+	}
+	delete(p.sessions, s)
+	p.work.notify()
+	return true
+}
+
+// acknowledge applies acks. The commit is nil if they need no write.
+func (p *partition) acknowledge(s *session, acks []share.Ack) (*commit, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.refreshLocked() {
+		return nil, share.ErrNotLocked
+	}
+	needsWrite, err := p.state.Acknowledge(p.m.now(), s.owner, acks)
+	p.scheduleLocked()
+	if !needsWrite {
+		return nil, err
+	}
+	if p.next == nil {
+		p.next = &commit{done: make(chan struct{})}
+	}
+	return p.next, nil
+}
+
+// refreshLocked applies the current settings and log start offset. It reports whether the state is usable.
+func (p *partition) refreshLocked() bool {
+	if p.state == nil || !p.live() {
+		return false
+	}
+	p.settings.refresh(&p.m.o, p.key.Group)
+	p.state.Rules = p.settings.rules
+	if log, err := p.source.Log(); err == nil && p.state.Trim(log.Start()) {
+		p.changedLocked()
+	}
+	return true
+}
+
+// changedLocked follows a change that may have made records available, or room under the lock limit.
+func (p *partition) changedLocked() {
+	p.scheduleLocked()
+	if first, _, ok := p.state.Wanted(1); ok && first < p.source.HighWatermark() {
+		p.wakeLocked()
+	}
+}
+
+// scheduleLocked starts the write and the lock timer that the state needs.
+func (p *partition) scheduleLocked() {
+	if p.state.Dirty() {
+		p.work.notify()
+	}
+	at, locked := p.state.NextExpiry()
+	if !locked || p.timerAt != 0 && p.timerAt <= at {
+		return
+	}
+	p.timerAt = at
+	if p.timer == nil {
+		p.timer = time.AfterFunc(at-p.m.now(), p.expire)
+	} else {
+		p.timer.Reset(at - p.m.now())
+	}
+}
+
+func (p *partition) expire() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timerAt = 0
+	if p.refreshLocked() {
+		p.m.metrics.expired.Add(float64(p.state.Expire(p.m.now())))
+		p.changedLocked()
+	}
+}
+
+func (p *partition) wakeLocked() {
+	for s := range p.sessions {
+		s.wake()
+	}
+}
+
+// Moved implements replica.Reader.
+func (p *partition) Moved(*replica.Subscription, int64) bool { return true }
+
+// Wake implements replica.Reader.
+func (p *partition) Wake() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.live() {
+		p.wakeLocked()
+	}
+}
+
+func (p *partition) warn(msg string, err error) {
+	p.m.warnings.Warn(p.m.o.Logger, msg, msg, "group", p.key.Group, "topic", p.source.Topic, "partition", p.key.Partition, "error", err)
+}

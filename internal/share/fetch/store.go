@@ -1,0 +1,172 @@
+package fetch
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/share"
+)
+
+// retryPause follows a failed read or write of the stored state.
+const retryPause = 50 * time.Millisecond
+
+// run keeps the stored state up to date until the partition is unloaded. One write is in flight at a time, and
+// contains all changes since the previous one.
+func (p *partition) run() {
+	sub := replica.Subscription{Reader: p}
+	p.source.Subscribe(&sub)
+	defer sub.Unsubscribe()
+	defer p.close()
+	for p.live() {
+		err := errors.Join(p.writeState(), p.readState())
+		p.settle(err)
+		if err != nil {
+			sleep(p.ctx, retryPause)
+			continue
+		}
+		select {
+		case <-p.work:
+		case <-p.ctx.Done():
+		}
+	}
+}
+
+// retriable reports whether a later read or write in the same epochs can succeed.
+func retriable(err error) bool {
+	return errors.Is(err, sharestate.ErrUnavailable) || errors.Is(err, replica.ErrOffsetNotAvailable)
+}
+
+// settle decides what follows a round of reading and writing: dead letters, or the unload.
+func (p *partition) settle(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !p.live():
+	case err != nil && !retriable(err):
+		if p.state == nil {
+			p.loadErr = err
+		}
+		p.unload()
+	case p.archiving:
+	case p.state != nil && len(p.state.DeadLetters(1).Batches) > 0:
+		p.archiving = true
+		p.m.goroutines.Go(p.writeDeadLetters)
+	case len(p.sessions) == 0 && (p.state == nil || !p.state.Dirty()):
+		p.unload()
+	}
+}
+
+func (p *partition) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	p.next.finish(replica.ErrNotLeader)
+	p.confirmed.Broadcast()
+	p.wakeLocked()
+}
+
+func (p *partition) writeState() error {
+	p.mu.Lock()
+	if p.state == nil || !p.state.Dirty() {
+		p.mu.Unlock()
+		return nil
+	}
+	snapshot, waiting := p.state.BeginWrite(), p.next
+	p.next = nil
+	p.mu.Unlock()
+
+	err := p.m.o.Store.Write(p.ctx, p.key, p.leaderEpoch, p.stateEpoch, snapshot)
+	switch {
+	case err == nil:
+	case retriable(err) && p.live():
+		p.m.metrics.failedWrites.Inc()
+		p.warn("cannot write share partition state; retrying", err)
+	default:
+		p.unload()
+		err = fmt.Errorf("%w: %v", replica.ErrNotLeader, err)
+	}
+
+	p.mu.Lock()
+	p.state.EndWrite(err == nil)
+	p.changedLocked()
+	p.mu.Unlock()
+	waiting.finish(err)
+	return err
+}
+
+// readState loads the state, or confirms that it has not been replaced, if that was requested.
+func (p *partition) readState() error {
+	p.mu.Lock()
+	p.settings.refresh(&p.m.o, p.key.Group)
+	requested, due, loaded, settings := p.requested, p.read < p.requested, p.state != nil, p.settings
+	p.mu.Unlock()
+	if !due {
+		return nil
+	}
+	snapshot, epoch, err := p.m.o.Store.Read(p.ctx, p.key, p.leaderEpoch)
+	switch {
+	case err != nil:
+	case loaded && epoch != p.stateEpoch:
+		err = sharestate.ErrFencedStateEpoch
+	case !loaded && snapshot.StartOffset == share.NoOffset:
+		snapshot, err = p.initialize(epoch, settings.Reset)
+	}
+	if err != nil {
+		if errors.Is(err, sharestate.ErrUnavailable) && p.live() {
+			p.warn("cannot load share partition state; retrying", err)
+		}
+		return err
+	}
+	if log, err := p.source.Log(); err == nil && !loaded && snapshot.StartOffset > log.End() {
+		p.warn("share group will skip new records; reset its offsets",
+			fmt.Errorf("the start offset %d is beyond the log end offset %d", snapshot.StartOffset, log.End()))
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !loaded {
+		p.state, p.stateEpoch = share.Load(snapshot, settings.rules), epoch
+	}
+	p.read = requested
+	p.confirmed.Broadcast()
+	p.wakeLocked()
+	return nil
+}
+
+// initialize commits the start offset. If it were stored only with the first acknowledgement, the next leader
+// could choose a later one and skip records.
+func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (share.Snapshot, error) {
+	if p.resetTo == share.NoOffset {
+		offset, err := p.resolve(reset)
+		if err != nil {
+			return share.Snapshot{}, err
+		}
+		p.resetTo = offset
+	}
+	snapshot := share.Snapshot{StartOffset: p.resetTo}
+	return snapshot, p.m.o.Store.Write(p.ctx, p.key, p.leaderEpoch, stateEpoch, snapshot)
+}
+
+func (p *partition) resolve(reset config.OffsetReset) (int64, error) {
+	log, err := p.source.Log()
+	if err != nil {
+		return 0, err
+	}
+	if reset.Earliest {
+		return log.Start(), nil
+	}
+	latest, err := p.source.Latest()
+	if err != nil || !reset.ByDuration {
+		return latest, err
+	}
+	found, err := log.OffsetForTime(max(0, p.m.o.Clock.NowMillis()-reset.Duration.Milliseconds()))
+	if err != nil || found.Offset < 0 {
+		return latest, err
+	}
+	return min(found.Offset, latest), nil
+}
