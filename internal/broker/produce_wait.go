@@ -139,6 +139,9 @@ func (s *session) wait() *produceWait {
 
 // deferResponses puts the responses in a slot, which is complete when all their partitions are acknowledged.
 func (s *session) deferResponses(requests []produceRequest) {
+	for i := range requests {
+		s.noteScattered(&requests[i])
+	}
 	w := s.wait()
 	first := &requests[0]
 	w.slot, w.n, w.all, w.ended = s.client.Defer(), len(requests), first.body.Acks == acksAll, false

@@ -120,6 +120,7 @@ type Settings struct {
 	LogIndexSizeMaxBytes     int32         // log.index.size.max.bytes
 	LogIndexIntervalBytes    int32         // log.index.interval.bytes
 	LogFlushMessages         int64         // log.flush.interval.messages
+	LogFlushLinger           time.Duration // log.flush.linger.ms
 	LogFlushSchedulerMillis  int64         // log.flush.scheduler.interval.ms
 	LogFlushMillis           int64         // log.flush.interval.ms, else log.flush.scheduler.interval.ms
 	LogSegmentDeleteDelay    int64         // log.segment.delete.delay.ms, milliseconds

@@ -131,6 +131,12 @@ func segmentProperties() []Property {
 			field: func(s *Settings) any { return &s.LogFlushMillis },
 		},
 		{
+			Name: "log.flush.linger.ms", Type: Int, Default: "15", Own: true, Limit: between(0, 100),
+			Doc: "The interval between flushes while asynchronous producers spread more than 500 small batches per second " +
+				"over this node's partitions. A longer interval saves CPU and disk operations; 0 gives the lowest latency.",
+			field: func(s *Settings) any { return &s.LogFlushLinger },
+		},
+		{
 			Name: "log.flush.scheduler.interval.ms", Type: Long, Default: "9223372036854775807", Limit: atLeast(1),
 			Doc:   "The default of log.flush.interval.ms.",
 			field: func(s *Settings) any { return &s.LogFlushSchedulerMillis },

@@ -17,6 +17,12 @@ const maxMisses = 16
 // busyBytes is how many bytes of records in a message show that more are likely to be on their way.
 const busyBytes = 32 << 10
 
+// bulkBytes is the size of a message after which the next one does not linger, because the follower is behind.
+const bulkBytes = 128 << 10
+
+// lingerLead is the time that a lingering message has to reach the follower's logs before their flush.
+const lingerLead = 3 * time.Millisecond
+
 // copyBelow is the length below which cached records are copied into a message instead of being sent from their file.
 const copyBelow = 16 << 10
 
@@ -31,7 +37,8 @@ func (s *stream) write(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-s.wake:
-			if s.busy {
+			s.linger()
+			if s.lastBytes > busyBytes {
 				runtime.Gosched() // requests that have come are appended first, and go in the same message
 			}
 		case <-s.watermarks.C:
@@ -48,6 +55,16 @@ func (s *stream) write(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// linger delays a message until shortly before the next flush while flushes linger. The follower takes one message
+// per flush, so after an earlier message the records that arrive meanwhile would wait for another interval.
+func (s *stream) linger() {
+	interval := s.leader.o.Replicas.Directory().Linger()
+	if interval == 0 || s.lastBytes >= bulkBytes {
+		return
+	}
+	time.Sleep(clock.UntilTick(interval) - lingerLead)
 }
 
 // throttled reports whether a partition has to wait, because no write waits for its follower and the quota for such followers is used up. count,
@@ -155,7 +172,7 @@ func (s *stream) respond(beat bool) error {
 	}
 	// A beat does not replace the next one: the replies show that the link works, and rarer ones would leave a
 	// busy follower little time before it counts as silent.
-	s.spoken, s.busy = !beat, total > busyBytes
+	s.spoken, s.lastBytes = !beat, total
 	s.leader.sent.Add(float64(total))
 	return s.send(m, slices)
 }

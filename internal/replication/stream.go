@@ -28,9 +28,9 @@ type stream struct {
 	brokerEpoch int64 // the reader's
 
 	// The writer's.
-	spoken bool   // there was a message since the last tick, other than its beat
-	busy   bool   // the last message had more than busyBytes
-	head   []byte // of the last message, to be used again
+	spoken    bool   // there was a message since the last tick, other than its beat
+	lastBytes int    // of records in the last message
+	head      []byte // of the last message, to be used again
 
 	mu    sync.Mutex
 	parts map[uint32]*served // by the follower's numbers

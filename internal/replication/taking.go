@@ -90,7 +90,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 	}) {
 		return
 	}
-	wait := flushWait
+	wait := flushWait + f.o.Replicas.Directory().Linger()
 	if f.catchUp {
 		wait = silence
 	}

@@ -31,7 +31,7 @@ const flushAgain = 100 * time.Millisecond
 //
 // Two simpler designs were slower when measured: a sync in each append (a half to a fifth of the throughput), and workers
 // without rounds (more syncs with less in each). Small appends to several logs share one sync of the write-ahead
-// log instead (wal_commit.go).
+// log instead (wal_commit.go), and under a steady load of them the rounds linger (linger.go).
 //
 // A log with write caching asks for a flush when it has much unflushed, or after a while: until then it is in deferred.
 type committer struct {
@@ -39,16 +39,16 @@ type committer struct {
 	threads      int
 	volumeSync   volumeSync
 	sharingLasts time.Duration
+	linger       linger
 	walEnabled   atomic.Bool
 	wake         chan struct{} // capacity 1: a round is due, or deferred has changed
 
 	// round is held for a round. Run's goroutine, Flush and Close do rounds.
-	round     ioMutex
-	jobs      []*flushJob // reused by each round
-	moved     []*Log
-	entry     []byte    // the data of one WAL entry
-	nextRound time.Time // run starts no round before it; see pacePerLog
-	shared    time.Time // of the last round with several small jobs
+	round  ioMutex
+	jobs   []*flushJob // reused by each round
+	moved  []*Log
+	entry  []byte    // the data of one WAL entry
+	shared time.Time // of the last round with several small jobs
 
 	mu       sync.Mutex
 	queue    []*Log        // asked for a flush
@@ -171,11 +171,11 @@ func (c *committer) run(ctx context.Context) {
 		case <-timer.C:
 			c.takeDue()
 		}
+		began := time.Now()
 		c.round.Lock()
 		c.doRound()
-		pause := time.Until(c.nextRound)
 		c.round.Unlock()
-		time.Sleep(pause)
+		c.linger.wait(time.Since(began))
 	}
 }
 
@@ -251,6 +251,7 @@ func (c *committer) flushAll(logs []*Log) {
 	if len(jobs) == 0 {
 		return
 	}
+	c.linger.observe(jobs)
 	c.sync(jobs)
 	for _, job := range jobs {
 		if job.log.endFlush(job) {

@@ -122,6 +122,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.initWAL(&o)
 	d.trails.parts = make([]*trailMarks, trailParts)
 	d.committer = committer{dir: d, threads: d.flushThreads, sharingLasts: sharingLasts, wake: make(chan struct{}, 1), round: newIOMutex()}
+	d.committer.linger.interval = o.FlushLinger
 	var err error
 	if d.committer.volumeSync, err = openVolumeSync(d.fs, d.path, cmp.Or(o.VolumeSyncLogs, defaultVolumeSyncLogs)); err != nil {
 		return nil, err

@@ -20,13 +20,6 @@ const (
 	smallBatch = 8 << 10
 	smallFlush = 64 << 10
 
-	// A round through the WAL lasts at least pacePerLog for each log but the first, up to maxPace. That is about what
-	// their separate syncs would take. Unpaced, a fast disk would turn the saving into ever more and smaller
-	// rounds, each with its replication messages and responses. A round of pacedBytes is large enough.
-	pacePerLog = 500 * time.Microsecond
-	maxPace    = 3 * time.Millisecond
-	pacedBytes = 256 << 10
-
 	// sharingLasts is how long rounds of a single log use the WAL after a round of several.
 	sharingLasts = time.Second
 )
@@ -78,7 +71,6 @@ func (c *committer) sync(jobs []*flushJob) {
 		others.Go(func() { c.syncFiles(jobs[logged:]) })
 	}
 	began := time.Now()
-	c.nextRound = began.Add(pace(jobs))
 	err := c.dir.wal.Commit()
 	c.dir.metrics.walSync.Observe(time.Since(began).Seconds())
 	others.Wait()
@@ -89,18 +81,6 @@ func (c *committer) sync(jobs []*flushJob) {
 		}
 		c.syncSegments(jobs[:logged])
 	}
-}
-
-// pace returns the least time between the starts of a round through the WAL and the next round.
-func pace(jobs []*flushJob) time.Duration {
-	var bytes int64
-	for _, job := range jobs {
-		bytes += job.bytes
-	}
-	if bytes >= pacedBytes {
-		return 0
-	}
-	return min(time.Duration(len(jobs)-1)*pacePerLog, maxPace)
 }
 
 // addToWAL adds the small jobs to the WAL if that is worthwhile, moves them to the front, and returns their number.

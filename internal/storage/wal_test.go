@@ -366,30 +366,6 @@ func TestWALDrainsWhenIdle(t *testing.T) {
 	})
 }
 
-func TestWALRoundsGatherAppends(t *testing.T) {
-	for _, caching := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			const appends = 2000
-			w := newWALFixture(t)
-			for i := range 20 {
-				w.write(1, createLog(t, w.dir, strings.Repeat("t", 6+i), LogOptions{WriteCaching: caching}))
-			}
-			mustFlush(t, w.dir)
-			commits, logs := w.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName}), w.dir.Logs()[2:]
-			go w.dir.committer.run(t.Context())
-			w.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName, Delay: 250 * time.Microsecond})
-			for i := range appends {
-				mustAppend(t, logs[i%len(logs)], 0, simpleBatch(1, 8))
-				time.Sleep(100 * time.Microsecond)
-			}
-			time.Sleep(time.Second)
-			if n := commits.Fired(); n == 0 || n > appends/20 || caching && n > 3 {
-				t.Errorf("write caching %t: %d commits for %d appends", caching, n, appends)
-			}
-		})
-	}
-}
-
 // afterEachCall runs work, and calls check before each of its calls that can change the disk, and at the end.
 func afterEachCall(fsys *vfs.Faults, work, check func()) {
 	rule := vfs.Rule{Ops: vfs.OpAny &^ (vfs.OpRead | vfs.OpOpen | vfs.OpClose | vfs.OpStat | vfs.OpSize), Stall: true}

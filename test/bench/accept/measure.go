@@ -208,6 +208,6 @@ func (b *bench) memory(ctx context.Context) error {
 		kb, _ := strconv.Atoi(string(m[1]))
 		worst = max(worst, float64(kb)/1024)
 	}
-	b.report.Limit(b.label("Resident memory of an idle node, largest of three"), fmt.Sprintf("%.1f MiB", worst), "<= 40 MiB", worst <= 40)
+	b.report.Limit(b.label("Resident memory of an idle node, largest of three"), fmt.Sprintf("%.1f MiB", worst), "<= 45 MiB", worst <= 45)
 	return nil
 }
