@@ -53,15 +53,15 @@ func (r *request) confirm(name, button, warning string) error {
 }
 
 // confirmPlan returns the plan that the user has confirmed, or else a confirmation that preview fills in.
-func confirmPlan[P any](r *request, name string, preview func(*confirmation) ([]P, error)) (plan []P, err error) {
+func confirmPlan[P any](r *request, name string, preview func(*confirmation) (P, error)) (plan P, err error) {
 	c := &confirmation{Name: typeable(name)}
-	if r.get("confirm") == c.Name && json.Unmarshal([]byte(r.get("plan")), &plan) == nil && len(plan) > 0 {
+	if r.get("confirm") == c.Name && json.Unmarshal([]byte(r.get("plan")), &plan) == nil {
 		return plan, nil
 	}
 	if plan, err = preview(c); err != nil {
-		return nil, err
+		return plan, err
 	}
 	encoded, err := json.Marshal(plan)
 	c.Plan = string(encoded)
-	return nil, cmp.Or[error](err, c)
+	return plan, cmp.Or[error](err, c)
 }

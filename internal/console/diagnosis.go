@@ -21,6 +21,8 @@ func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 		return say("warn", "The group is not ready.", "check that the source topics of its topology exist")
 	case len(d.Partitions) == 0:
 		return say("info", "The group has no committed offsets or assigned partitions.")
+	case d.Type == groups.Share && slices.ContainsFunc(d.Partitions, func(p groups.Partition) bool { return p.Committed == nil }):
+		return say("warn", "Some partitions have no start offset.", "no member has fetched from them yet, or a node is down; check the overview")
 	case slices.ContainsFunc(d.Partitions, func(p groups.Partition) bool { return p.Lag == nil }):
 		return say("warn", "The lag of some partitions is unknown.", "they have no leader, or you may not describe their topic; check the overview")
 	case d.Lag == 0:
@@ -29,6 +31,9 @@ func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 		return say("warn", "The group lags because no consumer is running.", "start the application, or delete the group if it is obsolete")
 	case len(d.Members) > 0 && d.State != "Stable":
 		return say("warn", "The group is rebalancing.", "if this persists, look for members that restart or exceed max.poll.interval.ms")
+	case sampled.Stalled() && d.Type == groups.Share:
+		return say("warn", "The oldest records of the queue are not being settled.",
+			"a start offset below links to such a record; a member may hold it, or the dead-letter topic may be unavailable")
 	case sampled.Stalled():
 		return say("bad", "The group has members, but has stopped committing.",
 			"a committed offset below links to the next record, which may be failing; an open transaction also blocks read_committed consumers")
@@ -48,6 +53,8 @@ func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 func bottleneck(d groups.Description) string {
 	worst := mostLagging(d.Partitions)
 	switch share := float64(lagOf(worst)) / float64(d.Lag); {
+	case d.Type == groups.Share:
+		return "add consumers, which may outnumber the partitions; if they are idle, raise share.partition.max.record.locks"
 	case len(d.Members) > 0 && worst.MemberID == "":
 		return fmt.Sprintf("no member consumes %s-%d; check the subscriptions", worst.Topic, worst.Partition)
 	case len(d.Partitions) > 1 && share >= 0.8:

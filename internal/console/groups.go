@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/console/monitor"
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/configops"
 	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
@@ -46,6 +48,8 @@ type groupPage struct {
 	Sampled *monitor.Group
 	Verdict verdict
 	MaxLag  int64
+
+	DeadLetterTopic string // of a share group
 }
 
 func (r *request) group() (any, error) {
@@ -65,6 +69,9 @@ func (r *request) group() (any, error) {
 	if sample := optional(r, r.monitor.Groups); sample != nil {
 		p.Sampled = sample.Find(p.Name)
 	}
+	if p.Type == groups.Share {
+		p.DeadLetterTopic = r.deadLetterTopic(p.Name)
+	}
 	order, reversed := strings.CutPrefix(r.get("sort"), "-")
 	if order == "lag" {
 		slices.SortStableFunc(p.Partitions, func(a, b groups.Partition) int { return cmp.Compare(lagOf(b), lagOf(a)) })
@@ -76,31 +83,40 @@ func (r *request) group() (any, error) {
 	return p, nil
 }
 
+// deadLetterTopic returns "" if the group has none, or if the user may not describe its configuration.
+func (r *request) deadLetterTopic(group string) string {
+	entries, _ := configops.Describe(r.ctx, r.kafka, kmsg.ConfigResourceTypeGroupConfig, group, []string{"errors.deadletterqueue.topic.name"})
+	if len(entries) == 0 || entries[0].Value == nil {
+		return ""
+	}
+	return *entries[0].Value
+}
+
 func (r *request) resetGroup() (outcome, error) {
 	id := r.form.Get("id")
-	changes, err := confirmPlan(r, id, r.previewReset)
+	plan, err := confirmPlan(r, id, r.previewReset)
 	if err == nil {
-		err = r.groupClient().ApplyReset(r.ctx, id, changes)
+		err = r.groupClient().ApplyReset(r.ctx, id, plan)
 	}
 	if err != nil {
 		return outcome{}, err
 	}
-	failed := slices.DeleteFunc(slices.Clone(changes), func(c groups.Change) bool { return c.Err == nil })
+	failed := slices.DeleteFunc(slices.Clone(plan.Changes), func(c groups.Change) bool { return c.Err == nil })
 	if len(failed) > 0 {
 		cause := explain(failed[0].Err)
-		return outcome{}, statusErrorf(cause.Status, "%d of %s not reset: %s", len(failed), ops.Plural(len(changes), "partition"), cause.Message)
+		return outcome{}, statusErrorf(cause.Status, "%d of %s not reset: %s", len(failed), ops.Plural(len(plan.Changes), "partition"), cause.Message)
 	}
-	return noticef("Reset the offsets of %s", ops.Plural(len(changes), "partition")), nil
+	return noticef("Reset the offsets of %s", ops.Plural(len(plan.Changes), "partition")), nil
 }
 
-func (r *request) previewReset(c *confirmation) ([]groups.Change, error) {
+func (r *request) previewReset(c *confirmation) (groups.Plan, error) {
 	reset, err := r.parseReset()
 	if err != nil {
-		return nil, err
+		return groups.Plan{}, err
 	}
 	plan, err := r.groupClient().PlanReset(r.ctx, r.form.Get("id"), reset)
 	if len(plan.Changes) == 0 {
-		return nil, cmp.Or(err, ops.Invalidf("the group has no committed offsets in these partitions"))
+		return plan, cmp.Or(err, ops.Invalidf("the group has no committed offsets in these partitions"))
 	}
 	var skipped, repeated int64
 	for _, change := range plan.Changes {
@@ -112,7 +128,10 @@ func (r *request) previewReset(c *confirmation) ([]groups.Change, error) {
 	}
 	c.Button, c.Notes = "Reset offsets", head(plan.Notes, 5)
 	c.Warning = fmt.Sprintf("The group will skip %s and read %s again.", ops.Plural(skipped, "record"), ops.Plural(repeated, "record"))
-	return plan.Changes, nil
+	if plan.Share {
+		c.Warning += " It also forgets which later records were acknowledged."
+	}
+	return plan, nil
 }
 
 func (r *request) parseReset() (reset groups.Reset, err error) {

@@ -29,7 +29,7 @@ func (c *client) groupOps() groups.Client {
 
 var (
 	groupStates = []string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Dead", "Assigning", "Reconciling", "NotReady", "Unknown"}
-	groupTypes  = []string{groups.Classic, groups.Consumer, groups.Streams}
+	groupTypes  = []string{groups.Classic, groups.Consumer, groups.Streams, groups.Share}
 )
 
 // normalize spells the values of a flag as the broker does. It rejects unknown values, which would match nothing.
@@ -105,7 +105,8 @@ func (c *client) groupDescribe() *cobra.Command {
 		Long: "Shows the members, committed offsets and lag of consumer groups. The lag covers every partition of the topics that\n" +
 			"a group subscribes to or has committed offsets for; a partition without a committed offset counts in full.\n" +
 			"LAG-SECONDS is the age of the next batch to consume, by its record timestamps. For groups of type consumer and\n" +
-			"streams it also shows the epochs, and the members that have not yet released revoked partitions.",
+			"streams it also shows the epochs, and the members that have not yet released revoked partitions. In a share\n" +
+			"group, START is the first record that is not settled, and LAG counts the unsettled records from there on.",
 		Args:              command.RangeArgs(1, 0, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
@@ -166,12 +167,24 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 		}
 		if members {
 			memberTable(t, d)
-			continue
+		} else {
+			lagTable(t, d)
 		}
-		t.Head("TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "CLIENT", "LAG-SECONDS")
-		for _, p := range d.Partitions {
-			t.Row(p.Topic, p.Partition, orUnknown(p.Committed), orUnknown(p.End), orUnknown(p.Lag), command.OrDash(p.ClientID), secondsText(p.LagSeconds))
+	}
+}
+
+func lagTable(t *command.Table, d groups.Description) {
+	offset, consumers := "COMMITTED", "CLIENT"
+	if d.Type == groups.Share {
+		offset, consumers = "START", "MEMBERS"
+	}
+	t.Head("TOPIC", "PARTITION", offset, "END", "LAG", consumers, "LAG-SECONDS")
+	for _, p := range d.Partitions {
+		var consumer any = command.OrDash(p.ClientID)
+		if d.Type == groups.Share {
+			consumer = p.Members
 		}
+		t.Row(p.Topic, p.Partition, orUnknown(p.Committed), orUnknown(p.End), orUnknown(p.Lag), consumer, secondsText(p.LagSeconds))
 	}
 }
 

@@ -27,7 +27,7 @@ type resetting struct {
 
 	topics          []string
 	execute, dryRun bool
-	export          bool
+	export, share   bool
 
 	way    string // the name of the flag that is given
 	scopes []scope
@@ -41,7 +41,7 @@ func (c *client) groupReset() *cobra.Command {
 		Short: "Set the committed offsets of a consumer group",
 		Long: "Sets the offsets at which a consumer group resumes. Without --execute it only shows the new offsets. The group\n" +
 			"must be empty, so stop its consumers first. Without --topic it resets every partition that has a committed\n" +
-			"offset.",
+			"offset. In a share group it sets the start offsets, and discards all acknowledgements and delivery counts.",
 		Example: "  chronik-server group reset billing --to-earliest\n" +
 			"  chronik-server group reset billing --to-datetime 2026-01-02T15:04:05Z --topic orders --execute\n" +
 			"  chronik-server group reset billing --shift-by -10 --topic orders:0,2 --execute\n" +
@@ -60,6 +60,7 @@ func (c *client) groupReset() *cobra.Command {
 	flags.Int64Var(&r.toOffset, "to-offset", 0, "reset to this `offset`")
 	command.TextVar(flags, &r.fromFile, "from-file", "", "file", "read topic,partition,offset lines from this file; - is standard input")
 	topicScopeVar(flags, &r.topics, "reset only this `topic` or topic:partition,...; repeatable")
+	flags.BoolVar(&r.share, "share", false, "if the group does not exist, create it as a share group")
 	flags.BoolVar(&r.execute, "execute", false, "commit the new offsets")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "only show the new offsets (the default)")
 	flags.BoolVar(&r.export, "export", false, "print the new offsets as CSV for --from-file")
@@ -125,6 +126,7 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 			return command.Usagef("--from-file and --topic are mutually exclusive: the file lists the partitions")
 		}
 	}
+	r.reset.Share = r.share
 	r.scopes, err = parseScopes("--topic ", r.topics)
 	return err
 }
@@ -158,7 +160,7 @@ func (c *client) resetGroup(ctx context.Context, group string, r *resetting) err
 		c.Notef("chronik-server: nothing was changed; add --execute to commit these offsets")
 		return nil
 	}
-	if err := c.groupOps().ApplyReset(ctx, group, plan.Changes); err != nil {
+	if err := c.groupOps().ApplyReset(ctx, group, plan); err != nil {
 		return c.groupChangeError("set the offsets of", group, err)
 	}
 	var failed error
@@ -254,7 +256,7 @@ func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) 
 		}
 		deleted = append(deleted, name)
 		if dryRun {
-			committed, _ := c.Admin.FetchOffsets(ctx, name)
+			committed, _ := c.groupOps().Offsets(ctx, name)
 			t.Line("%s would be deleted, with its committed offsets for %s", name, ops.Plural(len(committed.Sorted()), "partition"))
 		} else {
 			t.Line("deleted %s", name)
@@ -267,9 +269,10 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 	var yes, dryRun bool
 	var topics []string
 	cmd := &cobra.Command{
-		Use:               "offset-delete GROUP",
-		Short:             "Delete the committed offsets of a consumer group for topics",
-		Long:              "Deletes the committed offsets of a consumer group for the given topics. No member may be subscribed to them.",
+		Use:   "offset-delete GROUP",
+		Short: "Delete the committed offsets of a consumer group for topics",
+		Long: "Deletes the committed offsets of a consumer group for the given topics. No member may be subscribed to them.\n" +
+			"A share group must be empty, and its offsets are deleted for whole topics.",
 		Example:           "  chronik-server group offset-delete billing --topic orders --topic clicks:0,1",
 		Args:              command.RangeArgs(1, 1, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
@@ -298,7 +301,7 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 
 func (c *client) deleteOffsets(ctx context.Context, group string, scopes []scope, dryRun bool) error {
 	// Offsets can also be deleted if their topic does not exist. The committed offsets name the partitions.
-	committed, err := c.Admin.FetchOffsets(ctx, group)
+	committed, err := c.groupOps().Offsets(ctx, group)
 	if err != nil {
 		return c.groupChangeError("read the offsets of", group, err)
 	}

@@ -3,10 +3,8 @@ package records
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -22,7 +20,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
 )
 
 // consuming has the flags of consume.
@@ -42,6 +39,7 @@ type consuming struct {
 	exit       bool // kcat's word for not to follow
 	committed  bool // isolation level read_committed
 	selection  selection
+	share      sharing
 
 	from      ops.OffsetSpec
 	to        ops.OffsetSpec
@@ -67,9 +65,11 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 		Short: "Read records from topics",
 		Long: "Reads topics from the start to their current end offsets and exits; --follow waits for new records.\n" +
 			"With a group (-g) it resumes at the committed offsets and commits the records that it has printed or filtered out.\n" +
+			"With --share it takes records from a queue, accepts each after printing it, and exits when the group has caught up.\n" +
 			kcatHelp + layoutHelp,
 		Example: "  chronik-server consume orders\n" +
 			"  chronik-server consume orders -g billing --follow\n" +
+			"  chronik-server consume jobs -g workers --share -n 1\n" +
 			"  chronik-server consume orders --offset @-1h -f '%p %o %k=%s %h\\n'\n" +
 			"  chronik-server consume orders --offset @2026-01-02 --until @2026-01-03 -K '\\t'\n" +
 			"  chronik-server consume orders --where 'total>100' --contains berlin\n" +
@@ -91,6 +91,8 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 	command.ChoiceVar(flags, &s.encoding, "encoding", "", "output encoding of keys and values", encodings...)
 	flags.BoolVar(&s.follow, "follow", false, "wait for new records instead of stopping at the end")
 	flags.BoolVar(&s.committed, "read-committed", false, "skip aborted transactions, and end before the first open one")
+	flags.BoolVar(&s.share.enabled, "share", false, "join the group (-g) as a share group")
+	flags.BoolVar(&s.share.reject, "reject", false, "with --share, reject the printed records instead of accepting them")
 	s.selection.addFlags(cmd)
 	s.kcatVars(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
@@ -157,6 +159,9 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	s.show = recordPrinter(s.out, c.Format, form)
+	if s.share.enabled || s.share.reject {
+		return s.shareOptions(cmd)
+	}
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond), kgo.FetchIsolationLevel(isolation(s.committed))}
 	if s.group == "" {
 		return opts, nil
@@ -249,6 +254,9 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 	ends, err := c.endOffsets(lookup, s)
 	if err = c.AllowPartial(err, "report its end offsets"); err != nil {
 		return fmt.Errorf("cannot list the end offsets of %s: %s", strings.Join(s.topics, ", "), c.KafkaErrorText(err, ""))
+	}
+	if s.share.enabled {
+		return c.consumeShared(ctx, s, topics, ends)
 	}
 	if s.begin, err = c.startOffsets(lookup, s, topics, ends); err != nil {
 		return err
@@ -502,32 +510,4 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 		}
 	}
 	return begin, nil
-}
-
-// recordPrinter returns the function that writes one record in the format of --format. form is the function for table.
-func recordPrinter(w io.Writer, format string, form appendRecord) func(r *kgo.Record) error {
-	switch format {
-	case "json":
-		e := json.NewEncoder(w) // one line a record, so that a stream can be read as it comes
-		e.SetEscapeHTML(false)
-		return func(r *kgo.Record) error { return e.Encode(messages.JSON(r)) }
-	case "yaml":
-		return func(r *kgo.Record) error {
-			if _, err := io.WriteString(w, "---\n"); err != nil {
-				return err
-			}
-			return command.WriteYAML(w, messages.JSON(r))
-		}
-	case "name":
-		return func(r *kgo.Record) error {
-			_, err := fmt.Fprintf(w, "%s-%d@%d\n", r.Topic, r.Partition, r.Offset)
-			return err
-		}
-	}
-	var b []byte
-	return func(r *kgo.Record) error {
-		b = form(b[:0], r)
-		_, err := w.Write(b)
-		return err
-	}
 }

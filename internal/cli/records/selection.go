@@ -44,8 +44,14 @@ func (s *selection) compile(cmd *cobra.Command, c *client) (err error) {
 	return err
 }
 
-// accept replaces the key and value of r by their decoded forms, and reports whether to print it.
+// accept decodes r, and reports whether to print it.
 func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
+	s.decode(ctx, r)
+	return s.filter.Match(r.Key, r.Value, r.Headers)
+}
+
+// decode replaces the key and value of r by their decoded forms.
+func (s *selection) decode(ctx context.Context, r *kgo.Record) {
 	key, value := s.decoder.Key(ctx, r), s.decoder.Value(ctx, r)
 	if err := cmp.Or(value.Err, key.Err); err != nil && s.warn != nil {
 		s.warn("chronik-server: warning: using the raw bytes of records that cannot be decoded, first %s-%d@%d: %s",
@@ -53,5 +59,4 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
 		s.warn = nil
 	}
 	r.Key, r.Value = key.Data, value.Data
-	return s.filter.Match(r.Key, r.Value, r.Headers)
 }

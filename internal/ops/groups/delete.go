@@ -42,28 +42,36 @@ func (c Client) predictDelete(ctx context.Context, names []string) (map[string]e
 }
 
 // DeleteOffsets deletes the committed offsets of topics that no member subscribes to. With dryRun it predicts the
-// coordinator's response.
+// coordinator's response. A share group must be empty.
 func (c Client) DeleteOffsets(ctx context.Context, group string, set kadm.TopicsSet, dryRun bool) (kadm.DeleteOffsetsResponses, error) {
-	if !dryRun {
-		return c.Admin.DeleteOffsets(ctx, group, set)
-	}
 	d, err := c.describeOne(ctx, group)
-	if err != nil {
+	switch {
+	case d.Type == Share && d.active():
+		return nil, kerr.NonEmptyGroup
+	case d.Type == Share:
+		return c.deleteShareOffsets(ctx, group, set, dryRun)
+	case !dryRun:
+		return c.Admin.DeleteOffsets(ctx, group, set)
+	case err != nil:
 		return nil, err
-	}
-	if d.active() && d.Type == Classic && d.ProtocolType != "consumer" {
+	case d.active() && d.Type == Classic && d.ProtocolType != "consumer":
 		return nil, kerr.NonEmptyGroup
 	}
+	failed := map[string]error{}
+	for topic := range d.subscribed {
+		failed[topic] = kerr.GroupSubscribedToTopic
+	}
+	return perPartition(set, failed), nil
+}
+
+// perPartition gives each partition of set the error of its topic.
+func perPartition(set kadm.TopicsSet, failed map[string]error) kadm.DeleteOffsetsResponses {
 	responses := kadm.DeleteOffsetsResponses{}
 	for topic, partitions := range set {
-		var err error
-		if _, subscribed := d.subscribed[topic]; subscribed {
-			err = kerr.GroupSubscribedToTopic
-		}
 		responses[topic] = map[int32]error{}
 		for p := range partitions {
-			responses[topic][p] = err
+			responses[topic][p] = failed[topic]
 		}
 	}
-	return responses, nil
+	return responses
 }

@@ -72,6 +72,7 @@ func (c Client) Describe(ctx context.Context, names ...string) ([]Description, e
 	// Each API reports a group of another type as not found.
 	c.describeConsumer(ctx, found)
 	c.describeStreams(ctx, found)
+	c.describeShare(ctx, found)
 
 	list := make([]Description, len(names))
 	for i, name := range names {

@@ -1,4 +1,4 @@
-// Package groups lists, describes, resets and deletes classic, consumer and streams groups as a Kafka client.
+// Package groups lists, describes, resets and deletes groups of every type as a Kafka client.
 package groups
 
 import (
@@ -21,6 +21,7 @@ const (
 	Classic  = "classic"
 	Consumer = "consumer"
 	Streams  = "streams"
+	Share    = "share"
 )
 
 const offsetsTopic = "__consumer_offsets"

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,12 +17,13 @@ import (
 type Partition struct {
 	Topic      string   `json:"topic"`
 	Partition  int32    `json:"partition"`
-	Committed  *int64   `json:"committed"` // null: nothing committed
+	Committed  *int64   `json:"committed"` // the start offset in a share group; null: nothing committed
 	End        *int64   `json:"end"`       // null: unknown
 	Lag        *int64   `json:"lag"`
 	LagSeconds *float64 `json:"lagSeconds"` // age of the next batch to consume; null: unknown
 	MemberID   string   `json:"memberId,omitempty"`
 	ClientID   string   `json:"clientId,omitempty"`
+	Members    int      `json:"members,omitempty"` // assigned members of a share group
 }
 
 type key struct {
@@ -30,20 +32,27 @@ type key struct {
 }
 
 // AddLag fills in the lag in records, for every partition of the topics that a group subscribes to or has committed
-// offsets for. A partition without a committed offset counts in full. The requests are shared by all groups.
+// offsets for. A partition without a committed offset counts in full, except in a share group, where its lag is
+// unknown. The requests are shared by all groups.
 func (c Client) AddLag(ctx context.Context, list []Description) error {
-	var names []string
+	var names, shareNames []string
 	for _, d := range list {
-		if d.Err == nil {
+		switch {
+		case d.Err != nil:
+		case d.Type == Share:
+			shareNames = append(shareNames, d.Name)
+		default:
 			names = append(names, d.Name)
 		}
 	}
 	slices.Sort(names)
 	fetched := c.Admin.FetchManyOffsets(ctx, slices.Compact(names)...)
+	shared := c.fetchShareOffsets(ctx, shareNames...)
 	wanted := kadm.TopicsSet{}
 	wanted.Merge(fetched.CommittedPartitions())
 	for _, d := range list {
 		wanted.MergeTopics(d.subscribed.Topics())
+		wanted.Merge(shared[d.Name].starts.Partitions())
 	}
 	starts, ends, err := c.bounds(ctx, wanted.Topics())
 	if ops.Denied(err) { // one hidden subscription must not hide the lag of the other topics
@@ -57,14 +66,28 @@ func (c Client) AddLag(ctx context.Context, list []Description) error {
 	}
 	for i := range list {
 		d := &list[i]
-		if d.Err == nil {
-			d.Err = fetched[d.Name].Err
-		}
-		if d.Err == nil {
+		switch d.Err = cmp.Or(d.Err, fetched[d.Name].Err, shared[d.Name].err); {
+		case d.Err != nil:
+		case d.Type == Share:
+			d.setShareLag(shared[d.Name], ends)
+		default:
 			d.setLag(fetched[d.Name].Fetched, starts, ends)
 		}
 	}
 	return nil
+}
+
+// Offsets returns the committed offsets of a group, or the start offsets of a share group.
+func (c Client) Offsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+	d, _ := c.describeOne(ctx, group) // the next request reports a missing group or coordinator
+	return c.offsets(ctx, group, d.Type)
+}
+
+func (c Client) offsets(ctx context.Context, group, groupType string) (kadm.OffsetResponses, error) {
+	if groupType == Share {
+		return c.ShareStartOffsets(ctx, group)
+	}
+	return c.Admin.FetchOffsets(ctx, group)
 }
 
 // bounds lists the start and end offsets of topics. It omits the partitions of leaders that do not respond.

@@ -34,6 +34,8 @@ type Reset struct {
 	Offsets kadm.Offsets
 	// Partitions defaults to those with a committed offset. A topic without partitions stands for all of them.
 	Partitions kadm.TopicsSet
+	// Share creates a missing group as a share group, and rejects a group of another type.
+	Share bool
 }
 
 // Change is the change of one partition's committed offset.
@@ -48,7 +50,8 @@ type Change struct {
 // Plan is what a reset would change, with notes about skipped partitions and adjusted offsets.
 type Plan struct {
 	Changes []Change
-	Notes   []string
+	Notes   []string `json:"-"`
+	Share   bool     // the changes are start offsets of a share group
 }
 
 // ErrNoOffsets reports a reset that names no partitions for a group without committed offsets.
@@ -80,7 +83,12 @@ func (e *MissingError) Error() string {
 
 // PlanReset finds the new offsets without changing anything. The group must be empty, or not exist yet.
 func (c Client) PlanReset(ctx context.Context, group string, r Reset) (Plan, error) {
-	committed, err := c.offsetsOfEmpty(ctx, group)
+	if r.Share {
+		if _, err := c.CheckShare(ctx, group); err != nil {
+			return Plan{}, err
+		}
+	}
+	groupType, committed, err := c.offsetsOfEmpty(ctx, group)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -96,7 +104,7 @@ func (c Client) PlanReset(ctx context.Context, group string, r Reset) (Plan, err
 	if err != nil {
 		return Plan{}, err
 	}
-	plan := Plan{Changes: []Change{}}
+	plan := Plan{Changes: []Change{}, Share: r.Share || groupType == Share}
 	for _, o := range list {
 		if err := plan.add(r, o, committed); err != nil {
 			return Plan{}, err
@@ -105,22 +113,22 @@ func (c Client) PlanReset(ctx context.Context, group string, r Reset) (Plan, err
 	return plan, nil
 }
 
-func (c Client) offsetsOfEmpty(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	switch d, err := c.describeOne(ctx, group); {
+func (c Client) offsetsOfEmpty(ctx context.Context, group string) (groupType string, committed kadm.OffsetResponses, err error) {
+	d, err := c.describeOne(ctx, group)
+	switch {
 	case errors.Is(err, kerr.GroupIDNotFound): // its first commit creates it
 	case err != nil:
-		return nil, err
+		return "", nil, err
 	case d.active():
-		return nil, &ActiveError{Group: group, State: d.State, Members: len(d.Members)}
+		return "", nil, &ActiveError{Group: group, State: d.State, Members: len(d.Members)}
 	}
-	committed, err := c.Admin.FetchOffsets(ctx, group)
-	if err == nil {
+	if committed, err = c.offsets(ctx, group, d.Type); err == nil {
 		err = committed.Error()
 	}
 	if errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, nil
+		return d.Type, nil, nil
 	}
-	return committed, err
+	return d.Type, committed, err
 }
 
 func (d *Description) active() bool { return d.State != "Empty" && d.State != "" }
@@ -193,12 +201,16 @@ func (p *Plan) add(r Reset, o topicops.Offsets, committed kadm.OffsetResponses) 
 }
 
 // ApplyReset commits the new offsets, and sets Err in each change that the coordinator rejects.
-func (c Client) ApplyReset(ctx context.Context, group string, changes []Change) error {
+func (c Client) ApplyReset(ctx context.Context, group string, plan Plan) error {
+	changes, commit := plan.Changes, c.Admin.CommitOffsets
+	if plan.Share {
+		commit = c.alterShareOffsets
+	}
 	var offsets kadm.Offsets
 	for _, ch := range changes {
 		offsets.Add(kadm.Offset{Topic: ch.Topic, Partition: ch.Partition, At: ch.New, LeaderEpoch: -1})
 	}
-	responses, err := c.Admin.CommitOffsets(ctx, group, offsets)
+	responses, err := commit(ctx, group, offsets)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,165 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/groups"
+)
+
+// shareBatch bounds the records of one fetch with --number.
+const shareBatch = 500
+
+// sharing has the flags and state of consume --share.
+type sharing struct {
+	enabled, reject bool
+	failedAcks      chan error // holds the first failure since the last flush
+}
+
+// shareOptions checks the flags of consume --share and turns them into options of the client.
+func (s *consuming) shareOptions(cmd *cobra.Command) ([]kgo.Opt, error) {
+	given := cmd.Flags().Changed
+	switch {
+	case !s.share.enabled:
+		return nil, command.Usagef("--reject needs --share")
+	case s.group == "":
+		return nil, command.Usagef("--share needs a group; add -g")
+	case given("offset") || s.offset != "start" || s.until != "" || len(s.partitions) > 0:
+		return nil, command.Usagef("--share cannot be combined with --offset, --until or --partitions: the broker selects the records; " +
+			"move the group with 'chronik-server group reset --share'")
+	case s.committed:
+		return nil, command.Usagef("--share cannot be combined with --read-committed; "+
+			"run 'chronik-server config set --group %s share.isolation.level=read_committed'", s.group)
+	case given("contains") || given("match") || given("where"):
+		return nil, command.Usagef("--share cannot be combined with --contains, --match or --where: the group would lose the other records")
+	}
+	s.share.failedAcks = make(chan error, 1)
+	opts := []kgo.Opt{kgo.ShareGroup(s.group), kgo.FetchMaxWait(silence), kgo.ShareAckCallback(s.share.onAcks)}
+	if s.number > 0 { // a record that is acquired but not printed uses up a delivery attempt
+		opts = append(opts, kgo.ShareMaxRecords(int32(min(s.number, shareBatch))), kgo.ShareMaxRecordsStrict())
+	}
+	return opts, nil
+}
+
+func (s *sharing) onAcks(_ *kgo.Client, results kgo.ShareAckResults) {
+	if err := results.Error(); err != nil {
+		select {
+		case s.failedAcks <- err:
+		default:
+		}
+	}
+}
+
+func (c *client) groupOps() groups.Client {
+	return groups.Client{Kafka: c.Kafka, Admin: c.Admin, AllowPartial: c.AllowPartial}
+}
+
+// consumeShared reads as a member of a share group. Without --follow, it returns when the group has settled every
+// record below ends.
+func (c *client) consumeShared(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) error {
+	lookup, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	existed, err := c.groupOps().CheckShare(lookup, s.group)
+	if err != nil {
+		return err
+	}
+	c.Kafka.AddConsumeTopics(s.topics...)
+	defer c.Kafka.LeaveGroup()
+	printed, progress, checked := 0, time.Now(), time.Now()
+	for {
+		n, err := c.pollShared(ctx, s)
+		if printed += n; n > 0 || c.ThrottledUntil().After(time.Now()) {
+			progress = time.Now()
+		}
+		switch {
+		case err != nil, s.remaining == 0, ctx.Err() != nil && s.follow:
+			return err
+		case ctx.Err() != nil:
+			return errors.New("interrupted before completion")
+		case s.follow || time.Since(checked) < silence:
+			continue
+		}
+		if checked = time.Now(); c.settled(ctx, s, topics, ends) {
+			break
+		}
+		if idle := time.Since(progress); idle > c.Timeout+10*time.Second {
+			return fmt.Errorf("received no records for %v, but the queue is not empty; other members may hold the rest; "+
+				"check 'chronik-server group describe %s' and 'chronik-server cluster status'", idle.Round(time.Second), s.group)
+		}
+	}
+	if !existed && printed == 0 {
+		c.Notef("chronik-server: by default, a new share group starts at the end; to receive earlier records, run "+
+			"'chronik-server group reset %s --topic %s --to-earliest --execute'", s.group, strings.Join(s.topics, " --topic "))
+	}
+	return nil
+}
+
+// pollShared prints the records of one poll and returns their number. It acknowledges them only after the output is
+// flushed, and even if the user has just interrupted the command.
+func (c *client) pollShared(ctx context.Context, s *consuming) (int, error) {
+	wait, cancel := context.WithTimeout(ctx, silence)
+	defer cancel()
+	fetches := c.Kafka.PollRecords(wait, int(min(s.remaining, shareBatch)))
+	err := c.readErrors(s, fetches)
+	for iter := fetches.RecordIter(); err == nil && !iter.Done(); {
+		r := iter.Next()
+		s.selection.decode(ctx, r)
+		err = s.show(r)
+	}
+	n := fetches.NumRecords()
+	if err = cmp.Or(err, s.out.Flush()); err != nil || n == 0 {
+		c.Kafka.MarkAcks(kgo.AckRelease)
+		return 0, err
+	}
+	if s.remaining > 0 {
+		s.remaining -= int64(n)
+	}
+	if err := c.acknowledge(context.WithoutCancel(ctx), &s.share); err != nil {
+		err = fmt.Errorf("cannot acknowledge printed records, so group %s may receive them again: %s", s.group, c.KafkaErrorText(err, ""))
+		if !s.follow || s.remaining == 0 {
+			return n, err
+		}
+		c.Notef("chronik-server: %v", err)
+	}
+	return n, nil
+}
+
+func (c *client) acknowledge(ctx context.Context, s *sharing) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	status := kgo.AckAccept
+	if s.reject {
+		status = kgo.AckReject
+	}
+	c.Kafka.MarkAcks(status)
+	err := c.Kafka.FlushAcks(ctx)
+	select {
+	case err = <-s.failedAcks:
+	default:
+	}
+	return err
+}
+
+// settled reports whether the start offsets of a share group are known to have reached ends.
+func (c *client) settled(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	starts, err := c.groupOps().ShareStartOffsets(ctx, s.group)
+	reached := err == nil
+	for _, topic := range s.topics {
+		for p := range topics[topic].Partitions {
+			start, ok := starts.Lookup(topic, p)
+			reached = reached && ok && start.Err == nil && found(ends.Lookup(topic, p)) && start.At >= ends[topic][p].Offset
+		}
+	}
+	return reached
+}
