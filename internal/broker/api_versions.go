@@ -22,6 +22,9 @@ import (
 
 const apiVersionsKey = 18
 
+// maxSoftwareBytes bounds the software name and version that a connection retains.
+const maxSoftwareBytes = 256
+
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Response {
@@ -29,9 +32,12 @@ func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Respons
 	if resp.ErrorCode = b.checkApiVersions(c, req); resp.ErrorCode == codeInvalidRequest {
 		return resp
 	}
+	if c.version >= 3 && len(req.ClientSoftwareName)+len(req.ClientSoftwareVersion) <= maxSoftwareBytes {
+		c.session.softwareName, c.session.softwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
+	}
 	img := b.ctl.Image()
 	for _, r := range b.rows {
-		if r != nil && r.listed(img) {
+		if r != nil && r.listed(img) && (!r.needsCollector || b.o.Telemetry != nil) {
 			resp.ApiKeys = append(resp.ApiKeys, r.versions())
 		}
 	}

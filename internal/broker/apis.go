@@ -37,6 +37,8 @@ type row struct {
 	rights   []right          // what the client must be allowed to do; none for an API that is free
 	isFree   bool
 
+	needsCollector bool // ApiVersions lists the API only if the broker collects client metrics
+
 	// Exactly one of these serves the request.
 	immediate func(*Broker, *call, kmsg.Request) kmsg.Response
 	deferred  func(*Broker, *call, kmsg.Request, *reply)
@@ -103,6 +105,8 @@ func apis() []row {
 		blocking(0, 2, controller, (*Broker).alterConfigs).needs(acl.AlterConfigs, acl.Topic, acl.Group, acl.Cluster).except("logger levels, as in Kafka"),
 		blocking(0, 1, controller, (*Broker).incrementalAlterConfigs).needs(acl.AlterConfigs, acl.Topic, acl.Group, acl.Cluster),
 		blocking(0, 1, anyBroker, (*Broker).listConfigResources).needs(acl.DescribeConfigs, acl.Cluster),
+		immediate(0, 0, anyBroker, (*Broker).getTelemetrySubscriptions).free().withCollector(),
+		blocking(0, 0, anyBroker, (*Broker).pushTelemetry).free().withCollector(),
 		immediate(0, 1, anyBroker, (*Broker).describeClientQuotas).needs(acl.DescribeConfigs, acl.Cluster),
 		blocking(0, 1, controller, (*Broker).alterClientQuotas).needs(acl.AlterConfigs, acl.Cluster),
 		immediate(0, 0, anyBroker, (*Broker).describeUserScramCredentials).needs(acl.Describe, acl.Cluster),
@@ -164,6 +168,12 @@ func apiName(key int16) string {
 
 // except notes the parts of the API that are not served.
 func (r row) except(s string) row { r.note = s; return r }
+
+// withCollector marks an API of client telemetry.
+func (r row) withCollector() row {
+	r.needsCollector = true
+	return r.except("advertised only if telemetry.otlp.url is set")
+}
 
 // since leaves the API out of ApiVersions until the cluster has reached a level of a feature. Requests still reach the
 // handler, which rejects them with metadata.Image.RequireFeature.

@@ -36,6 +36,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/telemetry"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -69,6 +70,8 @@ type box struct {
 	reg    *prometheus.Registry // of the life that runs
 	end    func()
 	lives  byte
+
+	exported [][]byte // the metrics that clients have pushed
 
 	superseded bool // another broker may lead what this one leads
 	audit      *audit.Log
@@ -194,6 +197,10 @@ func (b *box) start() {
 		},
 	})
 	b.must(err)
+	b.broker.o.Telemetry = telemetry.NewReceiver(telemetry.Options{
+		NodeID: 1, MaxBytes: int(cfg.TelemetryMaxBytes), Delta: cfg.TelemetryDelta, Logger: log, Registerer: reg,
+		Export: func(request []byte) { b.exported = append(b.exported, request) },
+	})
 	ln := b.tcp
 	if ln == nil {
 		ln, err = b.net.Host("b1").Listen(b.t.Context(), "tcp", fmt.Sprint(":", boxPort))
@@ -218,7 +225,7 @@ func (b *box) start() {
 		})
 	}
 	b.ctl.register(1, b.lives, directory)
-	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, shareState, groups, txns, b.broker)
+	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, shareState, groups, txns, b.broker, b.broker.o.Telemetry)
 	b.ctl.unfence(1)
 	b.end = func() {
 		b.ctl.subscribe()

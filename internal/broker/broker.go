@@ -48,6 +48,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/sasl"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
+	"github.com/chronik-stream/chronik/internal/telemetry"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -122,6 +123,9 @@ type Options struct {
 
 	// Authorizer has the settings of the authorizer. Nil: there is none, and everybody may do everything.
 	Authorizer *acl.Settings
+
+	// Telemetry receives client metrics. Nil: its APIs are not advertised.
+	Telemetry *telemetry.Receiver
 
 	Configs Configs
 	Loggers *logging.Loggers // nil: those of Logger

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/telemetry"
 )
 
 // Kafka's error codes that the broker uses.
@@ -104,6 +105,8 @@ const (
 	codeStaleMemberEpoch            int16 = 113
 	codeMismatchedEndpointType      int16 = 114
 	codeUnsupportedEndpointType     int16 = 115
+	codeUnknownSubscriptionID       int16 = 117
+	codeTelemetryTooLarge           int16 = 118
 	codeTransactionAbortable        int16 = 120
 	codeInvalidRecordState          int16 = 121
 	codeShareSessionNotFound        int16 = 122
@@ -225,6 +228,12 @@ var codes = []struct {
 	{storage.ErrCorrupt, codeCorruptMessage},
 	{storage.ErrTruncating, codeNotLeaderOrFollower},
 	{storage.ErrClosed, codeNotLeaderOrFollower},
+	{telemetry.ErrInvalidInstance, codeInvalidRequest},
+	{telemetry.ErrThrottled, codeThrottlingQuotaExceeded},
+	{telemetry.ErrUnknownSubscription, codeUnknownSubscriptionID},
+	{telemetry.ErrUnsupportedCodec, codeUnsupportedCompressionType},
+	{telemetry.ErrTooLarge, codeTelemetryTooLarge},
+	{telemetry.ErrInvalidMetrics, codeInvalidRecord}, // wraps errors of package record
 	{record.ErrTooLarge, codeMessageTooLarge},
 	{record.ErrCorrupt, codeCorruptMessage},
 	{record.ErrIncomplete, codeCorruptMessage},

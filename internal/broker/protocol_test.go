@@ -66,7 +66,7 @@ GROUP_AUTHORIZATION_FAILED or CLUSTER_AUTHORIZATION_FAILED, and listings omit th
 		}
 		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s | %s |\n", r.key, r.name, r.min, r.max, r.where, handling, r.rightsText(), note)
 	}
-	b.WriteString("\nThese APIs of a Kafka 4.4 broker are not supported yet:\n\n")
+	b.WriteString("\nThese APIs of a Kafka 4.4 broker are not served:\n\n")
 	served := map[int16]bool{}
 	for _, r := range apis() {
 		served[r.key] = true
@@ -79,6 +79,12 @@ GROUP_AUTHORIZATION_FAILED or CLUSTER_AUTHORIZATION_FAILED, and listings omit th
 	}
 	b.WriteString(strings.Join(missing, ", ") + ".\n")
 	b.WriteString(`
+| keys | reason |
+|---|---|
+| 38 to 41 | Chronik has no delegation tokens. Use SCRAM or OAUTHBEARER. |
+| 80, 81, 94 | Chronik selects its Raft voters itself. |
+| 83 to 87 | Only Kafka's brokers send these, and FindCoordinator for share state (key type 2). Chronik's nodes exchange share state on the Raft port. |
+
 ## Limits
 
 | resource | limit |

@@ -378,6 +378,8 @@ var questions = map[int16][]question{
 	64: {{ask: func(*rightsWorld, int16) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: 99} }}},
 	65: {{ask: askToDescribeTransactions}},
 	66: {{ask: askToListTransactions}},
+	71: {{ask: func(*rightsWorld, int16) kmsg.Request { return kmsg.NewPtrGetTelemetrySubscriptionsRequest() }}},
+	72: {{ask: func(*rightsWorld, int16) kmsg.Request { return kmsg.NewPtrPushTelemetryRequest() }}},
 	74: {{ask: func(_ *rightsWorld, version int16) kmsg.Request {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		if version > 0 {

@@ -76,6 +76,9 @@ func TestRights(t *testing.T) {
 		w.transactions()
 		want := blocks(string(recorded))
 		for _, r := range apis() {
+			if r.needsCollector { // Kafka advertises these only with a plugin; see TestTelemetryNeedsNoPermission
+				continue
+			}
 			versions := map[int16][2]int16{}
 			for head := range want {
 				var name string

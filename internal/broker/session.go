@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
+	"github.com/chronik-stream/chronik/internal/telemetry"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -37,6 +38,9 @@ type session struct {
 	wall     int64         // the wall clock for all requests that are settled together; 0 until it is needed
 
 	servedMetadata atomic.Bool
+
+	softwareName, softwareVersion string             // from ApiVersions
+	telemetry                     *telemetry.Session // nil until the first telemetry request
 
 	// These are of the request that is being served.
 	call        call  // not of one whose handler is blocking
@@ -336,6 +340,9 @@ func (s *session) Written() {
 
 // Close implements listener.Session. It answers the fetches that wait with the records that there are.
 func (s *session) Close() {
+	if s.telemetry != nil {
+		s.telemetry.Close()
+	}
 	if s.login != nil {
 		s.b.loggedIn.remove(s)
 	}

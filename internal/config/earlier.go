@@ -83,6 +83,7 @@ var gainedEffect = map[Kind][]string{
 		"ssl.truststore.certificates",
 		"ssl.truststore.location",
 		"ssl.truststore.password",
+		"telemetry.max.bytes",
 		"transaction.max.timeout.ms",
 		"transaction.partition.verification.enable",
 		"transaction.remove.expired.transaction.cleanup.interval.ms",

@@ -409,6 +409,9 @@ func (c *Config) adminWantsLogins() bool {
 
 // unused reports whether a property that has an effect has none on this node.
 func (c *Config) unused(p *Property) bool {
+	if strings.HasPrefix(p.Name, "telemetry.") {
+		return c.TelemetryURL == ""
+	}
 	if bare := p.bareName(); bare == "sasl.jaas.config" && (p.Name == bare || p.Name == listenerPrefix+strings.ToLower(p.listener)+"."+bare) {
 		return true // as in Kafka, it counts with a mechanism before it
 	}

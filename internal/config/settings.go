@@ -174,6 +174,11 @@ type Settings struct {
 	DeadLetterPrefix            string        // errors.deadletterqueue.topic.name.prefix
 	DeadLetterAutoCreate        bool          // errors.deadletterqueue.auto.create.topics.enable
 
+	TelemetryURL           string // telemetry.otlp.url; empty when not set
+	TelemetryAuthorization string // telemetry.otlp.authorization
+	TelemetryDelta         bool   // telemetry.delta.temporality
+	TelemetryMaxBytes      int32  // telemetry.max.bytes
+
 	OffsetsTopicReplicationFactor int16         // offsets.topic.replication.factor; 0 when not set
 	OffsetsTopicPartitions        int32         // offsets.topic.num.partitions
 	OffsetsTopicSegmentBytes      int32         // offsets.topic.segment.bytes

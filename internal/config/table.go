@@ -47,6 +47,7 @@ var sections = []struct {
 	{"Compaction", cleanerProperties},
 	{"Replicas", concat(replicaProperties, replicationProperties)},
 	{"Raft and cluster membership", concat(clusterProperties, sessionProperties)},
+	{"Client telemetry", telemetryProperties},
 	{"Quota windows", windowProperties},
 	{"Limits for group configurations", groupBoundProperties},
 	{"Ignored properties", ignoredProperties},

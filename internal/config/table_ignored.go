@@ -163,7 +163,6 @@ var ignoredGroups = []struct {
 		{Name: "metrics.num.samples", Type: Int, Default: "2", Limit: atLeast(1), Doc: "The number of samples kept per metric."},
 		{Name: "metrics.recording.level", Type: String, Default: "INFO", Doc: "The recording level of metrics."},
 		{Name: "metrics.sample.window.ms", Type: Long, Default: "30000", Limit: atLeast(1), Doc: "The length of a metric sample."},
-		{Name: "telemetry.max.bytes", Type: Int, Default: "1048576", Limit: atLeast(1), Doc: "The maximum size of a metrics push from a client."},
 	}},
 	{noSocket, []Property{
 		{Name: "queued.max.requests", Type: Int, Default: "500", Limit: atLeast(1), Doc: "The maximum number of queued requests."},

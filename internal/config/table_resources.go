@@ -1,17 +1,11 @@
 package config
 
-import (
-	"fmt"
-	"regexp"
-	"slices"
-	"strings"
-)
+import "strings"
 
 const (
 	noRefresh  = "Patterns are matched again whenever topics or ACLs change" + shownOnly
 	noShare    = "Share groups have no equivalent setting" + shownOnly
 	stickyOnly = "Streams groups always use the sticky assignor, which ignores client tags" + shownOnly
-	noPush     = "Client metrics are not collected" + shownOnly
 )
 
 // groupProperties declares the settings of a group, in name order.
@@ -111,30 +105,16 @@ func groupBoundProperties() []Property {
 func metricsProperties() []Property {
 	return []Property{
 		{
-			Name: "interval.ms", Type: Int, Default: "300000", Limit: between(100, 3_600_000), Change: PerSubscription, NoEffect: noPush,
+			Name: "interval.ms", Type: Int, Default: "300000", Limit: between(100, 3_600_000), Change: PerSubscription,
 			Doc: "The interval at which clients push the metrics of the subscription.",
 		},
 		{
-			Name: "match", Type: List, Unset: true, Limit: checked("name=regular expression,...", checkMatch), Change: PerSubscription, NoEffect: noPush,
+			Name: "match", Type: List, Unset: true, Limit: checked("name=regular expression,...", checkMatch), Change: PerSubscription,
 			Doc: "The clients that the subscription applies to; all expressions must match. Empty matches every client.",
 		},
 		{
-			Name: "metrics", Type: List, Unset: true, Change: PerSubscription, NoEffect: noPush,
+			Name: "metrics", Type: List, Unset: true, Change: PerSubscription,
 			Doc: "The name prefixes of the requested metrics; * means all.",
 		},
 	}
-}
-
-// matchers are the attributes by which a subscription selects clients.
-var matchers = []string{"client_id", "client_instance_id", "client_software_name", "client_software_version", "client_source_address", "client_source_port"}
-
-func checkMatch(s string) error {
-	name, pattern, ok := strings.Cut(s, "=")
-	if name = strings.TrimSpace(name); !ok || !slices.Contains(matchers, name) {
-		return fmt.Errorf("must be a list of name=regular expression, where name is one of %s, not %q", strings.Join(matchers, ", "), s)
-	}
-	if _, err := regexp.Compile(strings.TrimSpace(pattern)); err != nil {
-		return fmt.Errorf("has an invalid regular expression for %s: %w", name, err)
-	}
-	return nil
 }

@@ -77,7 +77,7 @@ func (c *Config) Notes() []Note {
 		case v.Property.NoEffect != "":
 			n.Outcome, n.Detail = Ignored, strings.TrimSuffix(strings.TrimSuffix(v.Property.NoEffect, shownOnly), ".")
 		case c.unused(v.Property):
-			n.Outcome, n.Detail = Ignored, "No listener or authorizer of this node uses it"
+			n.Outcome, n.Detail = Ignored, "No listener, authorizer or telemetry collector of this node uses it"
 		default:
 			n.Detail = v.Shown()
 		}

@@ -54,6 +54,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/telemetry"
 )
 
 // drainTimeout bounds how long a stop waits until the other brokers know of it, closeTimeout
@@ -102,6 +103,8 @@ type Node struct {
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
 	shares      *fetch.Manager
+	telemetry   *telemetry.Receiver  // nil without a collector
+	forwarder   *telemetry.Forwarder // nil without a collector
 
 	certificates chan struct{} // has a token when properties have changed, so that keys and certificates are read at once
 	reconfigurer *reconfigurer
@@ -207,6 +210,9 @@ func (n *Node) build(ctx context.Context) (err error) {
 	}
 	n.shareState, n.deadLetters = n.newShareStores()
 	n.shares = n.newShares()
+	if err := n.buildTelemetry(); err != nil {
+		return err
+	}
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
@@ -284,6 +290,9 @@ func (n *Node) run(ctx context.Context) error {
 	}
 	if keepers := n.keepers(); len(keepers) > 0 {
 		n.parts.start("certificates", func(ctx context.Context) error { return certs.Run(ctx, keepers, n.certificates) })
+	}
+	if n.forwarder != nil {
+		n.parts.start("telemetry", n.forwarder.Run)
 	}
 	n.parts.start("cluster", n.cluster.Run)
 

@@ -253,6 +253,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Registerer: n.env.Registry,
 		Memory:     n.memory,
 		Quotas:     n.quotas,
+		Telemetry:  n.telemetry,
 		Logins:     n.logins,
 		Authorizer: n.rights,
 		Configs:    liveConfigs{n.live, n},

@@ -77,6 +77,8 @@ var shapes = map[int16]string{
 	66: "[str] [i64] i64@1 str@2",
 	68: "str str i32 str str i32 [str] str@1 str [{uuid [i32]}]",
 	69: "[str] i8",
+	71: "uuid",
+	72: "uuid i32 i8 i8 bytes",
 	74: "[i8]@1",
 	75: "[{str}] i32 ?{str i32}",
 	76: "str str i32 str [str]",

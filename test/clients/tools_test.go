@@ -39,6 +39,7 @@ var toolClasses = map[string]string{
 	"kafka-leader-election":     "org.apache.kafka.tools.LeaderElectionCommand",
 	"kafka-reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
 	"kafka-transactions":        "org.apache.kafka.tools.TransactionsCommand",
+	"kafka-client-metrics":      "org.apache.kafka.tools.ClientMetricsCommand",
 	"kafka-acls":                "org.apache.kafka.tools.AclCommand",
 	"kafka-producer-perf-test":  "org.apache.kafka.tools.ProducerPerformance",
 	"kafka-consumer-perf-test":  "org.apache.kafka.tools.ConsumerPerformance",

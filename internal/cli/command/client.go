@@ -136,6 +136,7 @@ func (c *Client) NewKafkaClient(opts []kgo.Opt) (*kgo.Client, error) {
 		kgo.RequestTimeoutOverhead(min(max(c.Timeout, time.Second), 15*time.Minute)), // the library allows no more
 		kgo.MetadataMinAge(RetryPause),                                               // a command must see the topics that it has just made
 		kgo.DisableFetchSessions(),                                                   // a command is over before one pays, and ending it would take one more request
+		kgo.DisableClientMetrics(),
 		kgo.WithHooks(&c.observer),
 	}, opts...)
 	if c.security.TLS != nil {

@@ -30,7 +30,7 @@ var levels = map[string]int{
 	"internal/storage/tailcache": 1, "internal/storage/wal": 1,
 	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1, "internal/storage/txnindex": 1,
 
-	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2,
+	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2, "internal/telemetry": 2,
 	"internal/rpc/exchange": 2,
 	"internal/raftrpc":      2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
 
@@ -82,7 +82,7 @@ var outside = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
 	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

@@ -1,0 +1,35 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/telemetry"
+)
+
+// PushTelemetry (key 72), version 0, at any broker: a client's metrics (KIP-714). The handler waits for its turn to
+// decompress, but never for the collector.
+func (b *Broker) pushTelemetry(c *call, req *kmsg.PushTelemetryRequest) kmsg.Response {
+	resp := kmsg.NewPtrPushTelemetryResponse()
+	if b.o.Telemetry == nil {
+		resp.ErrorCode = codeUnsupportedVersion
+		return resp
+	}
+	if err := b.openBatches.Take(c.ctx, 1, 0, memory.Small); err != nil {
+		resp.ErrorCode = codeThrottlingQuotaExceeded // after most other codes, clients stop pushing for good
+		return resp
+	}
+	defer b.openBatches.Give(1)
+	err := c.session.openTelemetry().Push(c.telemetryClient(), telemetry.Push{
+		Instance: req.ClientInstanceID, Subscription: req.SubscriptionID, Terminating: req.Terminating,
+		Codec: record.Codec(req.CompressionType), Metrics: req.Metrics,
+	}, c.start)
+	if errors.Is(err, telemetry.ErrTooLarge) || errors.Is(err, telemetry.ErrInvalidMetrics) { // the response has no message
+		b.warnLimited("rejected client metrics", "client", c.host(), "client_id", c.clientID, "error", err)
+	}
+	resp.ErrorCode = code(err)
+	return resp
+}
