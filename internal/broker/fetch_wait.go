@@ -198,6 +198,7 @@ func (set *fetchSet) respond(w *fetchWait, flush bool) {
 	set.unsubscribeParts()
 	if set.id == 0 {
 		if cap(set.arena) <= maxKeptParts {
+			clear(set.arena) // the pool must not keep closed partitions alive
 			fetchPartsPool.Put(set.fetchParts)
 		}
 		set.fetchParts = nil

@@ -368,6 +368,7 @@ func (s *session) settleProduce() {
 		r := &p.requests[i]
 		r.body.Forget()
 		r.quota = nil
+		clear(r.targets) // the pool must not keep closed partitions alive
 		if len(r.results) > maxPending {
 			r.results, r.targets = nil, nil
 		}
