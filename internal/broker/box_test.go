@@ -179,16 +179,16 @@ func (b *box) start() {
 	b.must(dir.Recover(b.t.Context()))
 	replicas.Open(dir)
 	coordinators := binding.Options{NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets}
-	b.group.Config, b.group.Authorizer = live.Config, b.rights
+	shareState := binding.NewShareState(coordinators, 0, b.ctl, sharerpc.NewStateClient(nil))
+	b.group.Config, b.group.Authorizer, b.group.ShareState = live.Config, b.rights, shareState
 	groups := binding.NewGroups(coordinators, b.group)
 	txns := binding.NewTransactions(coordinators, b.txns, groups, noPeers{})
-	shareState := binding.NewShareState(coordinators, 0, b.ctl, sharerpc.NewStateClient(nil))
 	account := memory.New(listener.DefaultMemory)
 	shares := b.newShares(live, replicas, shareState)
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
-		TxnCoordinator: txns, Transactions: txns, ShareState: shareState, Shares: shares,
+		TxnCoordinator: txns, Transactions: txns, ShareState: shareState, Shares: shares, ShareLag: localShareLag(shareState, replicas, log),
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Logins: func(c *listener.Client) *Logins {
 			if c.Endpoint().Name == "OUTSIDE" {
 				return nil

@@ -35,6 +35,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -97,6 +98,7 @@ type Options struct {
 	Controller Controller
 	Balancer   Balancer
 	Groups     *binding.Groups
+	ShareLag   *sharelag.Reader
 	Replicas   *replica.Manager
 	CutOff     func() bool // other brokers may lead this one's partitions without it knowing; nil: never
 	Clock      clock.Clock

@@ -1,11 +1,10 @@
 package broker
 
 import (
-	"slices"
+	"cmp"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -24,53 +23,26 @@ const (
 //
 //   - 1: the protocol of each member (KIP-1099).
 func (b *Broker) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest, r *reply) {
-	s, ids := c.session, distinct(req.Groups)
-	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(ids))
-	g := pendingAnswers{left: len(ids) + 1, done: func() { r.send(resp) }}
-	for i, id := range ids {
-		answer := func(d group.ConsumerDescription) {
-			described := s.describedConsumerGroup(id, d)
-			if req.IncludeAuthorizedOperations && described.ErrorCode == codeNone {
-				described.AuthorizedOperations = s.operations(acl.Group, id)
-			}
-			g.one(func() { resp.Groups[i] = described })
+	render := func(s *session, id string, d group.ConsumerDescription, err error) kmsg.ConsumerGroupDescribeResponseGroup {
+		dg, img := kmsg.NewConsumerGroupDescribeResponseGroup(), b.ctl.Image()
+		dg.Group = id
+		if err := cmp.Or(err, s.authorizeAssignments(img, d.Members)); err != nil {
+			dg.ErrorCode, dg.ErrorMessage = code(err), message(err)
+			return dg
 		}
-		fail := func(err error) { answer(group.ConsumerDescription{Err: err}) }
-		err := b.requireGroupType(group.Consumer, metadata.GroupVersion)
-		if err == nil {
-			err = s.authorize(acl.Describe, acl.Group, id)
+		dg.State, dg.Epoch, dg.AssignmentEpoch, dg.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Assignor
+		for i := range d.Members {
+			dg.Members = append(dg.Members, describedConsumer(img, &d.Members[i]))
 		}
-		if err != nil {
-			fail(err)
-			continue
+		if req.IncludeAuthorizedOperations {
+			dg.AuthorizedOperations = s.operations(acl.Group, id)
 		}
-		b.o.Groups.Submit(id, func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.DescribeConsumer(now, id, answer)
-		}, fail)
-	}
-	g.one(func() {})
-}
-
-func (s *session) describedConsumerGroup(id string, d group.ConsumerDescription) kmsg.ConsumerGroupDescribeResponseGroup {
-	dg := kmsg.NewConsumerGroupDescribeResponseGroup()
-	dg.Group = id
-	img, err := s.b.ctl.Image(), d.Err
-	for i := range d.Members {
-		member := describedConsumer(img, &d.Members[i])
-		for _, t := range slices.Concat(member.Assignment.TopicPartitions, member.TargetAssignment.TopicPartitions) {
-			if err == nil && !s.allowed(acl.Describe, acl.Topic, t.Topic) {
-				err = metadata.Errorf(codeTopicAuthorizationFailed, "%s needs DESCRIBE permission on all topics of the group", s.subject.Principal)
-			}
-		}
-		dg.Members = append(dg.Members, member)
-	}
-	if err != nil {
-		dg.ErrorCode, dg.ErrorMessage, dg.Members = code(err), message(err), nil
 		return dg
 	}
-	dg.State, dg.Epoch, dg.AssignmentEpoch, dg.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Assignor
-	return dg
+	describeGroupsOfType(c, group.Consumer, req.Groups, (*group.Machine).DescribeConsumer, render,
+		func(groups []kmsg.ConsumerGroupDescribeResponseGroup) {
+			r.send(&kmsg.ConsumerGroupDescribeResponse{Groups: groups})
+		})
 }
 
 func describedConsumer(img *metadata.Image, mb *consumer.Member) kmsg.ConsumerGroupDescribeResponseGroupMember {

@@ -8,8 +8,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
-	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // ConsumerGroupHeartbeat (key 68), versions 0 and 1, at the group's coordinator: a member of a consumer group joins,
@@ -20,7 +18,7 @@ func (b *Broker) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbea
 	beat := consumerRequest(c, req)
 	answer := func(a group.ConsumerAnswer) { r.send(consumerResponse(beat.MemberID, a)) }
 	fail := func(err error) { answer(group.ConsumerAnswer{Err: err}) }
-	if err := b.checkConsumerRequest(c.session, &beat); err != nil {
+	if err := c.session.checkHeartbeat(group.Consumer, beat.Group, beat.Topics, beat.Validate); err != nil {
 		fail(err)
 		return
 	}
@@ -28,30 +26,6 @@ func (b *Broker) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbea
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.ConsumerHeartbeat(now, beat, answer)
 		}, fail)
-}
-
-// requireGroupType returns UNSUPPORTED_VERSION unless the cluster and this broker have enabled a type of group.
-func (b *Broker) requireGroupType(t group.Type, feature string) error {
-	if err := b.ctl.Image().RequireFeature(t.String()+" groups", feature, 1); err != nil {
-		return metadata.Errorf(codeUnsupportedVersion, "%s", err.Message)
-	}
-	if !b.o.Groups.Enabled(t) {
-		return metadata.Errorf(codeUnsupportedVersion, "the %v protocol is disabled; add it to group.coordinator.rebalance.protocols", t)
-	}
-	return nil
-}
-
-func (b *Broker) checkConsumerRequest(s *session, beat *group.ConsumerRequest) error {
-	if err := b.requireGroupType(group.Consumer, metadata.GroupVersion); err != nil {
-		return err
-	}
-	if err := s.authorize(acl.Read, acl.Group, beat.Group); err != nil {
-		return err
-	}
-	if err := s.authorizeDescribeTopics(beat.Topics); err != nil {
-		return err
-	}
-	return beat.Validate()
 }
 
 func consumerRequest(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) group.ConsumerRequest {

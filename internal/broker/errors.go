@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
@@ -166,6 +167,9 @@ var codes = []struct {
 	{group.ErrInvalidPattern, codeInvalidRegularExpression},
 	{group.ErrUnsupportedAssignor, codeUnsupportedAssignor},
 	{group.ErrGroupLimit, codeGroupMaxSizeReached},
+	{group.ErrDeletingState, codeCoordinatorLoadInProgress},
+	{group.ErrStateUnavailable, codeCoordinatorNotAvailable},
+	{sharelag.ErrNoLeader, codeLeaderNotAvailable},
 	{group.ErrCommitVersion, codeUnsupportedVersion},
 	{group.ErrDescriptionRejected, codeDescriptionUpdateFailed},
 	{streams.ErrInvalidTopology, codeStreamsInvalidTopology},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -12,9 +13,12 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
 	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/replica"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -26,7 +30,7 @@ func (b *box) export(maxSeries int) {
 		return nil, errors.New("the box has no other broker")
 	}
 	e := exporter.New(exporter.Options{
-		NodeID: o.NodeID, Image: b.ctl.Image, Replicas: o.Replicas, Groups: o.Groups, MaxSeries: maxSeries,
+		NodeID: o.NodeID, Image: b.ctl.Image, Replicas: o.Replicas, Groups: o.Groups, ShareLag: o.ShareLag, MaxSeries: maxSeries,
 		Peers: peeroffsets.New(o.NodeID, "", nil, dial, o.Logger),
 		Backlogs: func(_ context.Context, _ int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
 			return exporter.AnswerBacklogs(o.Replicas, o.Clock, req), nil
@@ -34,6 +38,21 @@ func (b *box) export(maxSeries int) {
 	})
 	b.t.Cleanup(e.Close)
 	o.Registerer.MustRegister(e)
+}
+
+func localShareLag(state *binding.ShareState, replicas *replica.Manager, log *slog.Logger) *sharelag.Reader {
+	unreachable := func(context.Context, int32, []peeroffsets.Partition) ([]int64, error) {
+		return nil, errors.New("the box has no other broker")
+	}
+	return &sharelag.Reader{
+		Summary: state.Summary, Peers: peeroffsets.New(1, "", unreachable, nil, log),
+		HighWatermark: func(topic metadata.ID, index int32) int64 {
+			if p, err := replicas.ByID(topic, index); err == nil {
+				return p.HighWatermark()
+			}
+			return -1
+		},
+	}
 }
 
 // scrape returns the series whose names begin so, each as in the text format, sorted.

@@ -20,7 +20,10 @@ type question struct {
 	need  int    // the first rights of the row that the question is about; 0: all
 	skip  int    // the first rights of the row that the question is not about
 	of    string // the resource that the rights name; "": seen
+	group string // the group that the rights name, if it is another resource
 	ask   func(w *rightsWorld, version int16) kmsg.Request
+
+	prepare func(*rightsWorld) // if set, runs before each request of TestRights
 }
 
 // questions has at least one for each API, by key.
@@ -317,6 +320,14 @@ var questions = map[int16][]question{
 	93: {{ask: func(*rightsWorld, int16) kmsg.Request {
 		return &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: seen, MemberID: "m"}
 	}}},
+	76: {{ask: askToBeatInShareGroup}},
+	77: {{group: seenWorking, prepare: joinWorkingGroup, ask: askToDescribeShareGroups}},
+	90: {
+		{about: "topics", group: seenIdle, prepare: resetIdleGroup, ask: askForShareOffsets},
+		{about: "all topics", group: seenIdle, prepare: resetIdleGroup, ask: askForAllShareOffsets},
+	},
+	91: {{group: seenIdle, prepare: resetIdleGroup, ask: askToAlterShareOffsets}},
+	92: {{group: seenIdle, prepare: resetIdleGroup, ask: askToDeleteShareOffsets}},
 	47: {{ask: func(w *rightsWorld, _ int16) kmsg.Request {
 		req := &kmsg.OffsetDeleteRequest{Group: seen}
 		w.nameTopics(req, seen, hidden, gone)

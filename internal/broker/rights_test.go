@@ -95,6 +95,9 @@ func TestRights(t *testing.T) {
 				continue
 			}
 			for head, got := range blocks(w.tell(versions)) {
+				if r.name == "AlterShareGroupOffsets" { // Kafka reveals the id of a topic that the client may not describe
+					want[head] = strings.ReplaceAll(want[head], " id [29]", " [29]")
+				}
 				if got != want[head] {
 					t.Errorf("%s\ngot\n%swant\n%s", head, got, want[head])
 				}
@@ -222,6 +225,9 @@ func (q *question) holders(r *row) []holder {
 		} else {
 			named = true
 		}
+		if n.on == acl.Group && name == seen {
+			name = cmp.Or(q.group, name)
+		}
 		return acl.Binding{Resource: n.on, Pattern: pattern, Name: name, Host: acl.Wildcard, Operation: n.op, Permission: permission}
 	}
 	of := cmp.Or(q.of, seen)
@@ -328,6 +334,9 @@ func (w *rightsWorld) answers(q *question, holders []holder, version int16) stri
 		}
 	}
 	for _, h := range holders {
+		if q.prepare != nil {
+			q.prepare(w)
+		}
 		now := w.ask(h.user, q.ask(w, version), version)
 		if now != before {
 			line()
@@ -421,7 +430,7 @@ func summary(v reflect.Value) string {
 			f = f.Elem()
 		}
 		switch name {
-		case "Topic", "Group", "ResourceName", "Name", "User", "Key", "Feature", "TransactionalID":
+		case "Topic", "Group", "GroupID", "ResourceName", "Name", "User", "Key", "Feature", "TransactionalID":
 			if f.Kind() == reflect.String && f.String() != "" {
 				all = append(all, f.String())
 			}
@@ -439,7 +448,7 @@ func summary(v reflect.Value) string {
 			if f.Int() != math.MinInt32 {
 				all = append(all, fmt.Sprintf("may %b", f.Int()))
 			}
-		case "Offset", "LowWatermark":
+		case "Offset", "StartOffset", "LowWatermark":
 			if f.Int() >= 0 {
 				all = append(all, "offset")
 			}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -23,40 +22,28 @@ const (
 //
 //   - 1: the topology description (KIP-1331) and the assignor (KIP-1357).
 func (b *Broker) streamsGroupDescribe(c *call, req *kmsg.StreamsGroupDescribeRequest, r *reply) {
-	s, ids := c.detach().session, distinct(req.Groups)
-	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
-	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(ids))
-	g := pendingAnswers{left: len(ids) + 1, done: func() { r.send(resp) }}
-	for i, id := range ids {
-		answer := func(d group.StreamsDescription) {
-			described := s.describedStreamsGroup(req, id, d)
-			g.one(func() { resp.Groups[i] = described })
-		}
-		fail := func(err error) { answer(group.StreamsDescription{Err: err}) }
-		if err := s.authorizeStreamsGroup(acl.Describe, id); err != nil {
-			fail(err)
-			continue
-		}
-		b.o.Groups.Submit(id, func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.DescribeStreams(now, id, answer)
-		}, fail)
+	render := func(s *session, id string, d group.StreamsDescription, err error) kmsg.StreamsGroupDescribeResponseGroup {
+		return s.describedStreamsGroup(req, id, d, err)
 	}
-	g.one(func() {})
+	describeGroupsOfType(c, group.Streams, req.Groups, (*group.Machine).DescribeStreams, render,
+		func(groups []kmsg.StreamsGroupDescribeResponseGroup) {
+			r.send(&kmsg.StreamsGroupDescribeResponse{Groups: groups})
+		})
 }
 
 func (s *session) describedStreamsGroup(
-	req *kmsg.StreamsGroupDescribeRequest, id string, d group.StreamsDescription,
+	req *kmsg.StreamsGroupDescribeRequest, id string, d group.StreamsDescription, err error,
 ) kmsg.StreamsGroupDescribeResponseGroup {
 	dg := kmsg.NewStreamsGroupDescribeResponseGroup()
 	dg.Group = id
 	if !req.IncludeTopologyDescription {
 		d.Processors = nil
 	}
-	if d.Err == nil {
-		d.Err = s.authorizeDescribeTopics(d.Layout.Topics())
+	if err == nil {
+		err = s.authorizeDescribeTopics(d.Layout.Topics())
 	}
-	if d.Err != nil {
-		dg.ErrorCode, dg.ErrorMessage = code(d.Err), message(d.Err)
+	if err != nil {
+		dg.ErrorCode, dg.ErrorMessage = code(err), message(err)
 		return dg
 	}
 	dg.State, dg.Epoch, dg.AssignmentEpoch, dg.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, new(streams.AssignorName)

@@ -9,7 +9,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -42,17 +41,9 @@ func (b *Broker) streamsGroupHeartbeat(c *call, req *kmsg.StreamsGroupHeartbeatR
 	}, fail)
 }
 
-// authorizeStreamsGroup returns an error unless streams groups are enabled, and the client may do op on one.
-func (s *session) authorizeStreamsGroup(op acl.Operation, id string) error {
-	if err := s.b.requireGroupType(group.Streams, metadata.StreamsVersion); err != nil {
-		return err
-	}
-	return s.authorize(op, acl.Group, id)
-}
-
 // streamsRequest authorizes, translates and validates a request.
 func streamsRequest(c *call, req *kmsg.StreamsGroupHeartbeatRequest) (beat group.StreamsRequest, err error) {
-	if err := c.session.authorizeStreamsGroup(acl.Read, req.Group); err != nil {
+	if err := c.session.authorizeGroupOfType(group.Streams, acl.Read, req.Group); err != nil {
 		return beat, err
 	}
 	beat = group.StreamsRequest{

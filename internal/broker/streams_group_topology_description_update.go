@@ -14,7 +14,7 @@ func (b *Broker) streamsGroupTopologyDescriptionUpdate(c *call, req *kmsg.Stream
 	answer := func(err error) {
 		r.send(&kmsg.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: code(err), ErrorMessage: message(err)})
 	}
-	if err := c.session.authorizeStreamsGroup(acl.Read, req.Group); err != nil {
+	if err := c.session.authorizeGroupOfType(group.Streams, acl.Read, req.Group); err != nil {
 		answer(err)
 		return
 	}

@@ -27,6 +27,7 @@ var gainedEffect = map[Kind][]string{
 		"group.share.assignment.interval.ms",
 		"group.share.delivery.count.limit",
 		"group.share.heartbeat.interval.ms",
+		"group.share.initialize.retry.interval.ms",
 		"group.share.max.share.sessions",
 		"group.share.max.size",
 		"group.share.partition.max.record.locks",

@@ -128,7 +128,6 @@ var ignoredGroups = []struct {
 	}},
 	{noShare, []Property{
 		{Name: "group.share.assignors", Type: List, Default: "simple", Doc: "The assignors of share groups."},
-		{Name: "group.share.initialize.retry.interval.ms", Type: Int, Default: "30000", Limit: atLeast(1), Doc: "The backoff before the initialization of a partition's share state is retried."},
 		{Name: "group.share.max.groups", Type: Int, Default: "10", Limit: atLeast(1), Doc: "The maximum number of share groups."},
 		{Name: "group.share.persister.class.name", Type: String, Default: "org.apache.kafka.server.share.persister.DefaultStatePersister", Doc: "The class that persists the state of share groups."},
 		{Name: "share.coordinator.append.linger.ms", Type: Int, Default: "-1", Limit: atLeast(-1), Doc: "How long the coordinator waits for more records before it writes."},

@@ -28,6 +28,10 @@ func shareGroupProperties() []Property {
 			Doc: "How long a share consumer may miss heartbeats before it is removed from its group.",
 		},
 		{
+			Name: "group.share.initialize.retry.interval.ms", Type: Int, Default: "30000", Limit: atLeast(1),
+			Doc: "The maximum delay between attempts to initialize or delete the state of a share group's partitions.",
+		},
+		{
 			Name: "group.share.max.size", Type: Int, Default: "200", Limit: between(1, 1000),
 			Doc: "The maximum number of members in a share group.",
 		},

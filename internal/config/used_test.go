@@ -52,7 +52,7 @@ func TestWhatPropertiesPromiseIsRead(t *testing.T) {
 func readForGroups(read map[string]bool, name string) bool {
 	name, ok := strings.CutPrefix(name, "group.")
 	kind, rest, _ := strings.Cut(name, ".")
-	return ok && (read[name] || read[rest] && read[kind+".heartbeat.interval.ms"])
+	return ok && (read[name] || read[rest] && (kind == "consumer" || kind == "streams" || kind == "share"))
 }
 
 func check(t *testing.T, what, noEffect string, used bool) {

@@ -153,6 +153,8 @@ type Result struct {
 	NoWait bool
 	// Jobs run in the background.
 	Jobs []Job
+	// Calls are jobs that wait for other nodes instead of computing. They do not count toward the limit of running jobs.
+	Calls []Job
 	// Then are further steps of the event. Each sees the records of those before it, and no other event runs in between.
 	// Their records may go into different batches, so each step must leave a consistent state.
 	Then []Step

@@ -29,15 +29,22 @@ func newJobs(ctx context.Context, slots chan struct{}) *jobs {
 	return &jobs{ctx: ctx, cancel: cancel, slots: slots, done: make(chan Step)}
 }
 
-func (j *jobs) start(job Job) {
-	j.wg.Go(func() {
+// limited returns a job that runs only while it has a slot.
+func (j *jobs) limited(job Job) Job {
+	return func(ctx context.Context) Step {
 		select {
 		case j.slots <- struct{}{}:
-		case <-j.ctx.Done():
-			return
+			defer func() { <-j.slots }()
+			return job(ctx)
+		case <-ctx.Done():
+			return nil
 		}
+	}
+}
+
+func (j *jobs) start(job Job) {
+	j.wg.Go(func() {
 		step := job(j.ctx)
-		<-j.slots
 		if j.ctx.Err() != nil {
 			return // the result may be incomplete
 		}
@@ -68,7 +75,10 @@ func (s *shard[M]) carryOut(now Now, res Result) error {
 		return err
 	}
 	for _, job := range res.Jobs {
-		s.jobs.start(job)
+		s.jobs.start(s.jobs.limited(job))
+	}
+	for _, call := range res.Calls {
+		s.jobs.start(call)
 	}
 	for _, step := range res.Then {
 		if err := s.carryOut(now, step(now)); err != nil {

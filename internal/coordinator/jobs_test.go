@@ -78,3 +78,21 @@ func TestStepsSeeEarlierRecordsAndWaitForThem(t *testing.T) {
 		want(t, tr.take(), "set: ok, get: 1 ok")
 	})
 }
+
+func TestCallsDoNotDelayJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr, finished := &transcript{}, make(chan struct{})
+		close(finished)
+		r := run(t, Options[*kv]{})
+		r.Load(0, 1, &memLog{auto: true})
+		synctest.Wait()
+		hang := func(ctx context.Context) Step { <-ctx.Done(); return nil }
+		for range maxRunningJobs {
+			r.Submit(0, Event[*kv]{Fail: tr.reply("call"), Run: func(*kv, Now) Result { return Result{Calls: []Job{hang}} }})
+		}
+		synctest.Wait()
+		r.Submit(0, setInJob("a", finished, tr.reply("job")))
+		synctest.Wait()
+		want(t, tr.take(), "job: ok")
+	})
+}

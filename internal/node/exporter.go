@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
 	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -13,7 +14,8 @@ func (n *Node) newExporter() *exporter.Exporter {
 		Image:     n.cluster.Image,
 		Replicas:  n.replicas,
 		Groups:    n.groups,
-		Peers:     peeroffsets.New(n.cfg.NodeID, n.cfg.InterBroker().Name, n.askHighWatermarks, n.dialBroker, n.loggers.Logger("broker")),
+		Peers:     n.newPeerOffsets(),
+		ShareLag:  n.newShareLag(),
 		Backlogs:  n.cluster.Backlogs,
 		MaxSeries: int(n.cfg.MetricsKafkaSeries),
 	})
@@ -25,4 +27,12 @@ func (n *Node) newExporter() *exporter.Exporter {
 
 func (n *Node) answerBacklogs(req *clusterv1.BacklogsRequest) *clusterv1.BacklogsResponse {
 	return exporter.AnswerBacklogs(n.replicas, n.env.Clock, req)
+}
+
+func (n *Node) newPeerOffsets() *peeroffsets.Client {
+	return peeroffsets.New(n.cfg.NodeID, n.cfg.InterBroker().Name, n.askHighWatermarks, n.dialBroker, n.loggers.Logger("broker"))
+}
+
+func (n *Node) newShareLag() *sharelag.Reader {
+	return &sharelag.Reader{Summary: n.shareState.Summary, HighWatermark: n.highWatermark, Peers: n.newPeerOffsets()}
 }

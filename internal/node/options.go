@@ -236,6 +236,7 @@ func (n *Node) newGroups() *binding.Groups {
 		MemberBytes:           memberMemory(n.memory, c.MemoryLimit),
 		Config:                n.live.Config,
 		Authorizer:            n.rights,
+		ShareState:            n.shareState,
 	})
 }
 
@@ -246,6 +247,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Controller: controller{n.cluster},
 		Balancer:   n.cluster,
 		Groups:     n.groups,
+		ShareLag:   n.newShareLag(),
 		Replicas:   n.replicas,
 		CutOff:     n.cluster.CutOff,
 		Clock:      n.env.Clock,

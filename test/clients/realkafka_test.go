@@ -227,6 +227,8 @@ log.dirs=%s
 offsets.topic.replication.factor=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
 `, ports[0], ports[1], ports[1], filepath.Join(k.dir, "data"))
 	for _, c := range change {
 		properties += c(ports)
@@ -362,6 +364,7 @@ super.users=User:super
 group.streams.topology.description.plugin.class=org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin
 offsets.topic.num.partitions=5
 transaction.state.log.num.partitions=5
+share.coordinator.state.topic.num.partitions=5
 `, ports[0], ports[1], ports[2], login, login)
 	})
 	k.start(t)

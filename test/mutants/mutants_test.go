@@ -32,6 +32,7 @@ var all = slices.Concat(
 	balancerMutants,
 	coordinatorMutants,
 	consumerGroupMutants,
+	shareGroupMutants,
 	metadataMutants,
 	raftMutants,
 	replicaMutants,

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -30,6 +31,7 @@ type Options struct {
 	Replicas *replica.Manager
 	Groups   *binding.Groups
 	Peers    *peeroffsets.Client
+	ShareLag *sharelag.Reader
 	// Backlogs sends a request to a broker, which may be this one. The broker calls AnswerBacklogs.
 	Backlogs func(ctx context.Context, broker int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error)
 
@@ -48,6 +50,7 @@ type Exporter struct {
 	newest, oldest                                         *prometheus.Desc
 	members, committed, committedSum, lag, lagSum          *prometheus.Desc
 	lagRecords, lagSeconds, unknownLag, unknownGroups      *prometheus.Desc
+	shareMembers, shareLag, unknownShareLag                *prometheus.Desc
 }
 
 // New returns an Exporter. It starts nothing.
@@ -91,6 +94,11 @@ func New(o Options) *Exporter {
 		"Number of consumed partitions whose lag is unknown because their leader did not respond.")
 	e.unknownGroups = desc("chronik_consumergroup_shards_unknown",
 		"Number of __consumer_offsets partitions led by this broker whose groups have no series because the coordinator is loading, has failed or is busy.")
+	e.shareMembers = desc("chronik_sharegroup_members", "Number of members of the share group.", "sharegroup")
+	e.shareLag = desc("chronik_sharegroup_lag_records",
+		"Offsets of the topic that the share group has not finished, including records in flight. Absent until the group has a start offset.", "sharegroup", "topic")
+	e.unknownShareLag = desc("chronik_sharegroup_lag_unknown",
+		"Number of share partitions whose lag is unknown because their leader or the coordinator of their state did not respond.")
 	return e
 }
 

@@ -32,6 +32,7 @@ func (e *Exporter) groups(img *metadata.Image, out *series) {
 		}
 	}
 	gauge(out.c, e.unknownLag, int64(len(known.unknown)))
+	e.shareGroups(img, u.shareGroups, out)
 }
 
 // askLeaders requests what the lags of the groups depend on.
@@ -56,6 +57,7 @@ func (e *Exporter) askLeaders(img *metadata.Image, groups []consumer) *lags {
 // usage is the state of the groups of one or more shards.
 type usage struct {
 	groups        []consumer
+	shareGroups   []group.Usage
 	leftOut       int // groups beyond the limit of series
 	withoutLag    int // groups beyond the limit of positions
 	unknownShards int // shards that did not report all their offsets
@@ -88,12 +90,16 @@ func (e *Exporter) usage(img *metadata.Image) (all usage) {
 		select {
 		case u := <-response:
 			all.groups = append(all.groups, u.groups...)
+			all.shareGroups = append(all.shareGroups, u.shareGroups...)
 			all.leftOut += u.leftOut
 			all.withoutLag += u.withoutLag
 			all.unknownShards += u.unknownShards
 			for i := range u.groups {
-				offsetsLeft -= 1 + len(u.groups[i].Offsets)
+				offsetsLeft -= u.groups[i].Size()
 				positionsLeft -= len(u.groups[i].positions)
+			}
+			for i := range u.shareGroups {
+				offsetsLeft -= u.shareGroups[i].Size()
 			}
 		case <-timeout.C:
 			all.unknownShards += len(partitions) - i
@@ -108,6 +114,10 @@ func shardUsage(img *metadata.Image, m *group.Machine, maxOffsets, maxPositions 
 	var groups []group.Usage
 	groups, u.leftOut = m.Usage(maxOffsets)
 	for _, g := range groups {
+		if g.Shared != nil {
+			u.shareGroups = append(u.shareGroups, g)
+			continue
+		}
 		c, fits := consumer{Usage: g}, true
 		if g.Incomplete {
 			u.unknownShards = 1

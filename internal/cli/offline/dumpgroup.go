@@ -2,16 +2,19 @@ package offline
 
 import (
 	"encoding/base64"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/ledger"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 	"github.com/chronik-stream/chronik/internal/ops"
 )
 
-// groupFormats has the records of consumer and streams groups, by key version.
+// groupFormats has the records of consumer, streams and share groups, by key version.
 var groupFormats = map[int16]struct {
 	kind   string
 	name   string // the field for the second part of the key, if there is one
@@ -29,6 +32,13 @@ var groupFormats = map[int16]struct {
 	streams.KeyTarget:       {"streams-target", "member", decode(streams.ParseTarget, taskLabel.target)},
 	streams.KeyCurrent:      {"streams-assignment", "member", decode(streams.ParseCurrent, taskLabel.current)},
 	streams.KeyTopology:     {"streams-topology", "", decode(streams.ParseTopology, topologyFields)},
+
+	consumer.KeyShareGroup:       {"share-group", "", decode(consumer.ParseShareGroup, consumerGroupFields)},
+	consumer.KeyShareProfile:     {"share-member", "member", decode(consumer.ParseShareProfile, shareMemberFields)},
+	consumer.KeyShareTargetEpoch: {"share-target-epoch", "", decode(group.ParseTargetEpoch, targetEpochFields)},
+	consumer.KeyShareTarget:      {"share-target", "member", decode(consumer.ParseTarget, topicLabel.target)},
+	consumer.KeyShareCurrent:     {"share-assignment", "member", decode(consumer.ParseShareCurrent, topicLabel.current)},
+	ledger.Key:                   {"share-partitions", "", decode(ledger.Parse, ledgerFields)},
 }
 
 // modernGroupRecord shows a record whose key version is in groupFormats.
@@ -82,6 +92,31 @@ func consumerMemberFields(p *consumer.Profile) []field {
 
 func streamsMemberFields(p *streams.Profile) []field {
 	return memberFields(p, field{"process", p.Spec.Process}, field{"topologyEpoch", p.Spec.TopologyEpoch})
+}
+
+func shareMemberFields(p *consumer.Profile) []field {
+	return []field{{"clientId", p.ClientID}, {"host", p.ClientHost}, {"topics", ops.NonNil(p.Spec.Topics)}}
+}
+
+func ledgerFields(l ledger.Ledger) []field {
+	var name label[ledger.TopicID] = func(id ledger.TopicID) string { return l.Topics[id].Name }
+	initializing, deleting := []string{}, []string{}
+	for _, id := range consumer.SortedIDs(l.Topics) {
+		t := l.Topics[id]
+		for _, p := range slices.Sorted(maps.Keys(t.Initializing)) {
+			initializing = append(initializing, fmt.Sprintf("%s:%d@%d", t.Name, p, t.Initializing[p]))
+		}
+		if t.Deleting {
+			deleting = append(deleting, t.Name)
+		}
+	}
+	return []field{
+		{"stateEpoch", l.Epoch},
+		{"initialized", name.list(l.Initialized())},
+		{"initializing", initializing},
+		{"deleting", deleting},
+		{"deletesGroup", l.DeletesGroup},
+	}
 }
 
 func topologyFields(t *streams.Topology) []field {

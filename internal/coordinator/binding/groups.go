@@ -34,6 +34,8 @@ type GroupSettings struct {
 	Config func() *config.Config
 	// Authorizer limits the topics that a member's pattern matches. nil: ACLs are disabled.
 	Authorizer *acl.Settings
+	// ShareState stores the delivery state of share groups.
+	ShareState *ShareState
 }
 
 // maxPendingMembers bounds the member ids of all groups that were handed out and not used yet.
@@ -66,6 +68,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		Deleted:               g.isDeleted,
 		NewID:                 NewMemberID,
 		View:                  g.view,
+		ChangeShareState:      g.changeShareState,
 		Logger:                o.Logger,
 		Metrics:               group.NewMetrics(o.Registerer),
 	}

@@ -158,6 +158,7 @@ const (
 	ofIDs
 	ofOffsets
 	ofAssignments
+	ofShareState
 	warningKinds
 )
 

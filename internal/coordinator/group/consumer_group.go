@@ -15,15 +15,8 @@ import (
 
 // consumerGroup is a consumer group of KIP-848. Its members may use either protocol.
 type consumerGroup struct {
-	roster[consumer.TopicID, consumer.Subscription]
-	hash                  int64               // see consumer.GroupValue
-	matches               map[string][]string // the topics of each resolved pattern
+	topicGroup
 	matchBytes, matchPeak int
-	census                consumer.Census
-
-	// These two fields are not in the log.
-	profileChanges uint64
-	checked        planInputs // of the last job whose result was stored
 }
 
 var consumerFormat = &format[consumer.TopicID, consumer.Subscription]{
@@ -37,6 +30,7 @@ var consumerFormat = &format[consumer.TopicID, consumer.Subscription]{
 func newConsumerGroup(m *Machine, id string) *consumerGroup {
 	c := &consumerGroup{}
 	c.m, c.id, c.format, c.rules = m, id, consumerFormat, c
+	c.encodeGroup, c.parseGroup = consumer.GroupValue.Encode, consumer.ParseGroup
 	return c
 }
 
@@ -47,23 +41,10 @@ func (m *Machine) consumerGroup(id string) *consumerGroup {
 }
 
 func (c *consumerGroup) apply(key Key, r coordinator.Record) error {
-	switch key.Version {
-	case consumer.KeyGroup:
-		return applyValue(r, consumer.ParseGroup, func(v consumer.GroupValue) { c.Epoch, c.hash = v.Epoch, v.Hash })
-	case consumer.KeyPattern:
+	if key.Version == consumer.KeyPattern {
 		return applyValue(r, consumer.ParsePattern, func(v *consumer.PatternValue) { c.setMatches(key.Name, v) })
-	case consumer.KeyProfile:
-		c.profileChanges++
-		c.count(key.Name, -1)
-		defer c.count(key.Name, 1)
 	}
-	return c.roster.apply(key, r)
-}
-
-func (c *consumerGroup) count(memberID string, n int) {
-	if mb := c.Member(memberID); mb != nil && mb.Profile != nil {
-		c.census.Add(mb.Profile.Spec, n)
-	}
+	return c.topicGroup.apply(key, r)
 }
 
 func (c *consumerGroup) setMatches(pattern string, v *consumer.PatternValue) {
@@ -88,9 +69,7 @@ func (c *consumerGroup) patterns() []string { return slices.Sorted(maps.Keys(c.m
 
 func (c *consumerGroup) hasRecords() bool { return c.roster.hasRecords() || len(c.matches) > 0 }
 
-func (c *consumerGroup) bytes() int {
-	return c.roster.bytes() + c.matchBytes + consumer.CensusEntryBytes*len(c.census.Topics)
-}
+func (c *consumerGroup) bytes() int { return c.topicGroup.bytes() + c.matchBytes }
 
 func (c *consumerGroup) tombstones() []coordinator.Record {
 	var records []coordinator.Record
@@ -105,27 +84,11 @@ func (c *consumerGroup) dump(b *strings.Builder) {
 	fmt.Fprintf(b, "  hash=%d matches=%q subscribers=%v protocols=%v\n", c.hash, c.matches, c.subscribers(), c.census.Protocols)
 }
 
-func (c *consumerGroup) groupValue(epoch int32) []byte {
-	return consumer.GroupValue{Epoch: epoch, Hash: c.hash}.Encode()
-}
-
 func (c *consumerGroup) sessionTimeout(p *consumer.Profile) time.Duration {
 	if classic := p.Spec.Classic; classic != nil {
 		return classic.SessionTimeout
 	}
 	return c.roster.sessionTimeout(p)
-}
-
-// wanted leaves out the topics that a member has lost since its target was computed, through a change of its
-// subscription, a deletion or an ACL.
-func (c *consumerGroup) wanted(mb *consumer.Member) consumer.Set {
-	view, matches := c.m.o.View(), c.matches[mb.Profile.Spec.Pattern]
-	wanted := maps.Clone(mb.Target)
-	maps.DeleteFunc(wanted, func(id consumer.TopicID, _ []int32) bool {
-		t, exists := view.TopicByID(id)
-		return !exists || !consumer.Subscribes(mb.Profile, t.Name, matches, view)
-	})
-	return wanted
 }
 
 func (c *consumerGroup) reconcile(mb *consumer.Member, owned consumer.Set) *consumer.Current {
@@ -134,31 +97,6 @@ func (c *consumerGroup) reconcile(mb *consumer.Member, owned consumer.Set) *cons
 }
 
 func (c *consumerGroup) exclusive(consumer.TopicID) bool { return true }
-
-func (c *consumerGroup) subscribedTopics() (map[string]struct{}, bool) {
-	for pattern := range c.census.Patterns {
-		if _, resolved := c.matches[pattern]; !resolved {
-			return nil, false
-		}
-	}
-	topics := map[string]struct{}{}
-	for topic := range c.subscribers() {
-		topics[topic] = struct{}{}
-	}
-	return topics, true
-}
-
-// subscribers returns an upper bound of the number of members that subscribe to each topic.
-func (c *consumerGroup) subscribers() map[string]int {
-	counts := make(map[string]int, len(c.census.Topics))
-	maps.Copy(counts, c.census.Topics)
-	for pattern, members := range c.census.Patterns {
-		for _, topic := range c.matches[pattern] {
-			counts[topic] += members
-		}
-	}
-	return counts
-}
 
 func (c *consumerGroup) mayCommit(req *CommitRequest) error {
 	mb := c.Member(req.MemberID)
@@ -178,4 +116,48 @@ func inProtocolOf(mb *consumer.Member, err error) error {
 		return ErrIllegalGeneration
 	}
 	return err
+}
+
+func (c *consumerGroup) maintain(now coordinator.Now) coordinator.Result {
+	if res, ok := c.downgrade(now); ok {
+		return res
+	}
+	var res coordinator.Result
+	for _, pattern := range c.patterns() {
+		if c.census.Patterns[pattern] == 0 {
+			res.Then = append(res.Then, write(c.id, c.record(consumer.KeyPattern, pattern, nil)))
+		}
+	}
+	if c.needsPlan(now) {
+		c.startPlan(consumer.Named(c.assignor()), c.storeMatches, &res)
+	}
+	return res
+}
+
+func (c *consumerGroup) assignor() string { return c.census.Assignor(c.m.settings(c.id).assignors()) }
+
+// storeMatches writes the topics of the patterns that have changed, and then the assignment.
+func (c *consumerGroup) storeMatches(now coordinator.Now, job *planJob) (res coordinator.Result) {
+	var records []coordinator.Record
+	growth := 0
+	for _, pattern := range slices.Sorted(maps.Keys(job.plan.Matches)) {
+		topics := job.plan.Matches[pattern]
+		if old, resolved := c.matches[pattern]; c.census.Patterns[pattern] > 0 && (!resolved || !slices.Equal(old, topics)) {
+			v := consumer.PatternValue{Topics: topics, Version: int64(job.inputs.cluster), Millis: now.Millis}
+			records = append(records, c.record(consumer.KeyPattern, pattern, v.Encode()))
+			growth += matchBytes(pattern, topics) - consumer.NamesBytes(old)
+		}
+	}
+	if c.store(now, records, growth, &res) {
+		res.Then = append(res.Then, func(now coordinator.Now) coordinator.Result { return c.storeAssignment(now, job) })
+	}
+	return res
+}
+
+// DescribeConsumer describes a consumer group, once its records are committed. For a group of another type the error
+// is ErrGroupNotFound, after which admin clients try DescribeGroups.
+func (m *Machine) DescribeConsumer(id string, answer func(ConsumerDescription, error)) coordinator.Result {
+	return readModern(m, id, Consumer, answer, func(c *consumerGroup) ConsumerDescription {
+		return c.description(c.state(), c.assignor())
+	})
 }

@@ -20,7 +20,7 @@ type ConsumerRequest struct {
 	Owned             consumer.Set
 }
 
-// ConsumerAnswer is the response to a ConsumerRequest.
+// ConsumerAnswer is the response to a ConsumerRequest or a ShareRequest.
 type ConsumerAnswer struct {
 	Err        error
 	Epoch      int32
@@ -92,52 +92,3 @@ func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, an
 }
 
 func (s settings) assignors() []string { return consumer.Assignors(s.text("consumer.assignors")) }
-
-func (c *consumerGroup) newHeartbeat(req *ConsumerRequest, answer func(ConsumerAnswer)) *consumerHeartbeat {
-	return &consumerHeartbeat{
-		Sender: req.Sender,
-		owned:  req.Owned,
-		full:   req.RebalanceTimeout >= 0 && (req.Topics != nil || req.Pattern != nil) && req.Owned != nil,
-		update: req.subscription,
-		admit:  func(s consumer.Subscription) (int, error) { return c.admitSubscription(req.MemberID, s) },
-		// A static member of the classic protocol does not announce its shutdown.
-		preempts: func(holder consumer.Subscription) bool { return holder.Classic != nil },
-		fail:     func(err error) { answer(ConsumerAnswer{Err: err}) },
-		respond: func(_ coordinator.Now, o outcome[consumer.TopicID], res *coordinator.Result) {
-			a := ConsumerAnswer{Epoch: o.epoch, Assignment: o.assignment}
-			if o.epoch >= 0 {
-				a.Interval = c.m.settings(c.id).millis("consumer.heartbeat.interval.ms")
-			}
-			res.Replies = append(res.Replies, func(err error) {
-				if err != nil {
-					a = ConsumerAnswer{Err: err}
-				}
-				answer(a)
-			})
-		},
-	}
-}
-
-// admitSubscription implements heartbeat.admit. It rejects a subscription with which an assignment might not fit into
-// one batch. The topics of a new pattern are not known yet; storeTarget checks those.
-func (c *consumerGroup) admitSubscription(memberID string, s consumer.Subscription) (memory int, err error) {
-	view, subscribers := c.m.o.View(), c.subscribers()
-	for _, topic := range slices.Concat(s.Topics, c.matches[s.Pattern]) {
-		if subscribers[topic]++; subscribers[topic] == 1 {
-			t, _ := view.TopicByName(topic)
-			memory += consumer.CensusEntryBytes + membership.PartitionBytes*int(t.Partitions)
-		}
-	}
-	if mb := c.Member(memberID); mb != nil {
-		for _, topic := range slices.Concat(mb.Profile.Spec.Topics, c.matches[mb.Profile.Spec.Pattern]) {
-			subscribers[topic]--
-		}
-	}
-	size := c.keyBytes(memberID)
-	for topic, members := range subscribers {
-		if t, ok := view.TopicByName(topic); ok && members > 0 {
-			size += consumer.TopicEntryBytes*min(members, int(t.Partitions)) + 4*int(t.Partitions)
-		}
-	}
-	return memory, c.checkBatch("its assignment", size)
-}

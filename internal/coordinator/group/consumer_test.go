@@ -83,7 +83,7 @@ func TestHeartbeatsWhileTheLogStalls(t *testing.T) {
 	r.wantErr(stalled(a), coordinator.ErrUnavailable)
 	r.wantErr(stalled(r.consumer("c", "t")), coordinator.ErrUnavailable)
 	r.want(listStalled(r.m).Groups, "[{g consumer consumer Reconciling}]")
-	read(r.m.DescribeConsumer(r.when(), "g", func(d ConsumerDescription) { r.wantErr(d.Err, coordinator.ErrUncommitted) }))
+	read(r.m.DescribeConsumer("g", func(_ ConsumerDescription, err error) { r.wantErr(err, coordinator.ErrUncommitted) }))
 
 	r.m.Committed(coordinator.Inherited + 1)
 	r.wantErr(stalled(a), nil)

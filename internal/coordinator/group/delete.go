@@ -7,7 +7,10 @@ import (
 // Delete handles DeleteGroups for one group: tombstones in one batch delete its offsets and the group itself. A group with
 // members, or with members that are joining, stays. A later commit makes a new group. Member ids that were given out and not
 // used yet become invalid.
-func (m *Machine) Delete(_ coordinator.Now, id string, answer func(error)) coordinator.Result {
+func (m *Machine) Delete(now coordinator.Now, id string, answer func(error)) coordinator.Result {
+	if s := m.shareGroup(id); s != nil && s.Len() == 0 {
+		return s.delete(now, answer)
+	}
 	res := coordinator.Result{Key: id}
 	replyError(answer, m.delete(id, &res), &res)
 	return res
@@ -59,8 +62,8 @@ func (m *Machine) deleteOffsets(groupID string, partitions []TopicPartition, res
 	}
 	g := m.groups[groupID]
 	switch {
-	case g == nil:
-		return CommitAnswer{Err: ErrGroupNotFound}
+	case g == nil, g.types[Share] != nil:
+		return CommitAnswer{Err: errNotOfType(g, Consumer)}
 	case g.state != Empty && g.protocolType != consumerProtocol:
 		return CommitAnswer{Err: ErrNonEmptyGroup}
 	}

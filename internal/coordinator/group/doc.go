@@ -27,7 +27,8 @@
 // All group types share names, offsets and the Account. The rest of a modern type is behind the interface modern, and
 // builds on a roster, which runs package membership: heartbeats, sessions, limits and assignment jobs. To add a type,
 // embed a roster with a format and rules, list its keys in modernKeys, and create it in newModern. consumerGroup is the
-// type of KIP-848, and migration.go converts it from and to a classic group.
+// type of KIP-848, and migration.go converts it from and to a classic group. shareGroup also initializes and deletes
+// delivery state at other coordinators (share_state.go).
 //
 // # When a classic group's metadata is written
 //

@@ -64,6 +64,10 @@ var (
 	ErrGroupLimit = errors.New("the group is too large")
 	// ErrCommitVersion rejects an offset commit whose version has no member epoch.
 	ErrCommitVersion = errors.New("members of this group protocol must use OffsetCommit version 9 or higher")
+	// ErrDeletingState rejects a request that has to wait for a deletion of share state.
+	ErrDeletingState = errors.New("the share group's state is being deleted; retry")
+	// ErrStateUnavailable reports a reset or deletion of share state that has not completed yet.
+	ErrStateUnavailable = errors.New("the share state is unavailable, and the coordinator will retry the change")
 	// ErrDescriptionRejected reports that the coordinator has no memory for a topology description.
 	ErrDescriptionRejected = errors.New("the topology description was not stored")
 )

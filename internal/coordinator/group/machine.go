@@ -39,6 +39,8 @@ type Options struct {
 	Deleted func(topicID [16]byte) bool
 	// View returns the current topics, ACLs and settings. Classic groups do not use it.
 	View func() View
+	// ChangeShareState reaches the coordinators of share state. Only share groups use it.
+	ChangeShareState ChangeShareState
 	// NewID returns a fresh unique string, the random part of a member id.
 	NewID func() string
 	// Logger; nil: discard.
@@ -58,6 +60,7 @@ type Machine struct {
 	loading            bool                              // until Loaded
 	lastRetentionCheck coordinator.Now                   // the last search for expired offsets
 	deleted            []DeletedTopic                    // that may still have offsets, until the deletionTimer
+	stateEpoch         int32                             // the highest epoch of any share group's ledger so far
 }
 
 var _ coordinator.Machine = (*Machine)(nil)

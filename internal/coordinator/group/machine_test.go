@@ -105,7 +105,7 @@ func (b *bench) take(res coordinator.Result) {
 	if !b.sparse {
 		b.dumps[len(b.log)] = b.m.Dump()
 	}
-	b.jobs = append(b.jobs, res.Jobs...)
+	b.jobs = slices.Concat(b.jobs, res.Jobs, res.Calls)
 	for _, step := range res.Then {
 		b.take(step(b.when()))
 	}

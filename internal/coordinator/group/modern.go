@@ -15,11 +15,12 @@ const (
 	Classic Type = iota
 	Consumer
 	Streams
+	Share
 	typeCount
 )
 
 // String returns Kafka's name of the type. It is also the prefix of the type's properties.
-func (t Type) String() string { return [...]string{"classic", "consumer", "streams"}[t] }
+func (t Type) String() string { return [...]string{"classic", "consumer", "streams", "share"}[t] }
 
 // modern is the part of a group that depends on its type, for all types but Classic. Apply creates it for the type's
 // first record and drops it with the last tombstone. An implementation embeds a roster, which has most methods.
@@ -67,6 +68,8 @@ func (m *Machine) newModern(t Type, id string) modern {
 		return newConsumerGroup(m, id)
 	case Streams:
 		return newStreamsGroup(m, id)
+	case Share:
+		return newShareGroup(m, id)
 	default:
 		panic(fmt.Sprintf("group: type %v has records but no state", t))
 	}
@@ -195,6 +198,24 @@ func errNotOfType(g *group, t Type) error {
 	return fmt.Errorf("%w as a %v group: it is a %v group", ErrGroupNotFound, t, g.listed().Type)
 }
 
+// readModern responds with a value that is read from a group of type t, once the group's records are committed.
+func readModern[G modern, V any](m *Machine, id string, t Type, answer func(V, error), read func(G) V) coordinator.Result {
+	var v, none V
+	var err error
+	if state, ok := m.groups[id].modern().(G); ok {
+		v = read(state)
+	} else {
+		err = errNotOfType(m.groups[id], t)
+	}
+	reply := func(uncommitted error) {
+		if uncommitted != nil {
+			v, err = none, uncommitted
+		}
+		answer(v, err)
+	}
+	return coordinator.Result{Key: id, Reads: true, NoWait: !m.uncommitted(id).hasModern(), Replies: []coordinator.Reply{reply}}
+}
+
 // convertToClassic replaces the records of a modern group with a classic group's record, in one batch.
 func (m *Machine) convertToClassic(g *group, md Metadata) coordinator.Result {
 	id := g.id
@@ -207,14 +228,14 @@ func (m *Machine) convertToClassic(g *group, md Metadata) coordinator.Result {
 }
 
 // joinModern handles a JoinGroup for a modern group. An empty group becomes classic: its generation continues from the
-// group epoch, and its offsets keep their retention.
+// group epoch, and its offsets keep their retention. A share group keeps its type.
 func (m *Machine) joinModern(now coordinator.Now, g *group, req JoinRequest, answer func(JoinAnswer)) coordinator.Result {
 	s := g.modern().summary()
 	_, pending := g.pendingJoin[req.MemberID]
 	switch c, isConsumer := g.modern().(*consumerGroup); {
 	case isConsumer && s.members > 0:
 		return c.classicJoin(now, g, req, answer)
-	case s.members > 0, !g.supports(req.ProtocolType, req.Protocols):
+	case s.members > 0, s.typ == Share, !g.supports(req.ProtocolType, req.Protocols):
 		return reject(g.id, ErrInconsistentProtocol, failJoin(req.MemberID, answer))
 	case req.MemberID != "" && !pending:
 		return reject(g.id, ErrUnknownMember, failJoin(req.MemberID, answer))

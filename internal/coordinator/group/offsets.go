@@ -73,6 +73,8 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 		return nil
 	case g == nil:
 		return ErrGroupNotFound
+	case g.types[Share] != nil:
+		return g.types[Share].mayCommit(&req)
 	case req.Generation < 0 && g.empty():
 		return nil
 	case req.Transaction != nil && req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil:
@@ -152,6 +154,11 @@ type DeletedTopic struct {
 func (m *Machine) TopicsDeleted(_ coordinator.Now, topics ...DeletedTopic) coordinator.Result {
 	var res coordinator.Result
 	m.forget(topics, &res)
+	for _, id := range m.sorted() {
+		if s := m.shareGroup(id); s != nil {
+			res.Then = append(res.Then, s.settle) // an empty group does not watch its topics
+		}
+	}
 	return res
 }
 
@@ -231,7 +238,7 @@ func (m *Machine) expiredOf(now coordinator.Now, g *group) []coordinator.Record 
 			records = append(records, offsetTombstone(g.id, c.TopicPartition))
 		}
 	}
-	unused := g.empty() && len(g.pendingJoin) == 0 && len(g.pending) == 0
+	unused := g.empty() && len(g.pendingJoin) == 0 && len(g.pending) == 0 && g.types[Share] == nil // share groups do not expire
 	if unused && len(records) == len(g.offsets) {
 		records = append(records, g.tombstones()...)
 	}

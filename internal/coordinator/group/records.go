@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/ledger"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -39,6 +40,13 @@ var modernKeys = map[int16]struct {
 	consumer.KeyTarget:      {Consumer, true},
 	consumer.KeyCurrent:     {Consumer, true},
 	consumer.KeyPattern:     {Consumer, true},
+
+	consumer.KeyShareProfile:     {Share, true},
+	consumer.KeyShareGroup:       {Share, false},
+	consumer.KeyShareTargetEpoch: {Share, false},
+	consumer.KeyShareTarget:      {Share, true},
+	consumer.KeyShareCurrent:     {Share, true},
+	ledger.Key:                   {Share, false},
 
 	streams.KeyGroup:       {Streams, false},
 	streams.KeyProfile:     {Streams, true},

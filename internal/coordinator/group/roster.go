@@ -27,6 +27,7 @@ type roster[K comparable, S membership.Spec] struct {
 	parked    []*heartbeat[K, S]  // joins that wait for the running job
 	busy      bool                // a job is running
 	notBefore time.Time           // when the next job may start
+	holdUntil time.Time           // until when joins wait for a job that cannot start yet
 	closed    bool
 }
 

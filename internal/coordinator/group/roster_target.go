@@ -24,16 +24,19 @@ func (r *roster[K, S]) settle(now coordinator.Now) (res coordinator.Result) {
 		res = r.rules.maintain(now)
 	}
 	res.Key = r.id
-	if r.Len() > 0 {
+	if r.Len() > 0 || now.Stalled {
 		after := watchInterval
 		if wait := r.notBefore.Sub(now.Time); wait > 0 {
 			after = min(after, wait)
 		}
 		r.setTimer("", after, &res)
 	}
-	if !r.busy || r.Len() == 0 {
-		res.Then = append(res.Then, r.resumeJoins)
-	}
+	res.Then = append(res.Then, func(now coordinator.Now) coordinator.Result {
+		if r.Len() > 0 && (r.busy || now.Time.Before(r.holdUntil)) {
+			return coordinator.Result{}
+		}
+		return r.resumeJoins(now)
+	})
 	return res
 }
 

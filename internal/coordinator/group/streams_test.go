@@ -120,7 +120,7 @@ func TestStreamsGroupRecoversFromMissingRecords(t *testing.T) {
 			return key.Version == missing
 		})
 		r.reload(coordinator.ErrNotCoordinator)
-		r.do(r.m.DescribeStreams(r.when(), "g", func(d StreamsDescription) { r.wantErr(d.Err, nil) }))
+		r.do(r.m.DescribeStreams("g", func(_ StreamsDescription, err error) { r.wantErr(err, nil) }))
 		r.want(r.stream(10, threads...), "[2+2 2+2]")
 	}
 }

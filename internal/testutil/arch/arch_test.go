@@ -25,6 +25,7 @@ var levels = map[string]int{
 	"internal/share": 0, "internal/share/fetch": 4,
 
 	"internal/coordinator/group/membership": 0, "internal/coordinator/group/consumer": 2,
+	"internal/coordinator/group/ledger": 2, "internal/admin/sharelag": 4,
 	"internal/coordinator/group/assign": 0, "internal/coordinator/group/streams": 2,
 
 	"internal/storage/tailcache": 1, "internal/storage/wal": 1,

@@ -1,4 +1,4 @@
-// Package assign holds the server-side partition assignors of consumer groups (KIP-848).
+// Package assign holds the server-side partition assignors of consumer groups (KIP-848) and share groups.
 //
 // An assignor is a pure function. It does not modify its arguments, and its result does not depend on their
 // order, so it can run on any goroutine.

@@ -1,5 +1,6 @@
-// Package consumer has what is specific to the consumer groups of KIP-848: subscriptions, patterns, the input of the
-// assignors, Kafka's record values, and the embedded protocol of classic members. It is pure; package group runs it.
+// Package consumer describes the members of consumer groups (KIP-848) and share groups (KIP-932): subscriptions,
+// patterns, the input of the assignors, Kafka's record values, and the embedded protocol of classic members.
+// It is pure; package group runs it.
 package consumer
 
 import (

@@ -30,6 +30,32 @@ func Assignors(property string) []string {
 	return names
 }
 
+// Assignor computes the targets of a Plan.
+type Assignor struct {
+	assign assign.Func
+	hash   int64
+}
+
+// Named returns one of Assignors.
+func Named(name string) Assignor {
+	f, _ := assign.ByName(name)
+	return Assignor{f, hash(name)}
+}
+
+// Sharing returns the assignor of a share group. It withholds the partitions that are not initialized.
+func Sharing(initialized Set) Assignor {
+	return Assignor{hash: hash(initialized), assign: func(members []assign.Member, partitions map[TopicID]int32) []Set {
+		targets := assign.Simple(members, partitions)
+		for _, target := range targets {
+			for id, list := range target {
+				target[id] = slices.DeleteFunc(list, func(p int32) bool { return !membership.Contains(initialized, id, p) })
+			}
+			membership.Normalize(target)
+		}
+		return targets
+	}}
+}
+
 // maxMatches bounds the memory of a Plan: the topics that the distinct pattern subscriptions of one group match in total.
 const maxMatches = 1 << 20
 
@@ -43,14 +69,14 @@ type Plan struct {
 	// which of them each member may describe.
 	Hash int64
 
-	assignor   string
+	assignor   Assignor
 	members    []assign.Member
 	partitions map[TopicID]int32
 }
 
-// NewPlan resolves the subscriptions of members. assignor is one of Assignors.
-func NewPlan(ctx context.Context, members []Member, assignor string, cluster membership.Cluster) (*Plan, error) {
-	p := &Plan{Matches: map[string][]string{}, Hash: hash(assignor), assignor: assignor, partitions: map[TopicID]int32{}}
+// NewPlan resolves the subscriptions of members.
+func NewPlan(ctx context.Context, members []Member, assignor Assignor, cluster membership.Cluster) (*Plan, error) {
+	p := &Plan{Matches: map[string][]string{}, Hash: assignor.hash, assignor: assignor, partitions: map[TopicID]int32{}}
 	type subscription struct{ topics, pattern, principal, host string }
 	type resolution struct {
 		topics []TopicID
@@ -126,7 +152,4 @@ func hash(values ...any) int64 {
 }
 
 // Assign returns the target assignment of each member.
-func (p *Plan) Assign() []Set {
-	assignor, _ := assign.ByName(p.assignor)
-	return assignor(p.members, p.partitions)
-}
+func (p *Plan) Assign() []Set { return p.assignor.assign(p.members, p.partitions) }

@@ -169,14 +169,18 @@ func SortedIDs[M ~map[TopicID]V, V any](m M) []TopicID {
 // EncodeTarget returns the value of a KeyTarget record.
 func EncodeTarget(s Set) []byte {
 	w := wire.NewValue()
+	writeSet(w, s)
+	w.Tags(0)
+	return w.B
+}
+
+func writeSet(w *wire.Writer, s Set) {
 	w.Array(len(s))
 	for _, id := range SortedIDs(s) {
 		w.UUID(id)
 		w.Int32s(s[id])
 		w.Tags(0)
 	}
-	w.Tags(0)
-	return w.B
 }
 
 // ParseTarget reads the value of a KeyTarget record.

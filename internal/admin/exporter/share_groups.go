@@ -1,0 +1,60 @@
+package exporter
+
+import (
+	"context"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/admin/sharelag"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// shareGroups serves the members of share groups and their lag on each topic. As for consumer groups, a sum leaves out
+// the partitions whose lag is unknown.
+func (e *Exporter) shareGroups(img *metadata.Image, groups []group.Usage, out *series) {
+	var keys []sharestate.Key
+	for _, g := range groups {
+		for topic, partitions := range g.Shared {
+			for _, p := range partitions {
+				keys = append(keys, sharestate.Key{Group: g.Group, Topic: topic, Partition: p})
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, backlogTimeout)
+	defer cancel()
+	lags, unknown := sumShareLags(keys, e.o.ShareLag.Read(ctx, img, keys))
+	gauge(out.c, e.unknownShareLag, unknown)
+	for _, g := range groups {
+		if !utf8.ValidString(g.Group) {
+			out.leftOut++ // it cannot be a label
+			continue
+		}
+		all := []prometheus.Metric{sample(e.shareMembers, int64(g.Members), g.Group)}
+		for topic := range g.Shared {
+			if lag, known := lags[groupTopic{g.Group, topic}]; known {
+				all = append(all, sample(e.shareLag, lag, g.Group, img.TopicByID(topic).Name))
+			}
+		}
+		out.take(all)
+	}
+}
+
+type groupTopic struct {
+	group string
+	topic metadata.ID
+}
+
+func sumShareLags(keys []sharestate.Key, progress []sharelag.Progress) (lags map[groupTopic]int64, unknown int64) {
+	lags = map[groupTopic]int64{}
+	for i, p := range progress {
+		if p.Err != nil {
+			unknown++
+		} else if p.Lag >= 0 {
+			lags[groupTopic{keys[i].Group, keys[i].Topic}] += p.Lag
+		}
+	}
+	return lags, unknown
+}

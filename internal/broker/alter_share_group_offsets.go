@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+)
+
+// AlterShareGroupOffsets (key 91), version 0, at the group's coordinator: sets the start offsets of an empty share group,
+// and discards the delivery state of those partitions. It creates the group if necessary. With offset -1,
+// share.auto.offset.reset applies again.
+func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest, r *reply) {
+	resp, s := kmsg.NewPtrAlterShareGroupOffsetsResponse(), c.session
+	respond := func(err error) {
+		if err != nil {
+			resp.ErrorCode, resp.ErrorMessage, resp.Topics = code(err), message(err), nil
+		}
+		r.send(resp)
+	}
+	if err := s.authorizeGroupOfType(group.Share, acl.Read, req.GroupID); err != nil {
+		respond(err)
+		return
+	}
+	img, offsets := b.ctl.Image(), group.StartOffsets{}
+	for _, rt := range req.Topics {
+		resp.Topics = append(resp.Topics, s.addStartOffsets(img, rt, offsets))
+	}
+	var notes []func(error)
+	for _, id := range consumer.SortedIDs(offsets) {
+		notes = append(notes, s.noting(change{
+			action: "reset share offsets", name: req.GroupID, op: acl.Read, on: acl.Group, own: true, more: []string{"topic", img.TopicByID(id).Name},
+		}))
+	}
+	b.o.Groups.SubmitWrite(req.GroupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+		res := m.ResetShare(now, req.GroupID, offsets, func(err error) {
+			for _, note := range notes {
+				note(err)
+			}
+			respond(err)
+		})
+		if len(res.Records) == 0 {
+			notes = nil // the request was rejected
+		}
+		return res
+	}, respond)
+}
+
+// addStartOffsets adds the valid offsets of a topic to offsets, and returns the topic's response.
+func (s *session) addStartOffsets(
+	img *metadata.Image, rt kmsg.AlterShareGroupOffsetsRequestTopic, offsets group.StartOffsets,
+) kmsg.AlterShareGroupOffsetsResponseTopic {
+	topic := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: rt.Topic}
+	t, denied := img.TopicByName(rt.Topic), s.authorize(acl.Read, acl.Topic, rt.Topic)
+	if t != nil && denied == nil {
+		topic.TopicID = t.ID
+	}
+	for _, rp := range rt.Partitions {
+		err := denied
+		switch {
+		case err != nil:
+		case t == nil || rp.Partition < 0 || int(rp.Partition) >= len(t.Partitions):
+			err = metadata.Errorf(codeUnknownTopicOrPartition, "the partition does not exist")
+		case rp.StartOffset < -1:
+			err = metadata.Errorf(codeInvalidRequest, "the start offset must be at least -1")
+		case offsets[t.ID] == nil:
+			offsets[t.ID] = map[int32]int64{rp.Partition: rp.StartOffset}
+		default:
+			offsets[t.ID][rp.Partition] = rp.StartOffset
+		}
+		topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{
+			Partition: rp.Partition, ErrorCode: code(err), ErrorMessage: message(err),
+		})
+	}
+	return topic
+}
