@@ -33,6 +33,7 @@ var all = slices.Concat(
 	coordinatorMutants,
 	consumerGroupMutants,
 	shareGroupMutants,
+	shareDeliveryMutants,
 	metadataMutants,
 	raftMutants,
 	replicaMutants,
