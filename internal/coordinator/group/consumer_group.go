@@ -17,6 +17,9 @@ import (
 type consumerGroup struct {
 	topicGroup
 	matchBytes, matchPeak int
+
+	// oversized has the new patterns with which the last assignment did not fit into one batch. It is not in the log.
+	oversized map[string]error
 }
 
 var consumerFormat = &format[consumer.TopicID, consumer.Subscription]{
@@ -148,10 +151,35 @@ func (c *consumerGroup) storeMatches(now coordinator.Now, job *planJob) (res coo
 			growth += matchBytes(pattern, topics) - consumer.NamesBytes(old)
 		}
 	}
-	if c.store(now, records, growth, &res) {
+	if err := c.checkNewPatterns(now, job, records); err != nil {
+		c.postpone(now, err)
+	} else if c.store(now, records, growth, &res) {
 		res.Then = append(res.Then, func(now coordinator.Now) coordinator.Result { return c.storeAssignment(now, job) })
 	}
 	return res
+}
+
+// checkNewPatterns sets oversized. It returns an error if a job has resolved new patterns, and either the records of its
+// matches or its assignment exceed one batch.
+func (c *consumerGroup) checkNewPatterns(now coordinator.Now, job *planJob, matches []coordinator.Record) error {
+	c.oversized = nil
+	added := slices.DeleteFunc(slices.Collect(maps.Keys(job.plan.Matches)), func(pattern string) bool {
+		_, resolved := c.matches[pattern]
+		return resolved
+	})
+	if len(added) == 0 || job.targets == nil {
+		return nil
+	}
+	targets, _ := c.targetRecords(job.members, job.targets)
+	targets = append(targets, c.epochRecord(c.Epoch), c.targetEpochRecord(now, c.Epoch))
+	err := c.checkBatch("its assignment with the topics of the pattern", max(coordinator.Size(matches), coordinator.Size(targets)))
+	if err != nil {
+		c.oversized = map[string]error{}
+		for _, pattern := range added {
+			c.oversized[pattern] = err
+		}
+	}
+	return err
 }
 
 // DescribeConsumer describes a consumer group, once its records are committed. For a group of another type the error

@@ -76,6 +76,9 @@ func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, an
 		}
 	}
 	if c := m.consumerGroup(req.Group); c != nil {
+		if res, rejected := c.rejectOversized(now, &req, fail); rejected {
+			return res
+		}
 		return c.heartbeat(now, c.newHeartbeat(&req, answer))
 	}
 	g := m.groups[req.Group]
@@ -92,3 +95,22 @@ func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, an
 }
 
 func (s settings) assignors() []string { return consumer.Assignors(s.text("consumer.assignors")) }
+
+// rejectOversized rejects a member that keeps an oversized pattern, because it blocks the group's assignments.
+func (c *consumerGroup) rejectOversized(now coordinator.Now, req *ConsumerRequest, fail coordinator.Reply) (res coordinator.Result, rejected bool) {
+	mb := c.Member(req.MemberID)
+	if mb == nil || req.Epoch != mb.Current.Epoch || req.Epoch < 0 || now.Stalled {
+		return res, false
+	}
+	pattern := mb.Profile.Spec.Pattern
+	err := c.oversized[pattern]
+	if err == nil || req.Pattern != nil && *req.Pattern != pattern {
+		return res, false
+	}
+	res.Key = c.id
+	if len(mb.Current.Held()) == 0 { // otherwise it may still consume, and stays until it leaves or its session expires
+		c.remove(now, []string{mb.ID}, &res)
+	}
+	replyError(fail, err, &res)
+	return res, true
+}

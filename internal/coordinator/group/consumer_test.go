@@ -219,6 +219,20 @@ func TestJoinsBeyondALimitChangeNothing(t *testing.T) {
 	}
 }
 
+func TestOversizedPatternFailsItsMember(t *testing.T) {
+	r := newRig(t)
+	r.o.MaxRecordBytes = 4000
+	r.reload(nil)
+	r.view.setTopic("wide", 1000)
+	a, b := r.consumer("a").matching("t").step(), r.consumer("b").matching("w.*").step()
+	r.reload(nil)
+	r.live(1, a, b)
+	r.wantErr(b.err, ErrGroupLimit)
+	c := r.consumer("c", "t")
+	r.live(15, a, c)
+	r.want([]any{a, c, r.status()}, "[{t2} {t2} consumer Stable]")
+}
+
 func TestInventedMembersStayWithinTheMemoryBound(t *testing.T) {
 	const bound = 4 << 20
 	heap := func() int64 {

@@ -114,7 +114,7 @@ func (c *topicGroup) newHeartbeat(req *ConsumerRequest, answer func(ConsumerAnsw
 }
 
 // admitSubscription implements heartbeat.admit. It rejects a subscription with which an assignment might not fit into
-// one batch. The topics of a new pattern are not known yet; storeTarget checks those.
+// one batch. The topics of a new pattern are not known yet; checkNewPatterns checks those.
 func (c *topicGroup) admitSubscription(memberID string, s consumer.Subscription) (memory int, err error) {
 	view, subscribers := c.m.o.View(), c.subscribers()
 	for _, topic := range slices.Concat(s.Topics, c.matches[s.Pattern]) {
