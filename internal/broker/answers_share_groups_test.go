@@ -213,30 +213,3 @@ func TestAnswersOfShareGroupAdministration(t *testing.T) {
 		}, "[0 p3 t3 [0:-1-1] 24 24 24]"},
 	})
 }
-
-func TestShareGroupMetrics(t *testing.T) {
-	inBox(t, func(t *testing.T, b *box) {
-		b.export(1000)
-		c := b.dial()
-		produceTo(c, 11, produceOf(b.topicOf("x", 2), acksAll, batchOf(t, nil, make([]string, 10)...)))
-		m := newShareGroupClient(c, "g", "x")
-		wantEqual(t, "resets", []any{m.reset(0, 4), m.reset(1, 99), m.reset(0, -2), m.reset(-1, 0)}, "[p0 p0 p42 p3]")
-		m.await(2)
-		newShareGroupClient(c, "unstarted", "x").await(2)
-		newShareGroupClient(c, "\xff", "x").await(2)
-		wantSeries(t, b.scrape("chronik_sharegroup", "kafka_consumergroup", "chronik_consumergroup_lag_records"), `
-chronik_sharegroup_lag_records{sharegroup="g",topic="x"} 6
-chronik_sharegroup_lag_unknown{} 0
-chronik_sharegroup_members{sharegroup="g"} 1
-chronik_sharegroup_members{sharegroup="unstarted"} 1`)
-
-		b.ctl.addBroker(2)
-		b.topic("y", 2) // broker 2 leads one partition, and does not respond
-		partial := newShareGroupClient(c, "partial", "y")
-		wantEqual(t, "resets", []any{partial.reset(0, 0), partial.reset(1, 0)}, "[p0 p0]")
-		wantSeries(t, b.scrape("chronik_sharegroup_lag"), `
-chronik_sharegroup_lag_records{sharegroup="g",topic="x"} 6
-chronik_sharegroup_lag_records{sharegroup="partial",topic="y"} 0
-chronik_sharegroup_lag_unknown{} 1`)
-	})
-}

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -15,9 +15,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
-
-// maxShareMemberID is the length of a UUID in text form, which is Kafka's limit.
-const maxShareMemberID = 36
 
 // ShareAcknowledge (key 79), versions 1 and 2, at the partition leader: a member of a share group accepts, releases
 // or rejects records, or closes its share session (KIP-932).
@@ -65,20 +62,20 @@ func shareAcknowledgeResponse(r *reply, result fetch.Response) kmsg.Response {
 }
 
 // shareRequest performs the checks that ShareFetch and ShareAcknowledge have in common.
-func (b *Broker) shareRequest(c *call, group, member *string) (*fetch.Request, error) {
-	if err := b.ctl.Image().RequireFeature("share groups", metadata.ShareVersion, 1); err != nil {
-		return nil, metadata.Errorf(codeUnsupportedVersion, "%s", err.Message)
-	}
-	if group == nil {
+func (b *Broker) shareRequest(c *call, groupID, member *string) (*fetch.Request, error) {
+	if groupID == nil {
 		return nil, fmt.Errorf("%w: the group id is null", errInvalidRequest)
 	}
-	if err := c.session.authorize(acl.Read, acl.Group, *group); err != nil {
+	if err := c.session.authorizeGroupOfType(group.Share, acl.Read, *groupID); err != nil {
 		return nil, err
 	}
-	if member == nil || *member == "" || utf8.RuneCountInString(*member) > maxShareMemberID {
-		return nil, fmt.Errorf("%w: the member id must have 1 to %d characters", errInvalidRequest, maxShareMemberID)
+	if member == nil {
+		return nil, fmt.Errorf("%w: the member id is null", errInvalidRequest)
 	}
-	return &fetch.Request{Group: *group, Member: *member, Authorize: c.session.authorizeShareTopic}, nil
+	if err := group.CheckShareMemberID(*member); err != nil {
+		return nil, err
+	}
+	return &fetch.Request{Group: *groupID, Member: *member, Authorize: c.session.authorizeShareTopic}, nil
 }
 
 func (s *session) authorizeShareTopic(id metadata.ID) error {

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -107,9 +108,6 @@ func (s *shareGroup) evict(_ coordinator.Now, leavers []Leaver, _ *coordinator.R
 	return slices.Repeat([]error{ErrUnknownMember}, len(leavers))
 }
 
-// maxShareMemberID is the length of a UUID. Share sessions reject longer member ids.
-const maxShareMemberID = 36
-
 // ShareRequest is a ShareGroupHeartbeat. Its sender has no instance id and no rebalance timeout.
 type ShareRequest struct {
 	Sender
@@ -121,10 +119,16 @@ func (req *ShareRequest) Validate() error {
 	if req.Epoch == membership.JoinEpoch && len(req.Topics) == 0 {
 		return fmt.Errorf("%w: a joining member must send topic names", ErrInvalidRequest)
 	}
-	if javaLength(req.MemberID) > maxShareMemberID {
-		return fmt.Errorf("%w: the member id has more than %d characters", ErrInvalidRequest, maxShareMemberID)
+	return cmp.Or(CheckShareMemberID(req.MemberID), req.validate())
+}
+
+// CheckShareMemberID validates the member id of any request of a share consumer.
+func CheckShareMemberID(id string) error {
+	const limit = 36 // a UUID in text form, as in Kafka
+	if id == "" || javaLength(id) > limit {
+		return fmt.Errorf("%w: the member id must have 1 to %d characters", ErrInvalidRequest, limit)
 	}
-	return req.validate()
+	return nil
 }
 
 // ShareHeartbeat handles a valid ShareGroupHeartbeat. A join creates the group, but never converts one of another type.

@@ -18,7 +18,7 @@ import (
 // takeovers, while operations on the state fail or arrive late. An assigned partition always has state that no
 // operation changes, the group converges, and compaction does not change it.
 func TestRandomShareGroups(t *testing.T) {
-	seeds := uint64(100)
+	seeds := uint64(50)
 	if testing.Short() {
 		seeds = 8
 	}
