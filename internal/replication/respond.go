@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"time"
@@ -60,11 +61,12 @@ func (s *stream) write(ctx context.Context) error {
 // linger delays a message until shortly before the next flush while flushes linger. The follower takes one message
 // per flush, so after an earlier message the records that arrive meanwhile would wait for another interval.
 func (s *stream) linger() {
-	interval := s.leader.o.Replicas.Directory().Linger()
-	if interval == 0 || s.lastBytes >= bulkBytes {
-		return
+	if s.lastBytes == 0 || s.lastBytes >= bulkBytes {
+		return // before the first records, the data directory may not be open
 	}
-	time.Sleep(clock.UntilTick(interval) - lingerLead)
+	if interval := s.leader.o.Replicas.Directory().Linger(); interval > 0 {
+		time.Sleep(clock.UntilTick(interval) - lingerLead)
+	}
 }
 
 // throttled reports whether a partition has to wait, because no write waits for its follower and the quota for such followers is used up. count,
@@ -172,7 +174,7 @@ func (s *stream) respond(beat bool) error {
 	}
 	// A beat does not replace the next one: the replies show that the link works, and rarer ones would leave a
 	// busy follower little time before it counts as silent.
-	s.spoken, s.lastBytes = !beat, total
+	s.spoken, s.lastBytes = !beat, cmp.Or(total, s.lastBytes)
 	s.leader.sent.Add(float64(total))
 	return s.send(m, slices)
 }

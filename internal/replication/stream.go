@@ -29,7 +29,7 @@ type stream struct {
 
 	// The writer's.
 	spoken    bool   // there was a message since the last tick, other than its beat
-	lastBytes int    // of records in the last message
+	lastBytes int    // of the last message with records
 	head      []byte // of the last message, to be used again
 
 	mu    sync.Mutex
