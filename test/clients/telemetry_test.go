@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	otlp "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -78,23 +78,12 @@ func (c *collector) awaitMetricsOf(software string) {
 	}
 }
 
-func (c *collector) franz(opt kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.node.Addr()), opt)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
-	return cl
-}
-
 // subscribe requests all metrics from all clients.
 func (c *collector) subscribe() {
-	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: "all",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "metrics", Value: new("*")}, {Name: "interval.ms", Value: new("100")}},
-	}}}
-	if resp, err := req.RequestWith(patient(c.t), c.franz(kgo.DisableClientMetrics())); err != nil || resp.Resources[0].ErrorCode != 0 {
-		c.t.Fatalf("cannot create the subscription: %+v, %v", resp, err)
+	bin, _ := proctest.Binary() // already built for the node
+	cmd := exec.CommandContext(patient(c.t), bin, "config", "set", "--client-metrics", "all", "metrics=*", "interval.ms=100", "-b", c.node.Addr())
+	if out, err := cmd.CombinedOutput(); err != nil {
+		c.t.Fatalf("cannot create the subscription: %v\n%s", err, out)
 	}
 }
 
@@ -130,8 +119,19 @@ func TestTelemetry(t *testing.T) {
 func TestTelemetryOfFranz(t *testing.T) {
 	c := newCollector(t)
 	c.subscribe()
-	if err := c.franz(kgo.AllowAutoTopicCreation()).ProduceSync(patient(t), &kgo.Record{Topic: "events"}).FirstErr(); err != nil {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.node.Addr()), kgo.AllowAutoTopicCreation())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.ProduceSync(patient(t), &kgo.Record{Topic: "events"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitMetricsOf("kgo")
+	c.await("the node's own metrics", func() bool {
+		served, _ := c.node.Metrics(t.Context())
+		return matchesAll(served, []string{
+			`^chronik_telemetry_pushes_total\{result="accepted"\} [1-9]`, `^chronik_telemetry_exports_total\{result="sent"\} [1-9]`, `^chronik_telemetry_instances [1-9]`,
+		})
+	})
 }

@@ -177,7 +177,7 @@ func (c *client) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args
 	}
 }
 
-// completeConfigNames completes the names of configurations, those of topics or groups where --topic or --group is given.
+// completeConfigNames completes the names of the selected entity's configurations.
 func completeConfigNames(cmd *cobra.Command, _ []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	properties := config.Properties()
 	topic, group := cmd.Flags().Lookup("topic"), cmd.Flags().Lookup("group")
@@ -186,6 +186,8 @@ func completeConfigNames(cmd *cobra.Command, _ []string, prefix string) ([]cobra
 		properties = config.KindTopic.Properties()
 	case group.Changed:
 		properties = config.KindGroup.Properties()
+	case cmd.Flags().Changed("client-metrics"):
+		properties = config.KindClientMetrics.Properties()
 	}
 	var names []string
 	for _, p := range properties {

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 )
 
-// entity has configurations: a topic, a broker, all brokers, a group.
+// entity has configurations: a topic, a broker, all brokers, a group, a client metrics subscription.
 type entity struct {
 	kind kmsg.ConfigResourceType
 	name string
@@ -22,6 +22,8 @@ func (e entity) String() string {
 		return "topic " + e.name
 	case e.kind == kmsg.ConfigResourceTypeGroupConfig:
 		return "group " + e.name
+	case e.kind == kmsg.ConfigResourceTypeClientMetrics:
+		return "subscription " + e.name
 	case e.name == "":
 		return "the cluster-wide default"
 	default:
@@ -34,16 +36,17 @@ func (e entity) isDefault() bool { return e.kind == kmsg.ConfigResourceTypeBroke
 
 // entityFlags are the flags that name an entity. Without any, it is the common configurations of all brokers.
 type entityFlags struct {
-	topic, group string
-	broker       int32
+	topic, group, subscription string
+	broker                     int32
 }
 
 func (f *entityFlags) add(c *client, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	command.TextVar(flags, &f.topic, "topic", "t", "topic", "select this topic")
-	flags.Int32Var(&f.broker, "broker", -1, "select the broker with this `id`; without --topic, --broker or --group, the cluster-wide default is selected")
+	flags.Int32Var(&f.broker, "broker", -1, "select the broker with this `id`; if nothing is selected, the command uses the cluster-wide default")
 	flags.Lookup("broker").DefValue = "0" // which the help leaves out
-	command.TextVar(flags, &f.group, "group", "g", "group", "select this consumer group")
+	command.TextVar(flags, &f.group, "group", "g", "group", "select this group")
+	command.TextVar(flags, &f.subscription, "client-metrics", "", "name", "select this client metrics subscription")
 	_ = cmd.RegisterFlagCompletionFunc("topic", c.CompleteFlag(command.TopicNames))
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))
 }
@@ -63,6 +66,9 @@ func (f *entityFlags) entity(cmd *cobra.Command) (entity, error) {
 	if cmd.Flags().Changed("group") {
 		named = append(named, entity{kmsg.ConfigResourceTypeGroupConfig, f.group})
 	}
+	if cmd.Flags().Changed("client-metrics") {
+		named = append(named, entity{kmsg.ConfigResourceTypeClientMetrics, f.subscription})
+	}
 	switch len(named) {
 	case 0:
 		return entity{kind: kmsg.ConfigResourceTypeBroker}, nil
@@ -72,5 +78,5 @@ func (f *entityFlags) entity(cmd *cobra.Command) (entity, error) {
 		}
 		return named[0], nil
 	}
-	return entity{}, command.Usagef("--topic, --broker and --group are mutually exclusive")
+	return entity{}, command.Usagef("--client-metrics, --topic, --broker and --group are mutually exclusive")
 }
