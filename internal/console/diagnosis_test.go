@@ -10,8 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
+func minute(from, to float64) series.Series {
+	return series.Series{{Value: from}, {At: 60_000, Value: to}}
+}
+
 func TestLagIsExplained(t *testing.T) {
-	minute := func(from, to float64) series.Series { return series.Series{{Value: from}, {At: 60_000, Value: to}} }
 	for _, c := range []struct {
 		members             int
 		state               string
@@ -34,6 +37,23 @@ func TestLagIsExplained(t *testing.T) {
 		got := judgeGroup(d, &monitor.Group{History: minute(c.lagBefore, float64(d.Lag)), Commits: minute(0, c.consumed)})
 		if !strings.Contains(fmt.Sprint(got), c.want) {
 			t.Errorf("got %v, want %q", got, c.want)
+		}
+	}
+}
+
+func TestShareLagIsExplained(t *testing.T) {
+	for want, c := range map[string]struct {
+		start    *int64
+		consumed float64
+	}{
+		"no start offset":                      {nil, 0},
+		"dead-letter topic may be unavailable": {new(int64(0)), 0},
+		"may outnumber the partitions":         {new(int64(50)), 50},
+	} {
+		d := groups.Description{Summary: groups.Summary{State: "Stable", Type: groups.Share}, Members: make([]groups.Member, 2), Lag: 100}
+		d.Partitions = []groups.Partition{{Committed: c.start, Lag: &d.Lag}}
+		if got := judgeGroup(d, &monitor.Group{History: minute(10, 100), Commits: minute(0, c.consumed)}); !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("got %v, want %q", got, want)
 		}
 	}
 }

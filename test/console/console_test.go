@@ -40,6 +40,7 @@ func TestConsole(t *testing.T) {
 		{"formats", w.formats},
 		{"groups", w.groups},
 		{"protocols", w.protocols},
+		{"queues", w.queues},
 		{"transactions", w.transactions},
 		{"quotas", w.quotas},
 		{"permissions", w.permissions},
@@ -218,6 +219,26 @@ func (w world) protocols(t *testing.T, u user) {
 	u.open("/group?id=counting")
 	u.sees("streams group", "Lag in records 30", "Active tasks 0: 0,1")
 	u.inspect("group-streams")
+}
+
+func (w world) queues(t *testing.T, u user) {
+	w.createTopic(t, "jobs", 1, orders(10)...)
+	w.run(t, "", "topic", "create", "dlq.jobs", "-c", "errors.deadletterqueue.group.enable=true")
+	w.run(t, "", "config", "set", "--group", "workers", "errors.deadletterqueue.topic.name=dlq.jobs")
+	w.run(t, "", "group", "reset", "workers", "--share", "--topic", "jobs", "--to-offset", "4", "--execute")
+	u.open("/groups")
+	u.sees("Empty share jobs 0 6")
+	u.click("workers")
+	u.sees("share group", "dead letters in dlq.jobs", "Lag in records 6", "jobs-0 0 members 4 10")
+	u.inspect("group-share")
+	u.click("Reset offsets")
+	u.submit("to", "shift", "value", "-3")
+	u.sees("read 3 records again", "forgets which later records were acknowledged")
+	u.submit("confirm", "workers")
+	u.sees("Lag in records 9")
+	u.click("Delete")
+	u.submit("confirm", "workers")
+	u.sees("Deleted group")
 }
 
 func (w world) transactions(t *testing.T, u user) {

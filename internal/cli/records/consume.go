@@ -402,6 +402,8 @@ func (c *client) readErrors(s *consuming, fetches kgo.Fetches) error {
 		switch {
 		case errors.As(e.Err, &session) && c.rejoins(s, session.Err):
 		case errors.Is(e.Err, context.DeadlineExceeded) || errors.Is(e.Err, context.Canceled):
+		case errors.Is(e.Err, kerr.InconsistentGroupProtocol):
+			return fmt.Errorf("cannot read: %s; if %s is a share group, add --share", c.KafkaErrorText(e.Err, ""), s.group)
 		case e.Topic == "":
 			return fmt.Errorf("cannot read: %s", c.KafkaErrorText(e.Err, ""))
 		default:
