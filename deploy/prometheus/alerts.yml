@@ -130,9 +130,20 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations: {summary: "Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}"}
+      - alert: ChronikQueueLag
+        expr: max by (job, namespace, cluster, sharegroup, topic) (chronik_sharegroup_lag_records) > 10000
+        for: 15m
+        labels: {severity: ticket}
+        annotations: {summary: "Share group {{ $labels.sharegroup }} is {{ $value }} records behind on {{ $labels.topic }}"}
+      - alert: ChronikDeadLettersStuck
+        expr: chronik_share_stuck_partitions > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations: {summary: "{{ $labels.instance }} cannot write dead letters; chronik-server cluster status names the queue and the cause"}
       - alert: ChronikLagUnknown
         expr: |
           chronik_consumergroup_lag_unknown > 0
+          or chronik_sharegroup_lag_unknown > 0
           or chronik_consumergroup_shards_unknown > 0
           or chronik_kafka_exporter_left_out{what=~"groups|lags"} > 0
         for: 5m

@@ -124,3 +124,17 @@ tests:
           - {labels: '{alertname="ChronikLoginsRefused"}', value: 1}
           - {labels: '{alertname="ChronikDescriptors"}', value: 1}
           - {labels: '{alertname="ChronikLagUnknown"}', value: 1}
+
+  - name: queues alert only on lasting problems
+    interval: 1m
+    input_series:
+      - {series: 'chronik_sharegroup_lag_records{job="chronik", instance="a1", sharegroup="slow", topic="jobs"}', values: 20000x30}
+      - {series: 'chronik_sharegroup_lag_records{job="chronik", instance="a1", sharegroup="burst", topic="jobs"}', values: 0x15 20000x15}
+      - {series: 'chronik_share_stuck_partitions{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_share_stuck_partitions{job="chronik", instance="a2"}', values: 0x18 1x2}
+    promql_expr_test:
+      - expr: count by (alertname, instance, sharegroup) (ALERTS{alertstate="firing", severity="ticket"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ChronikQueueLag", sharegroup="slow"}', value: 1}
+          - {labels: '{alertname="ChronikDeadLettersStuck", instance="a1"}', value: 1}

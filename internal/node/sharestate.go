@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -27,6 +29,9 @@ func (n *Node) newShareStores() (*binding.ShareState, *deadletter.Writer) {
 			return binding.CreateTopic(ctx, n.cluster, topic)
 		},
 	})
+	n.env.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_share_stuck_partitions", Help: "Share partitions of this leader that keep failing to write their dead letters.",
+	}, func() float64 { return float64(len(deadLetters.Stuck())) }))
 	sharerpc.Register(n.cluster, state.Serve, deadLetters.Serve)
 	return state, deadLetters
 }

@@ -32,6 +32,7 @@ func TestDashboard(t *testing.T) {
 	host.await(t, "cluster", "status")
 	new(ledger).exchange(t, host)
 	host.run(t, "consume", "orders", "-g", "billing", "--timeout=1m")
+	host.run(t, "consume", "orders", "-g", "workers", "--share", "--timeout=1m")
 	host.start(t, "bench", "e2e", "orders", "--rate=50", "--duration=10m")
 	host.run(t, "topic", "create", "compacted", "-c", "cleanup.policy=compact")
 	host.fails(t, "key", "produce", "compacted", "value") // for the panel of errors
