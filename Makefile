@@ -164,6 +164,10 @@ bench-console: build ## 2 min | - | measure the web console's lists and searches
 bench-groups: build java ## 4 min | JDK, Maven | measure a consumer group of 500 members beside Apache Kafka
 	cd test/bench && $(GO) run ./groups -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 
+.PHONY: bench-share
+bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
+	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+
 growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
 	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
 

@@ -45,7 +45,8 @@ var kafkaJVM = []string{
 
 // Kafka starts nodes of the Apache Kafka that `make java` has fetched, and waits until they serve. It gives the files of a deleted topic back after a
 // second, and looks every 100 ms for topics whose flush.ms has passed: by default none has one. After SlowDown every flush of theirs takes flush longer, unless that is 0.
-func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration) (*Kafka, error) {
+// Each setting is a further line of server.properties.
+func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration, settings ...string) (*Kafka, error) {
 	jars, err := os.ReadFile("../../bin/java/kafka/classpath")
 	if err != nil {
 		return nil, fmt.Errorf("%w; make java fetches Kafka", err)
@@ -63,7 +64,7 @@ func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration) (*Kafka
 	if k.log, err = os.Create(filepath.Join(dir, "log")); err != nil {
 		return nil, err
 	}
-	if err = k.layOut(ctx, nodes, string(jars), flush); err == nil {
+	if err = k.layOut(ctx, nodes, string(jars), flush, settings); err == nil {
 		err = k.start(ctx)
 	}
 	if err != nil {
@@ -75,7 +76,7 @@ func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration) (*Kafka
 }
 
 // layOut writes the nodes' properties and formats their directories.
-func (k *Kafka) layOut(ctx context.Context, nodes int, jars string, flush time.Duration) error {
+func (k *Kafka) layOut(ctx context.Context, nodes int, jars string, flush time.Duration, settings []string) error {
 	ports, err := proctest.FreePorts(2 * nodes)
 	if err != nil {
 		return err
@@ -108,7 +109,7 @@ log.flush.interval.ms=9223372036854775807
 offsets.topic.replication.factor=1
 initial.broker.registration.timeout.ms=600000
 `, i+1, ports[2*i], ports[2*i+1], strings.Join(voters, ","), filepath.Join(k.dir, fmt.Sprintf("data-%d", i+1)))
-		if err := os.WriteFile(properties, []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(properties, []byte(text+strings.Join(settings, "\n")), 0o600); err != nil {
 			return err
 		}
 		format := exec.CommandContext(ctx, "java", "-cp", jars, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", properties)
@@ -142,6 +143,19 @@ func (k *Kafka) start(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("kafka at %s is not ready: %w", k.Addr, serr), err)
 		}
 	}
+}
+
+// FlushEveryRecord sets or removes flush.messages=1 on topics of Kafka.
+func FlushEveryRecord(ctx context.Context, admin *kadm.Client, flush bool, topics ...string) error {
+	change := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "flush.messages"}
+	if flush {
+		change.Op, change.Value = kadm.SetConfig, new("1")
+	}
+	responses, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, topics...)
+	for _, r := range responses {
+		err = errors.Join(err, r.Err)
+	}
+	return errors.Join(err, Sleep(ctx, time.Second)) // brokers apply the change asynchronously
 }
 
 // kill kills the nodes.

@@ -85,16 +85,9 @@ func (b *bench) run(ctx context.Context, bin, page string) error {
 
 // interleave takes each measurement once per round and returns the medians. The order rotates between rounds.
 func (b *bench) interleave(measurements ...func() (float64, error)) ([]float64, error) {
-	values := make([][]float64, len(measurements))
-	for round := range b.rounds {
-		for turn := range measurements {
-			i := (round + turn) % len(measurements)
-			v, err := measurements[i]()
-			if err != nil {
-				return nil, err
-			}
-			values[i] = append(values[i], v)
-		}
+	values, err := rig.Interleave(b.rounds, measurements...)
+	if err != nil {
+		return nil, err
 	}
 	fmt.Fprintf(os.Stderr, "rounds: %.3f\n", values)
 	medians := make([]float64, len(values))

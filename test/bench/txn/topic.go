@@ -85,15 +85,7 @@ func (t *topic) close(ctx context.Context) {
 // flushEveryRecord sets or removes flush.messages=1 on Kafka. It includes the transaction log, which Chronik
 // always flushes.
 func (t *topic) flushEveryRecord(ctx context.Context, flush bool) error {
-	change := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "flush.messages"}
-	if flush {
-		change.Op, change.Value = kadm.SetConfig, new("1")
-	}
-	responses, err := t.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, t.name, "__transaction_state")
-	for _, r := range responses {
-		err = errors.Join(err, r.Err)
-	}
-	return errors.Join(err, rig.Sleep(ctx, time.Second)) // brokers apply the change asynchronously
+	return rig.FlushEveryRecord(ctx, t.admin, flush, t.name, "__transaction_state")
 }
 
 // eachProducer runs work for all producers concurrently.
