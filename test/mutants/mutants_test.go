@@ -39,6 +39,7 @@ var all = slices.Concat(
 	replicaMutants,
 	rpcMutants,
 	securityMutants,
+	shareStateMutants,
 	storageMutants,
 	walMutants,
 	transactionLogMutants,
