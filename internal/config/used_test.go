@@ -58,7 +58,6 @@ func readForGroups(read map[string]bool, name string) bool {
 func check(t *testing.T, what, noEffect string, used bool) {
 	t.Helper()
 	switch {
-	case noEffect == "" && (strings.Contains(what, "share.") || strings.Contains(what, "deadletter")): // until their readers exist
 	case noEffect == "" && !used:
 		t.Errorf("%s is read nowhere, but does not say that it has no effect", what)
 	case noEffect != "" && used:
