@@ -161,7 +161,8 @@ func (c *Config) defaultOf(p *Property) string {
 		if c.NamesListeners() {
 			return ""
 		}
-	case "default.replication.factor", "offsets.topic.replication.factor":
+	case "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+		"share.coordinator.state.topic.replication.factor":
 		return strconv.Itoa(min(3, max(1, c.dynamic.Nodes)))
 	}
 	return p.Default

@@ -162,10 +162,12 @@ func (q *jobQueue) await(want string, value func() (any, error)) {
 	q.t.Helper()
 	last := ""
 	for ; q.ctx.Err() == nil; time.Sleep(500 * time.Millisecond) {
-		if v, err := value(); err == nil {
-			if last = fmt.Sprint(v); strings.Contains(last, want) {
-				return
-			}
+		v, err := value()
+		if err == nil && strings.Contains(fmt.Sprint(v), want) {
+			return
+		}
+		if q.ctx.Err() == nil {
+			last = fmt.Sprint(v, err)
 		}
 	}
 	q.t.Fatalf("got %s, want %s", last, want)
@@ -196,7 +198,9 @@ func (q *jobQueue) awaitStart(want int) {
 	q.t.Helper()
 	q.await(fmt.Sprint([]int{want}), func() (any, error) {
 		req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: jobs}}}
-		resp, err := req.RequestWith(q.ctx, q.k)
+		k := q.c.Client(client) // for this request, kgo keeps a cached coordinator that it cannot dial
+		defer k.Close()
+		resp, err := req.RequestWith(q.ctx, k)
 		if err != nil {
 			return nil, err
 		}
