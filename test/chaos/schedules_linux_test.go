@@ -74,7 +74,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
 		Kinds: []history.Kind{{Replicas: 3, MinISR: 2}, {Replicas: 3, MinISR: 2, Caching: true}}, FlushWithin: flushWithin,
-		Tails: 1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Clients: m.client,
+		Tails: 1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Clients: m.client,
 	}
 	m.load = w
 	events.add("a write every %v; %v", w.Pace, settings)
@@ -94,6 +94,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	m.writable(t, w, events, "the last fault")
 	m.commits(t, w)
 	m.stableGroups(t, w)
+	m.emptyQueue(t, w)
 	stopLoad()
 	load.Wait()
 	m.inSync(t, events)
@@ -292,6 +293,17 @@ func (m *machines) stableGroups(t *testing.T, w *history.Workload) {
 	}
 }
 
+// emptyQueue waits until the lag of the workload's queue is 0.
+func (m *machines) emptyQueue(t *testing.T, w *history.Workload) {
+	t.Helper()
+	w.DrainQueue()
+	for began := time.Now(); w.QueueBacklog() != nil; time.Sleep(50 * time.Millisecond) {
+		if m.supervise(t); time.Since(began) > settleTime {
+			t.Fatalf("the queue is not empty %v after the last fault: %v\n%s", settleTime, w.QueueBacklog(), m.state())
+		}
+	}
+}
+
 // inSync waits until every replica is in sync.
 func (m *machines) inSync(t *testing.T, events *timeline) {
 	t.Helper()
@@ -362,7 +374,7 @@ func (m *machines) check(t *testing.T, w *history.Workload, events *timeline) {
 	for _, wrong := range s.Wrong {
 		t.Error(wrong)
 	}
-	if s.Acked == 0 || s.Commits == 0 || s.Polls == 0 {
+	if s.Acked == 0 || s.Commits == 0 || s.Polls == 0 || s.Queue.Accepted() == 0 {
 		t.Error("nothing was acknowledged: this seed shows nothing")
 	}
 	if t.Failed() {

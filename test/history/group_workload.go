@@ -17,14 +17,19 @@ const (
 	groupSession   = 3 * time.Second // also the rebalance timeout
 )
 
-// WithGroupProperties adds the broker properties that Workload.Groups needs, and returns the map.
+// WithGroupProperties adds the broker properties that Workload.Groups and Workload.Queue need, and returns the map.
 func WithGroupProperties(properties map[string]string) map[string]string {
-	for _, name := range []string{"group.min.", "group.consumer.min.", "group.consumer."} {
+	for _, name := range []string{"group.min.", "group.consumer.min.", "group.consumer.", "group.share.min.", "group.share."} {
 		properties[name+"session.timeout.ms"] = fmt.Sprint(groupSession.Milliseconds())
 	}
-	for _, name := range []string{"group.consumer.min.", "group.consumer."} {
+	for _, name := range []string{"group.consumer.min.", "group.consumer.", "group.share.min.", "group.share."} {
 		properties[name+"heartbeat.interval.ms"] = fmt.Sprint(groupHeartbeat.Milliseconds())
 	}
+	for _, name := range []string{"group.share.min.", "group.share."} {
+		properties[name+"record.lock.duration.ms"] = fmt.Sprint(lockDuration.Milliseconds())
+	}
+	properties["group.share.delivery.count.limit"] = fmt.Sprint(deliveryLimit)
+	properties["share.coordinator.state.topic.num.partitions"] = "2"
 	return properties
 }
 

@@ -2,13 +2,16 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Kind is what a topic is like. What may become of its records follows from that. The zero Kind has one replica, which flushes a record before it
@@ -60,6 +63,23 @@ func (k Kind) configs() map[string]*string {
 		configs["write.caching"] = &yes
 	}
 	return configs
+}
+
+// ensureTopic creates a topic of a kind with additional settings, unless an earlier attempt has.
+func (w *Workload) ensureTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int32, kind Kind,
+	additional map[string]*string,
+) (kadm.TopicID, error) {
+	configs := kind.configs()
+	maps.Copy(configs, additional)
+	w.outages.mu.Lock()
+	w.kindOf[topic] = kind
+	w.outages.mu.Unlock()
+	created, err := adm.CreateTopic(ctx, partitions, kind.factor(), configs, topic)
+	if !errors.Is(err, kerr.TopicAlreadyExists) {
+		return created.ID, err
+	}
+	topics, err := adm.ListTopics(ctx, topic)
+	return topics[topic].ID, errors.Join(err, topics.Error())
 }
 
 // shared reports whether another replica can take over, so that a record with acks=1 may be lost.

@@ -99,25 +99,14 @@ func (x *txnWorkload) run(ctx context.Context) {
 	}
 }
 
-func (x *txnWorkload) createTopic(ctx context.Context, adm *kadm.Client, topic string) error {
-	kind := Kind{Replicas: 3, Caching: topic == x.cached}
-	configs := kind.configs()
+func (x *txnWorkload) createTopic(ctx context.Context, adm *kadm.Client, topic string) (err error) {
+	var configs map[string]*string
 	if topic == x.compacted {
-		maps.Copy(configs, map[string]*string{
+		configs = map[string]*string{
 			"cleanup.policy": new("compact"), "delete.retention.ms": new("1000"), "segment.ms": new("3000"), "min.cleanable.dirty.ratio": new("0"),
-		})
-	}
-	x.outages.mu.Lock()
-	x.kindOf[topic] = kind
-	x.outages.mu.Unlock()
-	created, err := adm.CreateTopic(ctx, txnPartitions, kind.factor(), configs, topic)
-	if errors.Is(err, kerr.TopicAlreadyExists) { // the response to an earlier attempt was lost
-		var topics kadm.TopicDetails
-		if topics, err = adm.ListTopics(ctx, topic); err == nil {
-			created.ID, err = topics[topic].ID, topics.Error()
 		}
 	}
-	x.topicIDs[topic] = created.ID
+	x.topicIDs[topic], err = x.ensureTopic(ctx, adm, topic, txnPartitions, Kind{Replicas: 3, Caching: topic == x.cached}, configs)
 	return err
 }
 

@@ -52,6 +52,9 @@ type Workload struct {
 	Transactions bool
 	// Groups adds groups of both protocols with unreliable members. The nodes need WithGroupProperties.
 	Groups bool
+	// Queue adds a share group with unreliable consumers. It needs three nodes with WithGroupProperties, and
+	// DrainQueue before the load ends.
+	Queue bool
 
 	serial atomic.Int64
 
@@ -72,6 +75,7 @@ type Workload struct {
 	offsets  *offsetHistory
 	txns     atomic.Pointer[txnWorkload]
 	groups   atomic.Pointer[groupWorkload]
+	shares   atomic.Pointer[shareWorkload]
 }
 
 // ack is a record that was acknowledged.
@@ -144,6 +148,10 @@ func (w *Workload) Load(ctx context.Context) {
 	if w.Groups {
 		w.groups.Store(newGroupWorkload(w))
 		wg.Go(func() { w.groups.Load().run(ctx) })
+	}
+	if w.Queue {
+		w.shares.Store(newShareWorkload(ctx, w))
+		wg.Go(func() { w.shares.Load().run(ctx) })
 	}
 	wg.Go(func() { w.create(ctx, k) })
 	if slices.ContainsFunc(w.Kinds, func(k Kind) bool { return k.Trims }) {
@@ -355,6 +363,7 @@ type Summary struct {
 	Polls              int         // responses to polls of a committed offset
 	Transactions       TxnEvents   // nil without Workload.Transactions
 	Groups             GroupEvents // nil without Workload.Groups
+	Queue              ShareEvents // nil without Workload.Queue
 	Wrong              []string    // what must not be, in words; the first ones of each kind
 }
 
@@ -366,6 +375,9 @@ func (s *Summary) String() string {
 	}
 	if s.Groups != nil {
 		line += "; " + s.Groups.String()
+	}
+	if s.Queue != nil {
+		line += "; " + s.Queue.String()
 	}
 	return line
 }
@@ -422,6 +434,11 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 		}
 	}
 	if x := w.groups.Load(); x != nil {
+		if err := x.check(ctx, s); err != nil {
+			return s, err
+		}
+	}
+	if x := w.shares.Load(); x != nil {
 		if err := x.check(ctx, s); err != nil {
 			return s, err
 		}

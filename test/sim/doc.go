@@ -8,12 +8,14 @@
 // Partitions get other replicas and other leaders. Meanwhile clients produce, consume, commit as a group, and
 // create and delete topics, which have one to three replicas. Transactional producers copy records with their offsets,
 // abort, time out and fence each other, and some of their requests arrive during the next transaction.
+// Share consumers accept, release and reject records, stall, and die.
 //
 // At every step, the images of all nodes are compared with each other and with earlier ones, and so are the
 // logs and the high watermarks of all replicas. At the end all faults are healed. Then every broker must be back in service,
 // every partition must take records, the group must reach the end of the logs, every record must be there that was acknowledged or read
 // and may not be lost, and the replicas of each partition must be equal, byte for byte. A read_committed consumer
 // must find each copied record once, no record of an aborted transaction, and no transaction that stays open.
+// Every record of the share group must be accepted or dead-lettered, and its lag must be 0.
 //
 // A schedule follows from its seed; the interleaving of goroutines does not, so a
 // red seed is run again several times:

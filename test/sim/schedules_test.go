@@ -182,7 +182,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
-		PollOffsets: true, Transactions: true, Groups: true,
+		PollOffsets: true, Transactions: true, Groups: true, Queue: true,
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
 				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
@@ -239,6 +239,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	events.add("heal everything, start all")
 	faults.repair()
 	w.CalmGroups()
+	w.DrainQueue()
 	healed := time.Now()
 	inv.settled(t)
 	for silent := w.Silent(healed, time.Now()); len(silent) > 0; silent = w.Silent(healed, time.Now()) {
@@ -252,7 +253,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	}
 	events.add("every partition takes records")
-	if !awaitCommit(t, w, healed, look) || !awaitStableGroups(t, w, look) {
+	if !awaitCommit(t, w, healed, look) || !awaitStableGroups(t, w, look) || !awaitEmptyQueue(t, w, look) {
 		return
 	}
 	load.end()
@@ -288,6 +289,18 @@ const (
 	// flushWithin is how long a record may stay in the memory of a node with write.caching, however slow its disk is, or after that has failed.
 	flushWithin = 15 * time.Second
 )
+
+// awaitEmptyQueue waits until the lag of the workload's queue is 0. It calls look meanwhile, and returns false if
+// the test has failed.
+func awaitEmptyQueue(t *testing.T, w *history.Workload, look func() bool) bool {
+	for began := time.Now(); w.QueueBacklog() != nil && look(); time.Sleep(100 * time.Millisecond) {
+		w.DrainQueue() // the queue may have started only after the faults
+		if time.Since(began) > writableWithin {
+			t.Errorf("the queue is not empty %v after the end of all faults: %v", writableWithin, w.QueueBacklog())
+		}
+	}
+	return !t.Failed()
+}
 
 // load is a workload that runs.
 type load struct {

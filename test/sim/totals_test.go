@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -13,15 +14,19 @@ type eventTotals struct {
 	mu     sync.Mutex
 	txns   history.TxnEvents
 	groups history.GroupEvents
+	queue  history.ShareEvents
 }
 
-var totals = eventTotals{txns: history.TxnEvents{}, groups: history.GroupEvents{}}
+var totals = eventTotals{txns: history.TxnEvents{}, groups: history.GroupEvents{}, queue: history.ShareEvents{}}
 
 func (c *eventTotals) add(s *history.Summary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, n := range s.Transactions {
 		c.txns[name] += n
+	}
+	for name, n := range s.Queue {
+		c.queue[name] += n
 	}
 	for name, n := range s.Groups {
 		c.groups[name] += n
@@ -34,8 +39,8 @@ const enoughEventSeeds = 30
 func (c *eventTotals) check(t *testing.T, seeds int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fmt.Printf("%v\n%v\n", c.txns, c.groups)
-	if missing := append(c.txns.Missing(), c.groups.Missing()...); len(missing) > 0 && seeds >= enoughEventSeeds {
+	fmt.Printf("%v\n%v\n%v\n", c.txns, c.groups, c.queue)
+	if missing := slices.Concat(c.txns.Missing(), c.groups.Missing(), c.queue.Missing()); len(missing) > 0 && seeds >= enoughEventSeeds {
 		t.Errorf("%d seeds had no %q", seeds, missing)
 	}
 }
