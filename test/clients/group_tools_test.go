@@ -63,15 +63,10 @@ func TestKafkaToolsOnConsumerGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill := strings.NewReplacer("{b}", g.Bootstrap()[0], "{segment}", g.offsetsSegment(), "{records}", fmt.Sprint(ends["__consumer_offsets"][0].Offset))
-	run := func(session []typed) {
-		for _, s := range session {
-			t.Run(s.line, func(t *testing.T) { runTyped(patient(t), t, fill, s) })
-		}
-	}
-	run(mixedGroupSession)
+	runSession(t, mixedGroupSession, fill)
 	leaveClassic()
 	leaveConsumer()
-	run(emptyGroupSession)
+	runSession(t, emptyGroupSession, fill)
 }
 
 func (g *groupFixture) offsetsSegment() string {

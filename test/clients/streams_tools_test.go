@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -10,16 +9,14 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-const streamsTool = "kafka-streams-groups --bootstrap-server {b} "
-
 var runningStreamsSession = []typed{
-	{line: streamsTool + "--list --state", want: []string{`^words\s+Stable`}, again: true},
+	{line: "kafka-streams-groups --bootstrap-server {b} --list --state", want: []string{`^words\s+Stable`}, again: true},
 	{line: "kafka-groups --bootstrap-server {b} --list --streams", want: []string{`^words\s+Streams\s+streams`}},
 	{line: "kafka-features --bootstrap-server {b} describe", want: []string{`streams\.version\s.*FinalizedVersionLevel: 1\s`}},
-	{line: streamsTool + "--describe --group words", want: []string{`^words\s+lines\s+0\s+0\s*$`}, again: true},
-	{line: streamsTool + "--describe --group words --state --verbose", want: []string{`^words\s.*\sStable\s+\d+\s+\d+\s+1\s*$`}},
-	{line: streamsTool + "--describe --group words --members --verbose", want: []string{`ACTIVE:\s+0:\[0.*TARGET-ACTIVE:\s+0:\[0`}},
-	{line: streamsTool + "--describe --group words --topology", want: []string{`Processor: KSTREAM-AGGREGATE-\d+ \(stores: \[found\]\)`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --describe --group words", want: []string{`^words\s+lines\s+0\s+0\s*$`}, again: true},
+	{line: "kafka-streams-groups --bootstrap-server {b} --describe --group words --state --verbose", want: []string{`^words\s.*\sStable\s+\d+\s+\d+\s+1\s*$`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --describe --group words --members --verbose", want: []string{`ACTIVE:\s+0:\[0.*TARGET-ACTIVE:\s+0:\[0`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --describe --group words --topology", want: []string{`Processor: KSTREAM-AGGREGATE-\d+ \(stores: \[found\]\)`}},
 	{
 		line: "kafka-dump-log --offsets-decoder --files {log}",
 		want: []string{
@@ -31,11 +28,11 @@ var runningStreamsSession = []typed{
 }
 
 var stoppedStreamsSession = []typed{
-	{line: streamsTool + "--list --state", want: []string{`^words\s+Empty`}, again: true},
-	{line: streamsTool + "--reset-offsets --group words --input-topic lines --to-offset 1 --execute", want: []string{`^words\s+lines\s+0\s+1\s*$`}},
-	{line: streamsTool + "--delete-offsets --group words --input-topic lines", want: []string{`^lines\s+0\s+Successful`}},
-	{line: streamsTool + "--delete --group words --delete-all-internal-topics", want: []string{`'words'\) was successful`}},
-	{line: streamsTool + "--list", want: []string{`\A\s*\z`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --list --state", want: []string{`^words\s+Empty`}, again: true},
+	{line: "kafka-streams-groups --bootstrap-server {b} --reset-offsets --group words --input-topic lines --to-offset 1 --execute", want: []string{`^words\s+lines\s+0\s+1\s*$`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --delete-offsets --group words --input-topic lines", want: []string{`^lines\s+0\s+Successful`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --delete --group words --delete-all-internal-topics", want: []string{`'words'\) was successful`}},
+	{line: "kafka-streams-groups --bootstrap-server {b} --list", want: []string{`\A\s*\z`}},
 }
 
 // TestKafkaStreamsGroupsTool runs Kafka's tools on the group of an application with group.protocol=streams.
@@ -54,13 +51,8 @@ func TestKafkaStreamsGroupsTool(t *testing.T) {
 
 	segments, _ := filepath.Glob(filepath.Join(cl.Nodes[0].DataDir, "__consumer_offsets-0", "*.log"))
 	fill := strings.NewReplacer("{b}", bootstrap, "{log}", strings.Join(segments, ","))
-	run := func(session []typed) {
-		for i, s := range session {
-			t.Run(fmt.Sprintf("%02d %s", i, s.line), func(t *testing.T) { runTyped(patient(t), t, fill, s) })
-		}
-	}
-	run(runningStreamsSession)
+	runSession(t, runningStreamsSession, fill)
 	_ = app.cmd.Process.Signal(syscall.SIGTERM)
 	_ = app.cmd.Wait()
-	run(stoppedStreamsSession)
+	runSession(t, stoppedStreamsSession, fill)
 }

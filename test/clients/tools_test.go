@@ -29,6 +29,7 @@ var toolClasses = map[string]string{
 	"kafka-consumer-groups":     "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 	"kafka-groups":              "org.apache.kafka.tools.GroupsCommand",
 	"kafka-streams-groups":      "org.apache.kafka.tools.streams.StreamsGroupCommand",
+	"kafka-share-groups":        "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
 	"kafka-get-offsets":         "org.apache.kafka.tools.GetOffsetShell",
 	"kafka-delete-records":      "org.apache.kafka.tools.DeleteRecordsCommand",
 	"kafka-log-dirs":            "org.apache.kafka.tools.LogDirsCommand",
@@ -47,6 +48,8 @@ var toolClasses = map[string]string{
 	"kafka-dump-log":            "org.apache.kafka.tools.DumpLogSegments",
 	"kafka-storage":             "kafka.tools.StorageTool",
 	"kafka-server-start":        "kafka.Kafka",
+
+	"kafka-console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
 }
 
 // tool runs one of Kafka's tools and returns what it printed. Its warnings and errors go to stderr.
@@ -120,9 +123,14 @@ func typeTools(t *testing.T, cl *proctest.Cluster, bootstrap string) {
 			t.Fatal(err)
 		}
 	}
-	outer, stopAside := t, func() {}
 	fill := strings.NewReplacer("{b}", bootstrap, "{dir}", dir, "{level}", fmt.Sprint(featuresInForce(t, cl.Bootstrap())["metadata.version"]))
-	for i, s := range toolSession {
+	runSession(t, toolSession, fill)
+}
+
+// runSession runs each command line as a subtest.
+func runSession(t *testing.T, session []typed, fill *strings.Replacer) {
+	outer, stopAside := t, func() {}
+	for i, s := range session {
 		t.Run(fmt.Sprintf("%02d %s", i, s.line), func(t *testing.T) {
 			if s.alone {
 				stopAside()

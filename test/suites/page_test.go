@@ -5,6 +5,7 @@ package suites
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"sort"
 	"strings"
@@ -77,6 +78,9 @@ from an identity provider.
 
 The Java client, franz-go and librdkafka (in confluent-kafka ` + version(readFile(t, "../clients/python/requirements.txt"), `confluent-kafka==(\S+)`) + ` for Python) use the [consumer protocol](../GROUPS.md)
 with a pattern and a static member while every node is killed in turn. Each group then migrates to the classic protocol and back.
+
+The Java [share consumer](../QUEUES.md) runs with implicit and explicit acknowledgment, in both acquire modes, and with lock renewal, while
+every node is killed in turn. Every record must be delivered, none accepted twice, and every rejected record dead-lettered.
 `)
 	fmt.Fprintf(&b, `
 ## Kafka's tools and Kafka itself
@@ -87,8 +91,12 @@ The same target runs the command-line tools of Kafka %s against three nodes and 
 |---|---|
 `, kafka)
 	var sessions string
-	for _, name := range []string{"tools", "acls", "replicatools", "txn_tools", "group_tools"} {
-		sessions += readFile(t, "../clients/"+name+"_test.go")
+	files, err := filepath.Glob("../clients/*tools_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range append(files, "../clients/acls_test.go") {
+		sessions += readFile(t, file)
 	}
 	uses := map[string]int{}
 	for _, m := range regexp.MustCompile(`line:\s+"(kafka-[a-z0-9-]+) `).FindAllStringSubmatch(sessions, -1) {

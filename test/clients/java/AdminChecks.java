@@ -592,6 +592,7 @@ final class AdminChecks extends Checks {
         String group = prefix + "nobody";
         fails(GroupIdNotFoundException.class, () -> get(admin.describeConsumerGroups(List.of(group)).all()));
         fails(GroupIdNotFoundException.class, () -> get(admin.describeClassicGroups(List.of(group)).all()));
+        fails(GroupIdNotFoundException.class, () -> get(admin.describeShareGroups(List.of(group)).all()));
         fails(GroupIdNotFoundException.class, () -> get(admin.deleteConsumerGroups(List.of(group)).all()));
         fails(GroupIdNotFoundException.class, () -> get(admin.deleteConsumerGroupOffsets(group, Set.of(new TopicPartition("t", 0))).all()));
         equal(Map.of(), committed(group));
@@ -599,7 +600,7 @@ final class AdminChecks extends Checks {
 
     /** What is not advertised is told of by the client itself, and costs it no connection. */
     private void notServed() throws Exception {
-        fails(UnsupportedVersionException.class, () -> get(admin.describeShareGroups(List.of("g")).all()));
+        fails(UnsupportedVersionException.class, () -> get(admin.describeDelegationToken().delegationTokens()));
     }
 
     /** What a Kafka without an authorizer and without moves of replicas answers: tools go on after it. */

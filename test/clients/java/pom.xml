@@ -61,5 +61,15 @@
         </dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>share</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka-clients</artifactId>
+          <version>4.4.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
   </profiles>
 </project>
