@@ -31,6 +31,7 @@ type layout struct {
 var layouts = sync.Pool{New: func() any { return new(layout) }}
 
 // scan describes the result of a read. It extends the window by the gaps in it, and includes those that follow.
+// Missing offsets are a gap only if a later batch proves it; compaction keeps the last batch of a log.
 func (l *layout) scan(r *replica.ReadResult, w window) error {
 	l.extents, l.ends, l.buf, l.bufAt = l.extents[:0], l.ends[:0], l.buf[:0], 0
 	next, pos := w.first, 0
@@ -43,13 +44,6 @@ func (l *layout) scan(r *replica.ReadResult, w window) error {
 		}
 		l.extents, l.ends = append(l.extents, share.Extent{First: next, Last: last, Gap: gap}), append(l.ends, pos)
 		next = last + 1
-	}
-	if r.Records.Len == 0 { // compaction has removed everything that is readable
-		if w.committed {
-			add(r.LastStable-1, true)
-		} else {
-			add(r.HighWatermark-1, true)
-		}
 	}
 	aborts := abortFilter{pending: r.Aborted}
 	for size := smallBatch; pos < r.Records.Len && len(l.extents) < maxExtents; {
