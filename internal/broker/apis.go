@@ -61,7 +61,7 @@ func apis() []row {
 		blocking(0, 13, anyBroker, (*Broker).metadata).needs(acl.Describe, acl.Topic).needs(acl.Create, acl.Topic).or(acl.Create, acl.Cluster).to("create a topic"),
 		deferred(2, 10, groupCoordinator, (*Broker).offsetCommit).needs(acl.Read, acl.Group, acl.Topic),
 		deferred(1, 10, groupCoordinator, (*Broker).offsetFetch).needs(acl.Describe, acl.Group, acl.Topic),
-		blocking(0, 6, anyBroker, (*Broker).findCoordinator).needs(acl.Describe, acl.Group, acl.TransactionalID).except("share groups return INVALID_REQUEST"),
+		blocking(0, 6, anyBroker, (*Broker).findCoordinator).needs(acl.Describe, acl.Group, acl.TransactionalID).except("share state keys (type 2) return INVALID_REQUEST"),
 		deferred(0, 9, groupCoordinator, (*Broker).joinGroup).needs(acl.Read, acl.Group),
 		deferred(0, 4, groupCoordinator, (*Broker).heartbeat).needs(acl.Read, acl.Group),
 		deferred(0, 5, groupCoordinator, (*Broker).leaveGroup).needs(acl.Read, acl.Group),
