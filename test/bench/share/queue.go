@@ -26,6 +26,8 @@ const (
 	// These are the defaults of Kafka's Java clients.
 	batchBytes = 16 << 10
 	maxRecords = 500
+	// Kafka visits every batch within this limit, so the default of 50 MiB would handicap it on a backlog.
+	fetchBytes = 1 << 20
 )
 
 // queue is a topic with a backlog. Each measurement consumes it with a new group.
@@ -89,7 +91,7 @@ func (q *queue) drain(ctx context.Context) (result, error) {
 	for range consumers {
 		member, err := q.broker.Client(kgo.ShareGroup(group), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(maxRecords),
 			kgo.FetchMaxWait(50*time.Millisecond), // the last acknowledgements wait for a fetch that finds nothing
-			kgo.MetadataMinAge(100*time.Millisecond), kgo.DisableClientMetrics(),
+			kgo.FetchMaxBytes(fetchBytes), kgo.MetadataMinAge(100*time.Millisecond), kgo.DisableClientMetrics(),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 				if err := results.Error(); err != nil {
 					fail(err)
