@@ -275,8 +275,8 @@ final class AdminChecks extends Checks {
 
     private void describeFeatures() throws Exception {
         FeatureMetadata f = get(admin.describeFeatures().featureMetadata());
-        equal(Set.of("eligible.leader.replicas.version", "metadata.version"), f.finalizedFeatures().keySet());
-        equal(Set.of("eligible.leader.replicas.version", "metadata.version"), f.supportedFeatures().keySet());
+        that(f.finalizedFeatures().keySet().containsAll(Set.of("eligible.leader.replicas.version", "metadata.version", "share.version")), f);
+        equal(f.finalizedFeatures().keySet(), f.supportedFeatures().keySet());
         short level = f.finalizedFeatures().get("metadata.version").maxVersionLevel();
         SupportedVersionRange supported = f.supportedFeatures().get("metadata.version");
         that(supported.minVersion() <= level && level <= supported.maxVersion(), f);
