@@ -196,7 +196,13 @@ func (q *queueFixture) partitionLedBy(n *proctest.Node) (index int32) {
 
 // drained returns an error unless every group has finished all records.
 func (q *queueFixture) drained(ctx context.Context) error {
-	described, err := q.admin.DescribeShareGroupOffsets(ctx, shareGroups...)
+	// A new client, because franz-go keeps sending this request to a dead coordinator until it refreshes its metadata.
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(q.Bootstrap()...), kgo.RetryTimeout(time.Second))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	described, err := admin.DescribeShareGroupOffsets(ctx, shareGroups...)
 	if err != nil {
 		return err
 	}
