@@ -180,7 +180,7 @@ func (b *bench) fillWAL(ctx context.Context) error {
 	return err
 }
 
-// warmUpKafka repeats a load until three runs in a row fail to lower Kafka's best CPU per GB by 5 percent.
+// warmUpKafka repeats a load until Kafka's best CPU per GB has not fallen by 5 percent for a minute.
 func (b *bench) warmUpKafka(ctx context.Context) error {
 	t := trial{b.kafka, typical}
 	if err := b.prepare(ctx, t); err != nil {
@@ -188,7 +188,7 @@ func (b *bench) warmUpKafka(ctx context.Context) error {
 	}
 	start := time.Now()
 	var first, best float64
-	for steady := 0; steady < 3; {
+	for improved := start; time.Since(improved) < time.Minute; {
 		f, err := b.measure(ctx, t)
 		switch {
 		case err != nil:
@@ -196,9 +196,7 @@ func (b *bench) warmUpKafka(ctx context.Context) error {
 		case first == 0:
 			first, best = f[cpu], f[cpu]
 		case f[cpu] < 0.95*best:
-			best, steady = f[cpu], 0
-		default:
-			steady++
+			best, improved = f[cpu], time.Now()
 		}
 	}
 	b.report.Caption(fmt.Sprintf("Kafka warmed up for %.0f s, from %.0f to %.0f CPU-s/GB.", time.Since(start).Seconds(), first, best))
