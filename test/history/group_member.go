@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -22,10 +21,9 @@ type groupProtocol interface {
 // groupMember is one incarnation of a member.
 type groupMember struct {
 	*groupWorkload
-	group       *churningGroup
-	slot        int
-	k           *kgo.Client
-	coordinator *kgo.Broker // nil: unknown
+	coordinatorClient
+	group *churningGroup
+	slot  int
 
 	id       string
 	instance *string
@@ -57,33 +55,6 @@ func (m *groupMember) live(ctx context.Context, protocol groupProtocol, event st
 			return
 		}
 	}
-}
-
-// Request implements kmsg.Requestor. It sends a request to the coordinator once, so a rejection is final.
-func (m *groupMember) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	if m.coordinator == nil {
-		node, err := findCoordinator(ctx, m.k, m.group.name)
-		if err != nil {
-			return nil, err
-		}
-		m.coordinator = m.k.Broker(int(node))
-	}
-	resp, err := m.coordinator.Request(ctx, req)
-	if err != nil {
-		m.coordinator = nil
-	}
-	return resp, err
-}
-
-// errorFor returns the error of a code, and forgets a coordinator that may have moved.
-func (m *groupMember) errorFor(code int16) error {
-	err := kerr.ErrorForCode(code)
-	if kerr.IsRetriable(err) {
-		m.coordinator = nil
-	}
-	return err
 }
 
 // loses decides whether the member ignores a response, as if the connection had broken.

@@ -116,7 +116,8 @@ func (x *groupWorkload) staff(ctx context.Context, g *churningGroup, slot int) {
 	defer k.Close()
 	var wasClassic bool
 	for n := 0; ctx.Err() == nil; n++ {
-		m := &groupMember{groupWorkload: x, group: g, slot: slot, k: k, owned: map[partition]*tenure{}}
+		m := &groupMember{groupWorkload: x, group: g, slot: slot, owned: map[partition]*tenure{}}
+		m.coordinatorClient = coordinatorClient{k: k, groupID: g.name}
 		if slot == 0 {
 			m.instance = new("static")
 		}

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -59,15 +58,16 @@ func (c *shareConsumer) live(ctx context.Context) {
 // heartbeat keeps the consumer in the group until ctx ends.
 func (c *shareConsumer) heartbeat(ctx context.Context) {
 	var epoch int32
+	coordinator := &coordinatorClient{k: c.k, groupID: c.queue}
 	for succeeded := false; ctx.Err() == nil; c.pause(ctx, groupHeartbeat) {
 		req := kmsg.NewPtrShareGroupHeartbeatRequest()
 		req.GroupID, req.MemberID, req.MemberEpoch = c.queue, c.id, epoch
 		if !succeeded {
 			req.SubscribedTopicNames = []string{c.queue}
 		}
-		resp, err := req.RequestWith(ctx, c.k)
+		resp, err := req.RequestWith(ctx, coordinator)
 		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
+			err = coordinator.errorFor(resp.ErrorCode)
 		}
 		if isFenced(err) {
 			epoch = 0

@@ -207,7 +207,11 @@ func (x *shareWorkload) checkDrained(ctx context.Context, adm *kadm.Client) erro
 		return err
 	}
 	if lag != [queuePartitions]int64{} || !maps.Equal(starts, ends) {
-		return fmt.Errorf("lag %v with the start offsets %v and the log ends %v", lag, starts, ends)
+		// These only explain a stall, so their errors do not matter.
+		stable, _ := adm.ListCommittedOffsets(ctx, x.queue)
+		groups, _ := adm.DescribeShareGroups(ctx, x.queue)
+		return fmt.Errorf("lag %v, start offsets %v, log ends %v, last stable offsets %+v, members %+v",
+			lag, starts, ends, stable[x.queue], groups[x.queue].Members)
 	}
 	x.history.drained = ends
 	return nil
