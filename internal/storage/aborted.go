@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
@@ -62,7 +63,7 @@ func (l *Log) ReadCommitted(from, below int64, maxBytes int, minOne bool) (Slice
 }
 
 // collectAborted returns the aborted transactions that overlap the offsets from from up to, but excluding, to.
-func (l *Log) collectAborted(segments []*segment, from, to int64) (aborted []record.AbortedTxn, err error) {
+func (l *Log) collectAborted(segments []*logSegment, from, to int64) (aborted []record.AbortedTxn, err error) {
 	end, done := l.offsets.abortEnd.Load(), false
 	for i := findSegment(segments, from); i < len(segments) && segments[i].base < end && !done; i++ {
 		if x := segments[i].aborted.Load(); x != nil {
@@ -76,14 +77,14 @@ func (l *Log) collectAborted(segments []*segment, from, to int64) (aborted []rec
 }
 
 // abortedIndex returns the segment's transaction index, and creates it if necessary.
-func (s *segment) abortedIndex() *txnindex.Index {
+func (s *logSegment) abortedIndex() *txnindex.Index {
 	if s.aborted.Load() == nil {
 		s.aborted.CompareAndSwap(nil, txnindex.New(s.log.dir.fs, func() string { return s.path(txnIndexSuffix) }))
 	}
 	return s.aborted.Load()
 }
 
-func (s *segment) addAborted(a producers.Aborted) { s.abortedIndex().Add(txnindex.Entry(a)) }
+func (s *logSegment) addAborted(a producers.Aborted) { s.abortedIndex().Add(txnindex.Entry(a)) }
 
 // saveAborted writes the entries below a flushed offset. It rewrites txnindex-checkpoint if that is due, or with
 // force. The caller holds maint.
@@ -204,14 +205,14 @@ type abortScan struct {
 }
 
 // segment returns the entries of s whose markers lie between two offsets. It reports a failure itself.
-func (a *abortScan) segment(s *segment, from, to int64) (entries []txnindex.Entry, ok bool) {
+func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.Entry, ok bool) {
 	l, err := a.log, error(nil)
 	if a.state == nil || a.at != from {
 		a.state, err = l.producersAt(from)
 	}
 	if err == nil {
 		found := func(t producers.Aborted) { entries = append(entries, txnindex.Entry(t)) }
-		err = s.walk(from, to, func(b *batchAt, w *scanner) error { return s.replay(a.state, b, w, from, found) })
+		err = s.walk(from, to, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(a.state, b, w, from, found) })
 	}
 	if a.at = to; err == nil {
 		return entries, true

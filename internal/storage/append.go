@@ -226,21 +226,21 @@ func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 
 // tooOldLocked reports whether segment.ms has passed since the active segment began. By the wall clock, so that retention can
 // delete it; or by the timestamps, so that old records which are loaded today do not stay until the newest expires.
-func (l *Log) tooOldLocked(s *segment, b record.Batch, o *LogOptions, now int64) bool {
+func (l *Log) tooOldLocked(s *logSegment, b record.Batch, o *LogOptions, now int64) bool {
 	most := o.SegmentMillis - int64(l.mu.active.jitter*float64(min(o.SegmentJitter, o.SegmentMillis)))
 	return now-l.begunLocked(s, now) >= most || l.mu.active.firstTime > 0 && timeOf(b)-l.mu.active.firstTime > most
 }
 
 // begunLocked returns when the active segment began. After a start that is not known. Then the timestamp of the first batch is
 // taken, if it is not in the future, and without a timestamp the time of the last write.
-func (l *Log) begunLocked(s *segment, now int64) int64 {
+func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 	if l.mu.active.begun > 0 {
 		return l.mu.active.begun
 	}
 	l.mu.active.begun, l.mu.active.firstTime = now, 0
 	if h, err := s.acquire(); err == nil {
 		if b, err := firstBatch(h, s); err == nil {
-			if l.mu.active.firstTime = timeOf(b.header); l.mu.active.firstTime > 0 {
+			if l.mu.active.firstTime = timeOf(b.Header); l.mu.active.firstTime > 0 {
 				l.mu.active.begun = min(now, l.mu.active.firstTime)
 			} else {
 				l.mu.active.begun = min(now, s.written())
@@ -271,7 +271,7 @@ func (l *Log) writeLocked(o *LogOptions) error {
 }
 
 // openActiveLocked returns the file that appends go to. The file of a new log is made by the first append.
-func (l *Log) openActiveLocked(s *segment) (*handle, error) {
+func (l *Log) openActiveLocked(s *logSegment) (*handle, error) {
 	if s.noFile {
 		f, err := l.dir.fs.Create(s.path(logSuffix))
 		if err != nil {
@@ -312,7 +312,7 @@ func (l *Log) temporaryFailure(op string, err error) error {
 }
 
 // writeFileLocked writes the staged batches with one call.
-func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
+func (l *Log) writeFileLocked(s *logSegment, h *handle, o *LogOptions) error {
 	w := &l.mu.write
 	pos := s.size
 	s.reserve(h, pos+w.bytes, o)
@@ -338,7 +338,7 @@ func (l *Log) writeFileLocked(s *segment, h *handle, o *LogOptions) error {
 }
 
 // acceptLocked makes written batches part of the log: first they can be read, then the end offset counts them.
-func (l *Log) acceptLocked(s *segment, o *LogOptions) {
+func (l *Log) acceptLocked(s *logSegment, o *LogOptions) {
 	w := &l.mu.write
 	l.needsSyncLocked(s)
 	l.confirmProducersLocked(s)
@@ -365,7 +365,7 @@ func (l *Log) acceptLocked(s *segment, o *LogOptions) {
 }
 
 // needsSyncLocked adds the active segment to those that the next flush syncs.
-func (l *Log) needsSyncLocked(s *segment) {
+func (l *Log) needsSyncLocked(s *logSegment) {
 	s.dirty.Store(true)
 	if n := len(l.mu.flush.unsynced); n == 0 || l.mu.flush.unsynced[n-1] != s {
 		l.mu.flush.unsynced = append(l.mu.flush.unsynced, s)

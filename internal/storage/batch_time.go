@@ -1,6 +1,9 @@
 package storage
 
-import "github.com/chronik-stream/chronik/internal/record"
+import (
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
 
 // BatchTimestamp returns the greatest timestamp of the first data batch with records that ends at or after from and lies
 // below the given offset. It reads only batch headers. found is false if there is no such batch, and the timestamp is
@@ -17,7 +20,7 @@ func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, er
 		if s = l.readOn(s, below, 1, true); s.Len == 0 {
 			return -1, false, nil
 		}
-		if err = readFull(s.File, header, s.Off); err != nil {
+		if err = segment.ReadFull(s.File, header, s.Off); err != nil {
 			err = l.readFailed(s.File.Name(), err)
 		}
 		s.Release()

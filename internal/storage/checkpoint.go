@@ -12,6 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // checkpointName is the file with the recovery points of all logs; docs/reference/formats/recovery-point.md.
 const checkpointName = "recovery-point"
 

@@ -181,8 +181,8 @@ func (l *Log) checkpointEntry() checkpointEntry {
 		}
 		s.mu.Lock()
 		e.nOffset, e.nTime = s.index.nOffsetDurable, s.index.nTimeDurable
-		if s.index.maxKnown && s.index.maxTime.ts >= 0 {
-			e.max, e.maxAt = s.index.maxTime.ts, s.base+int64(s.index.maxTime.rel)
+		if s.index.maxKnown && s.index.maxTime.Timestamp >= 0 {
+			e.max, e.maxAt = s.index.maxTime.Timestamp, s.base+int64(s.index.maxTime.Rel)
 		}
 		s.mu.Unlock()
 	}

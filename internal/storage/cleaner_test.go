@@ -180,7 +180,7 @@ func TestCleanedSegmentsFitTheirIndex(t *testing.T) {
 	l := newCleanable(t, LogOptions{SegmentBytes: math.MaxInt32}, CleanerOptions{})
 	written, next := newSegment(l.Log, 0), newSegment(l.Log, 10)
 	r := &cleaning{
-		plan: &cleaningPlan{options: l.Options(), segments: []*segment{newSegment(l.Log, 0), next}, bases: []int64{0, 10, 20}},
+		plan: &cleaningPlan{options: l.Options(), segments: []*logSegment{newSegment(l.Log, 0), next}, bases: []int64{0, 10, 20}},
 		pass: compaction.New(compaction.Options{To: 20}),
 	}
 	for _, spare := range []int64{-1, 0} {
@@ -235,7 +235,8 @@ func TestAFullSegmentIsCleaned(t *testing.T) {
 		{"room for the batch as it is", size, 0, false},
 		{"room that later batches need", 2 * size, size, false},
 	} {
-		r := &cleaning{cleaner: &l.dir.cleaner, log: l.Log, plan: &cleaningPlan{options: l.Options()}, source: batchReader{size: tt.unread}}
+		r := &cleaning{cleaner: &l.dir.cleaner, log: l.Log, plan: &cleaningPlan{options: l.Options()}}
+		r.source.Reset(nil, tt.unread, 0)
 		r.pass = compaction.New(compaction.Options{
 			To: 100, Now: l.clock.NowMillis(), DeleteRetention: 24 * time.Hour.Milliseconds(), MapBytes: 1 << 20, LoadFactor: 0.9,
 			Needed: func(record.Batch) bool { return false },
@@ -256,7 +257,7 @@ func TestCleaningKeepsTheTimeOfTheLastWrite(t *testing.T) {
 	l.put("a=1", "b=1")
 	l.put("a=2")
 	l.seal()
-	first := func() *segment { return (*l.segments.Load())[0] }
+	first := func() *logSegment { return (*l.segments.Load())[0] }
 	written := time.UnixMilli(1_600_000_000_000)
 	if err := l.mem.SetModTime(first().path(logSuffix), written); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
@@ -24,7 +25,7 @@ type cleaning struct {
 	log    *Log
 	plan   *cleaningPlan
 	pass   *compaction.Pass
-	source batchReader
+	source segment.Scanner
 	out    []byte // not written yet
 
 	read, wrote, removed int64
@@ -107,16 +108,16 @@ func (r *cleaning) scanHeaders() error {
 		if s.base >= r.plan.to && !r.pass.Open() {
 			break
 		}
-		if err := s.walk(r.plan.from, math.MaxInt64, func(b *batchAt, w *scanner) error { return r.scanHeader(s, b, w) }); err != nil {
+		if err := s.walk(r.plan.from, math.MaxInt64, func(b *segment.Batch, w *segment.Scanner) error { return r.scanHeader(s, b, w) }); err != nil {
 			return r.failed(err)
 		}
 	}
 	return nil
 }
 
-func (r *cleaning) scanHeader(s *segment, b *batchAt, w *scanner) error {
-	if !b.header.IsControl() || !b.header.IsTransactional() {
-		r.pass.Scan(b.header)
+func (r *cleaning) scanHeader(s *logSegment, b *segment.Batch, w *segment.Scanner) error {
+	if !b.Header.IsControl() || !b.Header.IsTransactional() {
+		r.pass.Scan(b.Header)
 		return nil
 	}
 	whole, err := s.wholeMarker(b, w)
@@ -145,17 +146,20 @@ func (r *cleaning) changed() bool {
 }
 
 // eachBatch calls visit with the batches of a segment, checked, and marks the last one.
-func (r *cleaning) eachBatch(s *segment, visit func(b record.Batch, last bool) error) error {
+func (r *cleaning) eachBatch(s *logSegment, visit func(b record.Batch, last bool) error) error {
 	h, err := s.acquire()
 	if err != nil {
 		return r.failed(s.openFailed(err))
 	}
 	defer h.release()
 	size, _ := s.extent()
-	r.source.reset(h, size, r.o.BufferBytes/2)
+	r.source.Reset(h, size, r.o.BufferBytes/2)
 	for next := s.base; ; {
-		pos := r.source.pos
-		b, err := r.source.next()
+		pos := r.source.Pos
+		b, err := r.source.NextUnchecked()
+		if err == nil {
+			err = b.Check()
+		}
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -169,7 +173,7 @@ func (r *cleaning) eachBatch(s *segment, visit func(b record.Batch, last bool) e
 		if err := r.throttle.take(r.ctx, len(b)); err != nil {
 			return err
 		}
-		if err := visit(b, r.source.pos == size); err != nil {
+		if err := visit(b, r.source.Pos == size); err != nil {
 			return err
 		}
 	}
@@ -196,7 +200,7 @@ func (r *cleaning) rewrite() error {
 
 // fits reports whether the i-th segment may join those from the first on, of which s holds what is left: the limits of a
 // segment and of its indexes must hold for both together. Their last batch, of so many bytes, is not in s yet.
-func (r *cleaning) fits(s *segment, last int64, first, i int) bool {
+func (r *cleaning) fits(s *logSegment, last int64, first, i int) bool {
 	p := r.plan
 	if i == len(p.segments) || p.bases[i] >= r.pass.End() || p.bases[i+1]-p.bases[first] > math.MaxInt32 || r.outlives(first, i) {
 		return false
@@ -207,7 +211,7 @@ func (r *cleaning) fits(s *segment, last int64, first, i int) bool {
 	offsets := len(s.index.offsets) + next.index.nOffset + len(next.index.offsets)
 	times := len(s.index.times) + next.index.nTime + len(next.index.times)
 	limit := int(p.options.SegmentIndexBytes)
-	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+grown(last+next.size) <= math.MaxInt32 && offsets*offsetEntrySize <= limit && times*timeEntrySize <= limit
+	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+grown(last+next.size) <= math.MaxInt32 && offsets*segment.OffsetEntrySize <= limit && times*segment.TimeEntrySize <= limit
 }
 
 // grown is how long batches of so many bytes may become, because a delete horizon lengthens the times of all records in its batch. The positions
@@ -227,7 +231,7 @@ func (r *cleaning) outlives(first, i int) bool {
 
 // writeGroup writes what is left of the i-th segment, and of those after it that fit, into one new file, durably. It returns
 // how many segments that were.
-func (r *cleaning) writeGroup(i int) (s *segment, n int, err error) {
+func (r *cleaning) writeGroup(i int) (s *logSegment, n int, err error) {
 	l, p := r.log, r.plan
 	s = newSegment(l, p.bases[i])
 	name := s.path(logSuffix) + cleanedSuffix
@@ -290,11 +294,11 @@ func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 
 // take adds what is left of a batch of the segment old to the new segment s. The last batch of a group stays even without records. It tells recovery
 // up to where the file reaches, and so which segments it replaces.
-func (r *cleaning) take(s, old *segment, b record.Batch, last bool) error {
+func (r *cleaning) take(s, old *logSegment, b record.Batch, last bool) error {
 	before := len(r.out)
 	var left record.Left
 	var err error
-	unread := r.source.size - r.source.pos
+	unread := r.source.Remaining()
 	r.pass.PostponeHorizons(s.size+grown(int64(len(b)))+unread > math.MaxInt32)
 	if r.out, left, err = r.pass.Append(r.out, b, last); err != nil {
 		return err
@@ -318,7 +322,7 @@ func (r *cleaning) take(s, old *segment, b record.Batch, last bool) error {
 
 // keepAborted copies the index entry of a marker that stays, if it has one. The entry of a purged marker must not
 // be copied: consumers would never see the end of the transaction, and drop the producer's later records.
-func keepAborted(s, old *segment, marker int64) error {
+func keepAborted(s, old *logSegment, marker int64) error {
 	x := old.aborted.Load()
 	if x == nil {
 		return nil

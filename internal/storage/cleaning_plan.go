@@ -11,12 +11,12 @@ type cleaningPlan struct {
 	now         int64
 	truncations uint64
 
-	segments []*segment // to be rewritten: the first ones of the log, as far as the dirty part reaches
-	bases    []int64    // of each, and of the one that follows
-	from, to int64      // the dirty part
-	clean    int64      // bytes below it
-	dirty    int64      // bytes in it
-	late     bool       // it holds records older than max.compaction.lag.ms
+	segments []*logSegment // to be rewritten: the first ones of the log, as far as the dirty part reaches
+	bases    []int64       // of each, and of the one that follows
+	from, to int64         // the dirty part
+	clean    int64         // bytes below it
+	dirty    int64         // bytes in it
+	late     bool          // it holds records older than max.compaction.lag.ms
 }
 
 // ratio is the dirty share of the bytes that a pass would read.
@@ -92,7 +92,7 @@ func (l *Log) sealForCleaning(now int64) (sealed bool) {
 }
 
 // takeDirty adds a segment of the dirty part, unless it is too young. The age of the dirty part is that of its first segment.
-func (p *cleaningPlan) takeDirty(s *segment, first bool) bool {
+func (p *cleaningPlan) takeDirty(s *logSegment, first bool) bool {
 	o := &p.options
 	if o.MinCompactionLagMillis > 0 && s.newest(p.now, p.now-o.MinCompactionLagMillis) > p.now-o.MinCompactionLagMillis {
 		return false
@@ -106,7 +106,7 @@ func (p *cleaningPlan) takeDirty(s *segment, first bool) bool {
 }
 
 // begun returns the time of the first batch of the segment, and if it has none that of the last write.
-func (s *segment) begun(now int64) int64 {
+func (s *logSegment) begun(now int64) int64 {
 	h, err := s.acquire()
 	if err != nil {
 		return now
@@ -116,8 +116,8 @@ func (s *segment) begun(now int64) int64 {
 	switch {
 	case err != nil:
 		return now
-	case timeOf(b.header) > 0:
-		return timeOf(b.header)
+	case timeOf(b.Header) > 0:
+		return timeOf(b.Header)
 	}
 	return min(now, s.written())
 }

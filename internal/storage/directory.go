@@ -368,7 +368,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 func (l *Log) beginAt(offset int64) {
 	s := newSegment(l, offset)
 	s.noFile = true
-	l.setSegments([]*segment{s})
+	l.setSegments([]*logSegment{s})
 	l.offsets.start.Store(offset)
 	l.offsets.end.Store(offset)
 	l.offsets.flushed.Store(offset)

@@ -34,7 +34,7 @@ type fileCache struct {
 	max int
 
 	mu   sync.Mutex
-	open list.List // of *segment; guards segment.elem too
+	open list.List // of *logSegment; guards logSegment.elem too
 }
 
 // filesKeptOpen returns the max for a process that may have limit descriptors; 0 is no limit. Connections may take four fifths
@@ -48,13 +48,13 @@ func filesKeptOpen(limit int) int {
 }
 
 // opened adds a segment whose file has just been opened, and makes room.
-func (c *fileCache) opened(s *segment) {
+func (c *fileCache) opened(s *logSegment) {
 	for _, victim := range c.enter(s) {
 		victim.closeFile()
 	}
 }
 
-func (c *fileCache) enter(s *segment) (victims []*segment) {
+func (c *fileCache) enter(s *logSegment) (victims []*logSegment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.elem == nil {
@@ -62,7 +62,7 @@ func (c *fileCache) enter(s *segment) (victims []*segment) {
 	}
 	for tries := c.open.Len(); c.open.Len() > c.max && tries > 0; tries-- {
 		front := c.open.Front()
-		victim := front.Value.(*segment)
+		victim := front.Value.(*logSegment)
 		if victim == s || victim.hot.Swap(false) || victim.dirty.Load() || victim.pinned.Load() {
 			c.open.MoveToBack(front)
 			continue
@@ -75,7 +75,7 @@ func (c *fileCache) enter(s *segment) (victims []*segment) {
 }
 
 // remove forgets a segment that is going away.
-func (c *fileCache) remove(s *segment) {
+func (c *fileCache) remove(s *logSegment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.elem != nil {

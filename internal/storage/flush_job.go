@@ -31,7 +31,7 @@ type flushJob struct {
 
 // flushFile is a file with bytes to sync.
 type flushFile struct {
-	segment *segment
+	segment *logSegment
 	handle  *handle
 	size    int64
 	cuts    int // a cut that came after may not be covered
@@ -188,7 +188,7 @@ func (l *Log) endFlush(j *flushJob) bool {
 	return l.raiseFlushed(j.to.offset)
 }
 
-func stillUnsynced(all []*segment) []*segment {
+func stillUnsynced(all []*logSegment) []*logSegment {
 	kept := all[:0]
 	for _, s := range all {
 		if s.dirty.Load() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // A leader corrects the greatest timestamp in the header of a batch before it appends it (record.Batch.CheckTimes). Segments that earlier
@@ -32,7 +33,7 @@ const (
 const headersLookedAt = 256
 
 // doubtsTimes reports whether headers of the segment have a time that cannot be right.
-func (s *segment) doubtsTimes() bool {
+func (s *logSegment) doubtsTimes() bool {
 	if known := s.headerTimes.Load(); known&timesLookedAt != 0 {
 		return known&timesDoubted != 0
 	}
@@ -41,11 +42,11 @@ func (s *segment) doubtsTimes() bool {
 	found := int32(timesLookedAt)
 	for at := s.base; at < end && found&timesDoubted == 0; {
 		next := at + step
-		err := s.walk(at, at+1, func(b *batchAt, _ *scanner) error {
-			if misdated(b.header) {
+		err := s.walk(at, at+1, func(b *segment.Batch, _ *segment.Scanner) error {
+			if misdated(b.Header) {
 				found |= timesDoubted
 			}
-			next = max(next, b.next())
+			next = max(next, b.NextOffset())
 			return nil
 		})
 		if err != nil {
@@ -65,7 +66,7 @@ func undated(h record.Batch) bool { return h.BaseTimestamp() < 0 && h.MaxTimesta
 
 // indexTimesFor corrects the time index for a search for records of time ts or later. It does so if the headers are in doubt
 // and the segment was written to at that time or later; else it has no such records. Records that cannot be read are searched by their headers.
-func (s *segment) indexTimesFor(ts int64) error {
+func (s *logSegment) indexTimesFor(ts int64) error {
 	if s.headerTimes.Load()&(timesIndexed|timesUnread) != 0 || s.written()+clockTolerance.Milliseconds() < ts || !s.doubtsTimes() {
 		return nil
 	}
@@ -77,7 +78,7 @@ func (s *segment) indexTimesFor(ts int64) error {
 
 // indexTimes rebuilds the time index from the records, unless that has been done. To read them can take many seconds, in which the log can be
 // trimmed, truncated and deleted.
-func (s *segment) indexTimes() error {
+func (s *logSegment) indexTimes() error {
 	l := s.log
 	l.indexing.Lock()
 	defer l.indexing.Unlock()
@@ -98,7 +99,7 @@ func (s *segment) indexTimes() error {
 }
 
 // remakeIndex is rebuildIndex for a caller without maint, which it takes when the segment has been read. After a truncation meanwhile it reads again.
-func (s *segment) remakeIndex() error {
+func (s *logSegment) remakeIndex() error {
 	l := s.log
 	for {
 		s.headerTimes.Or(timesLookedAt | timesDoubted) // a truncation takes that back
@@ -117,7 +118,7 @@ func (s *segment) remakeIndex() error {
 }
 
 // written returns when the segment was last written to, and the present time if that is not known.
-func (s *segment) written() int64 {
+func (s *logSegment) written() int64 {
 	info, err := s.log.dir.fs.Stat(s.path(logSuffix))
 	if err != nil {
 		return s.log.dir.clock.NowMillis()
@@ -127,29 +128,29 @@ func (s *segment) written() int64 {
 
 // greatestIn returns the greatest timestamp of a batch's records. It reads them if the segment's headers are in doubt, and else
 // takes the header's. left is how many bytes may still be unpacked for that; at 0 it takes the header's.
-func (s *segment) greatestIn(w *scanner, b *batchAt, left *int64) (int64, error) {
-	h := b.header
+func (s *logSegment) greatestIn(w *segment.Scanner, b *segment.Batch, left *int64) (int64, error) {
+	h := b.Header
 	if *left <= 0 || s.headerTimes.Load()&timesDoubted == 0 || h.Count() == 0 || h.TimestampType() == record.LogAppendTime || undated(h) {
 		return greatestOf(h), nil
 	}
-	b.header = slices.Clone(h) // the scanner uses its buffer again
+	b.Header = slices.Clone(h) // the scanner uses its buffer again
 	if err := s.log.dir.searches.begin(); err != nil {
 		return 0, err
 	}
 	defer s.log.dir.searches.done()
-	whole, err := w.whole(b)
+	whole, err := w.Whole(b)
 	if err != nil {
 		return 0, s.log.readFailed(s.path(logSuffix), err)
 	}
 	p, err := whole.Open(int(min(*left, record.MaxDecompressed)))
 	if err != nil {
 		*left -= record.MaxDecompressed
-		return timeOf(b.header), nil
+		return timeOf(b.Header), nil
 	}
 	*left -= int64(len(p))
 	_, greatest, err := whole.Times(p)
 	if err != nil {
-		return timeOf(b.header), nil
+		return timeOf(b.Header), nil
 	}
 	return greatest, nil
 }

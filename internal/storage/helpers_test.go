@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -215,15 +216,15 @@ func indexesEqualScan(l *Log) error {
 		if err != nil {
 			return err
 		}
-		have := append(encodeOffsetEntries(files.offsets), encodeOffsetEntries(x.offsets)...)
-		if !bytes.Equal(have, encodeOffsetEntries(want.offsets)) {
-			return fmt.Errorf("%s: offset index has %v, a scan gives %v", s.path(logSuffix), decodeOffsetEntries(have), want.offsets)
+		have := append(segment.EncodeOffsetEntries(files.offsets), segment.EncodeOffsetEntries(x.offsets)...)
+		if !bytes.Equal(have, segment.EncodeOffsetEntries(want.offsets)) {
+			return fmt.Errorf("%s: offset index has %v, a scan gives %v", s.path(logSuffix), segment.DecodeOffsetEntries(have), want.offsets)
 		}
-		have = append(encodeTimeEntries(files.times), encodeTimeEntries(x.times)...)
-		if !bytes.Equal(have, encodeTimeEntries(want.times)) {
-			return fmt.Errorf("%s: time index has %v (%d in the file), a scan gives %v; segment %d of %d, offsets %v of %v", s.path(logSuffix), decodeTimeEntries(have), x.nTime, want.times, i+1, len(segments), files.offsets, want.offsets)
+		have = append(segment.EncodeTimeEntries(files.times), segment.EncodeTimeEntries(x.times)...)
+		if !bytes.Equal(have, segment.EncodeTimeEntries(want.times)) {
+			return fmt.Errorf("%s: time index has %v (%d in the file), a scan gives %v; segment %d of %d, offsets %v of %v", s.path(logSuffix), segment.DecodeTimeEntries(have), x.nTime, want.times, i+1, len(segments), files.offsets, want.offsets)
 		}
-		if greatest, err := s.greatestTimestamp(); err != nil || greatest.ts != want.maxTime.ts || greatest.ts >= 0 && greatest != want.maxTime {
+		if greatest, err := s.greatestTimestamp(); err != nil || greatest.Timestamp != want.maxTime.Timestamp || greatest.Timestamp >= 0 && greatest != want.maxTime {
 			return fmt.Errorf("%s: greatest timestamp %v, a scan gives %v (%v)", s.path(logSuffix), greatest, want.maxTime, err)
 		}
 	}

@@ -1,6 +1,12 @@
 package storage
 
-import "sort"
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
 
 // indexBatch is how many entries are gathered in memory before they are written, in one call.
 const indexBatch = 512
@@ -11,8 +17,8 @@ const indexBatch = 512
 // The segment's lock guards it. Entries in the files are changed by truncation only, and the pending slices only grow, so that
 // a reader takes an indexView and does its I/O without the lock.
 type index struct {
-	offsets []offsetEntry // pending: not in the file yet
-	times   []timeEntry
+	offsets []segment.OffsetEntry // pending: not in the file yet
+	times   []segment.TimeEntry
 	nOffset int // entries in the files
 	nTime   int
 
@@ -23,32 +29,26 @@ type index struct {
 
 	since    int64 // bytes since the batch of the last offset entry
 	lastTime int64 // timestamp of the last time entry
-	maxTime  timeEntry
+	maxTime  segment.TimeEntry
 	// A clean start does not read the files: known is set when since and lastTime are right, maxKnown when maxTime is.
 	known    bool
 	maxKnown bool
 	broken   bool // the files do not fit the data: look-ups walk, until the checkpointer has rebuilt the index
 
-	block *indexBlock // the last one read
+	block *segment.IndexBlock // the last one read
 }
 
 func newIndex() index {
-	return index{maxTime: timeEntry{ts: -1}, lastTime: -1, known: true, maxKnown: true}
-}
-
-// indexBlock is a piece of the offset index file.
-type indexBlock struct {
-	n       int // its number
-	entries []offsetEntry
+	return index{maxTime: segment.TimeEntry{Timestamp: -1}, lastTime: -1, known: true, maxKnown: true}
 }
 
 // add accounts for a batch of size bytes at pos that ends with offset rel, and makes entries every interval bytes.
 func (x *index) add(interval int64, rel, pos int32, size int, maxTimestamp int64) {
-	if maxTimestamp > x.maxTime.ts {
-		x.maxTime = timeEntry{ts: maxTimestamp, rel: rel}
+	if maxTimestamp > x.maxTime.Timestamp {
+		x.maxTime = segment.TimeEntry{Timestamp: maxTimestamp, Rel: rel}
 	}
 	if x.since > interval {
-		x.offsets = append(x.offsets, offsetEntry{rel: rel, pos: pos})
+		x.offsets = append(x.offsets, segment.OffsetEntry{Rel: rel, Pos: pos})
 		x.addTime()
 		x.since = 0
 	}
@@ -57,22 +57,22 @@ func (x *index) add(interval int64, rel, pos int32, size int, maxTimestamp int64
 
 // addTime makes a time entry, if the greatest timestamp has risen since the last one.
 func (x *index) addTime() {
-	if x.maxTime.ts > x.lastTime {
+	if x.maxTime.Timestamp > x.lastTime {
 		x.times = append(x.times, x.maxTime)
-		x.lastTime = x.maxTime.ts
+		x.lastTime = x.maxTime.Timestamp
 	}
 }
 
 // full reports whether one of the indexes has no room for another entry.
 func (x *index) full(limit int32) bool {
-	return (x.nOffset+len(x.offsets)+1)*offsetEntrySize > int(limit) || (x.nTime+len(x.times)+2)*timeEntrySize > max(int(limit), 3*timeEntrySize)
+	return (x.nOffset+len(x.offsets)+1)*segment.OffsetEntrySize > int(limit) || (x.nTime+len(x.times)+2)*segment.TimeEntrySize > max(int(limit), 3*segment.TimeEntrySize)
 }
 
 // indexView is a state of an index for look-ups.
 type indexView struct {
-	pending []offsetEntry
+	pending []segment.OffsetEntry
 	n       int // entries in the file
-	block   *indexBlock
+	block   *segment.IndexBlock
 	broken  bool
 }
 
@@ -80,80 +80,36 @@ func (x *index) view() indexView {
 	return indexView{pending: x.offsets, n: x.nOffset, block: x.block, broken: x.broken}
 }
 
-// found is an entry with the distance to the next entry's batch, 0 if that is not known.
-type found struct {
-	offsetEntry
-	gap int64
-}
-
-// lastEntry returns the last of the entries for which ok holds, and false if there is none.
-func lastEntry(entries []offsetEntry, ok func(offsetEntry) bool) (found, bool) {
-	i := sort.Search(len(entries), func(i int) bool { return !ok(entries[i]) })
-	if i == 0 {
-		return found{}, false
-	}
-	e := found{offsetEntry: entries[i-1]}
-	if i < len(entries) {
-		e.gap = int64(entries[i].pos - e.pos)
-	}
-	return e, true
-}
-
-// findEntry returns the last entry for which ok holds; ok must hold for a prefix of the entries. It
-// reports false if there is none.
-func (s *segment) findEntry(v indexView, ok func(offsetEntry) bool) (found, bool, error) {
+// findEntry returns the last entry for which ok holds, or the zero Hint. ok must hold for a prefix of the entries.
+func (s *logSegment) findEntry(v indexView, ok func(segment.OffsetEntry) bool) (segment.Hint, error) {
 	if v.broken {
-		return found{}, false, nil
+		return segment.Hint{}, nil
 	}
-	if e, ok := lastEntry(v.pending, ok); ok {
-		return e, true, nil
-	}
-	if v.n == 0 {
-		return found{}, false, nil
+	if e := segment.LastEntry(v.pending, ok); e.Indexed || v.n == 0 {
+		return e, nil
 	}
 	b := v.block
-	if b == nil || !b.covers(v.n, ok) {
+	if b == nil || !b.Covers(v.n, ok) {
 		var err error
 		if b, err = s.readBlock(v.n, ok); b == nil || err != nil {
-			return found{}, false, err
+			return segment.Hint{}, err
 		}
 	}
-	e, there := lastEntry(b.entries, ok)
-	return e, there, nil
-}
-
-// covers reports whether the last entry for which ok holds must be in the block; the file has n entries.
-func (b *indexBlock) covers(n int, ok func(offsetEntry) bool) bool {
-	last := b.n*indexBatch+len(b.entries) >= n
-	return ok(b.entries[0]) && (last || !ok(b.entries[len(b.entries)-1]))
+	return segment.LastEntry(b.Entries, ok), nil
 }
 
 // readBlock reads the block of the index file, n entries long, that holds the last entry for
 // which ok holds; nil if it holds for none. The block is kept for the next look-up.
-func (s *segment) readBlock(n int, ok func(offsetEntry) bool) (*indexBlock, error) {
+func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segment.IndexBlock, error) {
 	f, err := s.log.dir.fs.Open(s.path(indexSuffix))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	blocks := (n + indexBatch - 1) / indexBatch
-	var failed error
-	i := sort.Search(blocks, func(i int) bool {
-		e, err := readOffsetEntries(f, i*indexBatch, 1)
-		if err != nil {
-			failed = err
-			return true
-		}
-		return !ok(e[0])
-	})
-	if failed != nil || i == 0 {
-		return nil, failed
-	}
-	entries, err := readOffsetEntries(f, (i-1)*indexBatch, min(indexBatch, n-(i-1)*indexBatch))
-	if err != nil {
+	b, err := segment.ReadIndexBlock(f, n, ok)
+	if b == nil {
 		return nil, err
 	}
-	b := &indexBlock{n: i - 1, entries: entries}
 	s.mu.Lock()
 	if s.open != nil && s.index.nOffset >= n { // else closeFile would not drop it, or the log was truncated
 		s.index.block = b
@@ -164,16 +120,16 @@ func (s *segment) readBlock(n int, ok func(offsetEntry) bool) (*indexBlock, erro
 
 // writeIndex writes the pending entries of both indexes to their files. The caller makes sure that no other goroutine does: it
 // holds the log's lock if the segment is active, and the log's maint if it is sealed.
-func (s *segment) writeIndex(sync bool) error {
+func (s *logSegment) writeIndex(sync bool) error {
 	s.mu.Lock()
 	x := &s.index
 	offsets, nOffset, times, nTime := x.offsets, x.nOffset, x.times, x.nTime
 	s.mu.Unlock()
 	fsys := s.log.dir.fs
 	write := func() error {
-		err := writeEntries(fsys, s.path(indexSuffix), encodeOffsetEntries(offsets), nOffset, offsetEntrySize, sync)
+		err := writeEntries(fsys, s.path(indexSuffix), segment.EncodeOffsetEntries(offsets), nOffset, segment.OffsetEntrySize, sync)
 		if err == nil {
-			err = writeEntries(fsys, s.path(timeIndexSuffix), encodeTimeEntries(times), nTime, timeEntrySize, sync)
+			err = writeEntries(fsys, s.path(timeIndexSuffix), segment.EncodeTimeEntries(times), nTime, segment.TimeEntrySize, sync)
 		}
 		return err
 	}
@@ -191,8 +147,8 @@ func (s *segment) writeIndex(sync bool) error {
 	}
 	nOffset, nTime = nOffset+len(offsets), nTime+len(times)
 	s.mu.Lock()
-	x.offsets, x.nOffset = append([]offsetEntry(nil), x.offsets[len(offsets):]...), nOffset
-	x.times, x.nTime = append([]timeEntry(nil), x.times[len(times):]...), nTime
+	x.offsets, x.nOffset = append([]segment.OffsetEntry(nil), x.offsets[len(offsets):]...), nOffset
+	x.times, x.nTime = append([]segment.TimeEntry(nil), x.times[len(times):]...), nTime
 	if sync {
 		s.index.nOffsetSynced, s.index.nTimeSynced = nOffset, nTime
 	}
@@ -210,7 +166,7 @@ func (x *index) limitToDurable(nOffset, nTime int) {
 }
 
 // countDurable counts the synced entries as durable. The directory has been synced since.
-func (s *segment) countDurable() {
+func (s *logSegment) countDurable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := &s.index
@@ -218,7 +174,7 @@ func (s *segment) countDurable() {
 }
 
 // syncIndex syncs the entries of the active segment that are in its files, so that recovery can begin there.
-func (s *segment) syncIndex() (synced bool, err error) {
+func (s *logSegment) syncIndex() (synced bool, err error) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffset, s.index.nTime
 	done := nOffset == s.index.nOffsetSynced && nTime == s.index.nTimeSynced
@@ -239,4 +195,36 @@ func (s *segment) syncIndex() (synced bool, err error) {
 	defer s.mu.Unlock()
 	s.index.nOffsetSynced, s.index.nTimeSynced = nOffset, nTime
 	return true, nil
+}
+
+// writeEntries writes encoded entries of an index file at entry n, cuts off the rest of the file, and syncs it if sync is set.
+func writeEntries(fsys vfs.FS, name string, p []byte, n int, size int, sync bool) error {
+	if len(p) == 0 && n == 0 {
+		if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	f, err := vfs.OpenOrCreate(fsys, name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	at := int64(n) * int64(size)
+	if len(p) > 0 {
+		if _, err := f.WriteAt(p, at); err != nil {
+			return err
+		}
+	}
+	if have, err := f.Size(); err != nil {
+		return err
+	} else if want := at + int64(len(p)); have > want {
+		if err := f.Truncate(want); err != nil {
+			return err
+		}
+	}
+	if sync {
+		return f.Datasync()
+	}
+	return nil
 }

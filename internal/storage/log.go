@@ -29,7 +29,7 @@ type Log struct {
 
 	path       atomic.Pointer[string] // changes when the log is deleted
 	options    atomic.Pointer[LogOptions]
-	segments   atomic.Pointer[[]*segment] // never empty; ascending; the last is active
+	segments   atomic.Pointer[[]*logSegment] // never empty; ascending; the last is active
 	epochs     atomic.Pointer[[]Epoch]
 	txns       atomic.Pointer[producers.Transactions] // of mu.producers
 	size       atomic.Int64
@@ -114,17 +114,17 @@ type Log struct {
 
 		// flush is the work of the next flush.
 		flush struct {
-			unsynced    []*segment // segments with bytes that no sync has covered, oldest first
-			unflushed   int64      // bytes since the last flush
-			records     int64      // records since the last flush
-			bytes       int64      // bytes since the log was last in a round of the committer
-			timed       bool       // a deferred flush has been requested since that round
-			filesMade   uint64     // names ever created in the log's directory
-			filesSynced uint64     // how many of those names are durable
-			newLog      bool       // the log's directory and partition.metadata are not durable
-			durable     point      // the segments are synced up to here; the WAL has the rest below the flushed offset
-			inWAL       bool       // the WAL holds entries of the log
-			writeBack   bool       // the next flush must sync the segments
+			unsynced    []*logSegment // segments with bytes that no sync has covered, oldest first
+			unflushed   int64         // bytes since the last flush
+			records     int64         // records since the last flush
+			bytes       int64         // bytes since the log was last in a round of the committer
+			timed       bool          // a deferred flush has been requested since that round
+			filesMade   uint64        // names ever created in the log's directory
+			filesSynced uint64        // how many of those names are durable
+			newLog      bool          // the log's directory and partition.metadata are not durable
+			durable     point         // the segments are synced up to here; the WAL has the rest below the flushed offset
+			inWAL       bool          // the WAL holds entries of the log
+			writeBack   bool          // the next flush must sync the segments
 		}
 
 		// checkpoint is the work of the next checkpoint.
@@ -161,7 +161,7 @@ type point struct {
 
 // sealed is a finished segment, with the producer state at its end, the offset at.
 type sealed struct {
-	segment  *segment
+	segment  *logSegment
 	at       int64
 	snapshot []byte
 }
@@ -237,14 +237,14 @@ func (l *Log) Err() error {
 
 func (l *Log) dirPath() string { return *l.path.Load() }
 
-func (l *Log) active() *segment {
+func (l *Log) active() *logSegment {
 	s := *l.segments.Load()
 	return s[len(s)-1]
 }
 
-func (l *Log) segmentsCopy() []*segment { return slices.Clone(*l.segments.Load()) }
+func (l *Log) segmentsCopy() []*logSegment { return slices.Clone(*l.segments.Load()) }
 
-func (l *Log) setSegments(all []*segment) { l.segments.Store(&all) }
+func (l *Log) setSegments(all []*logSegment) { l.segments.Store(&all) }
 
 // fenceLocked makes err the log's failure, unless it has one, and returns it. A closed log does
 // not fail: its files may have gone under a flush.

@@ -100,4 +100,4 @@ func ownName(name string) bool {
 func (l *Log) file(name string) string { return filepath.Join(l.dirPath(), name) }
 
 // path returns the path of one of the segment's files.
-func (s *segment) path(suffix string) string { return s.log.file(offsetName(s.base, suffix)) }
+func (s *logSegment) path(suffix string) string { return s.log.file(offsetName(s.base, suffix)) }

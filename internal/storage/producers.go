@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // An id costs its client nothing, and the log some 300 bytes until it has been silent for a day. So a log remembers no more than
@@ -85,7 +86,7 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	state.Touch(l.dir.clock.NowMillis())
 	state.SetWatermark(min(offset, max(l.RetentionBound(), l.dir.watermarks.stored(l.id.String()))))
 	for _, s := range segments {
-		if err := s.walk(from, offset, func(b *batchAt, w *scanner) error { return s.replay(state, b, w, from, nil) }); err != nil {
+		if err := s.walk(from, offset, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(state, b, w, from, nil) }); err != nil {
 			return state, err
 		}
 	}
@@ -94,8 +95,8 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 
 // replay accounts for a batch that was found in the segment at or above the offset from. It calls aborted, unless
 // that is nil, with the transaction that the batch aborts.
-func (s *segment) replay(state *producers.State, b *batchAt, w *scanner, from int64, aborted func(producers.Aborted)) error {
-	h, base := b.header, b.header.BaseOffset()
+func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
+	h, base := b.Header, b.Header.BaseOffset()
 	if !h.HasProducerID() || h.LastOffset() < from { // the first batch of a log may begin below its start
 		return nil
 	}
@@ -118,14 +119,14 @@ func (s *segment) replay(state *producers.State, b *batchAt, w *scanner, from in
 
 // wholeMarker reads the control batch that w has just returned. It verifies the checksum, because a single bit
 // distinguishes a commit from an abort.
-func (s *segment) wholeMarker(b *batchAt, w *scanner) (record.Batch, error) {
-	base := b.header.BaseOffset()
-	whole, err := w.whole(b)
+func (s *logSegment) wholeMarker(b *segment.Batch, w *segment.Scanner) (record.Batch, error) {
+	base := b.Header.BaseOffset()
+	whole, err := w.Whole(b)
 	if err == nil {
 		err = whole.Check()
 	}
 	if err != nil {
-		return nil, s.damaged(b.pos, base, err)
+		return nil, s.damaged(b.Pos, base, err)
 	}
 	return whole, nil
 }
@@ -199,7 +200,7 @@ func (l *Log) staleSnapshotsLocked() []int64 {
 	segments := *l.segments.Load()
 	var kept, stale []int64
 	for _, at := range l.mu.checkpoint.snapshots {
-		_, atBase := slices.BinarySearchFunc(segments, at, func(s *segment, at int64) int { return int(max(-1, min(1, s.base-at))) })
+		_, atBase := slices.BinarySearchFunc(segments, at, func(s *logSegment, at int64) int { return int(max(-1, min(1, s.base-at))) })
 		if atBase || at >= newest {
 			kept = append(kept, at)
 		} else {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 )
 
@@ -26,7 +27,7 @@ type Slice struct {
 	Next int64 // the offset of the first batch after the slice
 
 	handle      *handle
-	segment     *segment
+	segment     *logSegment
 	from        int64 // the offset that was asked for, or that of the first record if batches without any were left out
 	truncations uint64
 	cached      tailcache.Ref
@@ -105,7 +106,7 @@ func (s Slice) readStart(p []byte) error {
 	if s.segment.log.dir.tails.Read(s.cached, p, s.Off) {
 		return nil
 	}
-	return readFull(s.File, p, s.Off)
+	return segment.ReadFull(s.File, p, s.Off)
 }
 
 // readFailed returns the error of bytes that could not be read. It does not fence the log: other ranges may be fine, and
@@ -193,7 +194,7 @@ func (l *Log) readOn(s Slice, below int64, maxBytes int, minOne bool) Slice {
 	return s
 }
 
-func (l *Log) read(segments []*segment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
+func (l *Log) read(segments []*logSegment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	start, end := l.offsets.start.Load(), l.offsets.end.Load()
 	if from < start || from > end {
 		return Slice{}, &OutOfRangeError{Offset: from, Start: start, End: end}
@@ -213,12 +214,12 @@ func (l *Log) read(segments []*segment, from, below int64, maxBytes int, minOne 
 }
 
 // findSegment returns the index of the segment that an offset belongs to: the last one whose base is not above it.
-func findSegment(segments []*segment, offset int64) int {
+func findSegment(segments []*logSegment, offset int64) int {
 	return max(0, sort.Search(len(segments), func(i int) bool { return segments[i].base > offset })-1)
 }
 
 // read is Log.Read within the segment. It reports false if no batch here ends at or above from.
-func (s *segment) read(from, below int64, maxBytes int, minOne bool) (Slice, bool, error) {
+func (s *logSegment) read(from, below int64, maxBytes int, minOne bool) (Slice, bool, error) {
 	s.mu.Lock()
 	if from >= s.end {
 		s.mu.Unlock()
@@ -272,7 +273,7 @@ func (s *segment) read(from, below int64, maxBytes int, minOne bool) (Slice, boo
 
 // remembered returns where a range that begins at the position at may end, by the trail. The position is 0 if the trail has no
 // such place, or only one that leaves out more than a quarter of the bytes requested. The caller holds the segment's lock.
-func (s *segment) remembered(at int64, end mark, below int64, maxBytes int) mark {
+func (s *logSegment) remembered(at int64, end mark, below int64, maxBytes int) mark {
 	limit := at + int64(maxBytes)
 	if at == 0 || len(s.trail.parts) == 0 {
 		return mark{}
@@ -287,7 +288,7 @@ func (s *segment) remembered(at int64, end mark, below int64, maxBytes int) mark
 }
 
 // slice makes the range from first to last, unless that has nothing below the offset below.
-func (s *segment) slice(first int64, last mark, below int64) (Slice, bool, error) {
+func (s *logSegment) slice(first int64, last mark, below int64) (Slice, bool, error) {
 	if last.pos <= first || last.offset > below {
 		return Slice{}, true, nil
 	}
@@ -299,7 +300,7 @@ func (s *segment) slice(first int64, last mark, below int64) (Slice, bool, error
 }
 
 // openFailed returns the error of a file that could not be opened.
-func (s *segment) openFailed(err error) error {
+func (s *logSegment) openFailed(err error) error {
 	if errors.Is(err, ErrClosed) {
 		return err
 	}
@@ -311,14 +312,14 @@ func (s *segment) openFailed(err error) error {
 
 // locateRange finds a range in the file: the position of the batch that holds from, unless at is it, and the place where the
 // range ends.
-func (s *segment) locateRange(f io.ReaderAt, v indexView, end mark, from, below, at int64, maxBytes int, minOne bool) (int64, mark, error) {
+func (s *logSegment) locateRange(f io.ReaderAt, v indexView, end mark, from, below, at int64, maxBytes int, minOne bool) (int64, mark, error) {
 	if at > 0 {
 		limit := at + int64(maxBytes)
 		if end.offset <= below && end.pos <= limit {
 			return at, end, nil
 		}
-		w := newScanner(f, at, end.pos, false)
-		defer w.close()
+		w := segment.NewScanner(f, at, end.pos, segment.Headers)
+		defer w.Close()
 		if s.jump(w, v, at, limit, below) {
 			last, err := s.ending(w, mark{}, limit, below)
 			return at, last, err
@@ -328,8 +329,8 @@ func (s *segment) locateRange(f io.ReaderAt, v indexView, end mark, from, below,
 	if err != nil {
 		return 0, mark{}, err
 	}
-	defer w.close()
-	first, second := b.pos, mark{offset: b.next(), pos: b.end()}
+	defer w.Close()
+	first, second := b.Pos, mark{offset: b.NextOffset(), pos: b.End()}
 	limit := first + int64(maxBytes)
 	if end.offset <= below && end.pos <= limit {
 		return first, end, nil
@@ -344,7 +345,7 @@ func (s *segment) locateRange(f io.ReaderAt, v indexView, end mark, from, below,
 		return first, second, nil
 	}
 	if !s.jump(w, v, second.pos, limit, below) {
-		w.pos = second.pos
+		w.Pos = second.pos
 	}
 	last, err := s.ending(w, second, limit, below)
 	return first, last, err
@@ -352,26 +353,26 @@ func (s *segment) locateRange(f io.ReaderAt, v indexView, end mark, from, below,
 
 // jump puts w before a batch that begins behind after, not behind limit, and ends below the offset below. The last index entry
 // for such a batch gives the place. It reports false if there is none, or if the index is wrong.
-func (s *segment) jump(w *scanner, v indexView, after, limit, below int64) bool {
-	e, ok, err := s.findEntry(v, func(e offsetEntry) bool { return int64(e.pos) <= limit && s.base+int64(e.rel) < below })
-	if err != nil || !ok || int64(e.pos) <= after {
+func (s *logSegment) jump(w *segment.Scanner, v indexView, after, limit, below int64) bool {
+	e, err := s.findEntry(v, func(e segment.OffsetEntry) bool { return int64(e.Pos) <= limit && s.base+int64(e.Rel) < below })
+	if err != nil || !e.Indexed || int64(e.Pos) <= after {
 		return false
 	}
-	w.pos = int64(e.pos)
-	w.narrow(e.gap)
-	b, err := w.next()
-	if err != nil || b.header.LastOffset() != s.base+int64(e.rel) {
-		s.rejectIndex(s.misplaced(e.offsetEntry))
+	w.Pos = int64(e.Pos)
+	w.Narrow(e.Gap)
+	b, err := w.Next()
+	if err != nil || b.Header.LastOffset() != s.base+int64(e.Rel) {
+		s.rejectIndex(s.misplaced(e.OffsetEntry))
 		return false
 	}
-	w.pos = b.pos
+	w.Pos = b.Pos
 	return true
 }
 
 // ending walks from batch to batch up to the place where the range ends. last is that place if w is at the end of the segment.
-func (s *segment) ending(w *scanner, last mark, limit, below int64) (mark, error) {
+func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (mark, error) {
 	for {
-		b, err := w.next()
+		b, err := w.Next()
 		if errors.Is(err, io.EOF) {
 			return last, nil
 		}
@@ -379,61 +380,34 @@ func (s *segment) ending(w *scanner, last mark, limit, below int64) (mark, error
 			return last, nil // the damaged batch begins the next range
 		}
 		if err != nil {
-			return mark{}, s.damaged(w.pos, last.offset, err)
+			return mark{}, s.damaged(w.Pos, last.offset, err)
 		}
-		if b.next() > below || b.end() > limit {
-			return mark{offset: min(b.header.BaseOffset(), below), pos: b.pos}, nil
+		if b.NextOffset() > below || b.End() > limit {
+			return mark{offset: min(b.Header.BaseOffset(), below), pos: b.Pos}, nil
 		}
-		last = mark{offset: b.next(), pos: b.end()}
+		last = mark{offset: b.NextOffset(), pos: b.End()}
 	}
 }
 
 // seek returns the first batch that ends at or above offset, and a scanner that is behind it, to be closed by the caller. It
 // checks the batch that an index entry points to. If that is another one, the index is rejected and the walk begins at the
 // start of the segment.
-func (s *segment) seek(f io.ReaderAt, v indexView, size, offset int64) (*scanner, batchAt, error) {
-	e, indexed, err := s.findEntry(v, func(e offsetEntry) bool { return s.base+int64(e.rel) <= offset })
+func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segment.Scanner, segment.Batch, error) {
+	e, err := s.findEntry(v, func(e segment.OffsetEntry) bool { return s.base+int64(e.Rel) <= offset })
 	if err != nil {
 		s.rejectIndex(fmt.Errorf("read index: %w", err))
-		indexed = false
 	}
-	var pos int64
-	if indexed {
-		pos = int64(e.pos)
+	w, found, err := segment.Reader{Base: s.base, File: f, Size: size}.Find(offset, e)
+	if found.WrongHint {
+		s.rejectIndex(s.misplaced(e.OffsetEntry))
 	}
-	w := newScanner(f, pos, size, false)
-	w.narrow(e.gap)
-	b, err := w.next()
-	if indexed && (err != nil || b.header.LastOffset() != s.base+int64(e.rel)) {
-		s.rejectIndex(s.misplaced(e.offsetEntry))
-		pos, w.pos = 0, 0
-		b, err = w.next()
-	}
-	expected, before, passed := s.base, int64(0), false // before is the size of the batch before b
-	for ; ; b, err = w.next() {
-		if err == nil && b.header.LastOffset() < offset {
-			expected, before = b.next(), b.size
-			continue
-		}
-		if err == nil || offset <= expected || !w.skipDamage(err, expected, offset) {
-			break
-		}
-		passed = true
-	}
-	// A batch gets an entry if more than the interval lies between it and the batch of the last entry. So only the batch that was found and
-	// the one before it may be large. If the walk has gone over more than that, entries are missing.
-	if gap := w.pos - pos - b.size - before; !passed && gap > indexGap && gap > 8*int64(s.log.options.Load().IndexIntervalBytes) {
+	if gap := found.Walked; gap > indexGap && gap > 8*int64(s.log.options.Load().IndexIntervalBytes) {
 		s.rejectIndex(fmt.Errorf("no index entry within %d bytes before offset %d", gap, offset))
 	}
 	if err != nil {
-		defer w.close()
-		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%w: %d", errMissing, offset)
-		}
-		return nil, batchAt{}, s.damaged(w.pos, expected, err)
+		return nil, segment.Batch{}, s.damaged(found.Pos, found.After, err)
 	}
-	b.after = expected
-	return w, b, nil
+	return w, found.Batch, nil
 }
 
 // indexGap is the distance between two entries, large batches aside, from which on an index counts as incomplete. It is larger
@@ -441,12 +415,12 @@ func (s *segment) seek(f io.ReaderAt, v indexView, size, offset int64) (*scanner
 const indexGap = 256 << 10
 
 // misplaced returns the error of an index entry that does not fit the data.
-func (s *segment) misplaced(e offsetEntry) error {
-	return fmt.Errorf("no batch ending with offset %d at position %d", s.base+int64(e.rel), e.pos)
+func (s *logSegment) misplaced(e segment.OffsetEntry) error {
+	return fmt.Errorf("no batch ending with offset %d at position %d", s.base+int64(e.Rel), e.Pos)
 }
 
 // rejectIndex takes the segment's index out of use, and has the checkpointer rebuild it.
-func (s *segment) rejectIndex(why error) {
+func (s *logSegment) rejectIndex(why error) {
 	s.mu.Lock()
 	before := s.index.broken || s.gone // the files may belong to another segment by this time
 	s.index.broken = true
@@ -461,14 +435,9 @@ func (s *segment) rejectIndex(why error) {
 }
 
 // damaged returns the error of data that could not be read, or is not what was written.
-func (s *segment) damaged(pos, offset int64, err error) error {
-	if !notBatch(err) {
+func (s *logSegment) damaged(pos, offset int64, err error) error {
+	if !segment.IsCorrupt(err) {
 		return s.log.readFailed(s.path(logSuffix), err)
 	}
 	return &CorruptionError{Path: s.path(logSuffix), Position: pos, Offset: offset, Err: err}
-}
-
-// notBatch reports whether an error is about the content of a file, and not about reading it.
-func notBatch(err error) bool {
-	return errors.Is(err, errTorn) || errors.Is(err, errMissing) || errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrUnsupportedMagic)
 }

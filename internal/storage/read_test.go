@@ -507,3 +507,6 @@ func TestTail(t *testing.T) {
 		}
 	}
 }
+
+// magicAt is the position of the format version in a batch.
+const magicAt = 16

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // recovery opens one log. It relies on the data and the side files below the recovery point. It reads and checks the data
@@ -285,7 +286,7 @@ func (r *recovery) openClean() error {
 	if len(r.files) == 0 {
 		l.beginAt(e.point.offset)
 	} else {
-		all := make([]*segment, len(r.files))
+		all := make([]*logSegment, len(r.files))
 		for i, f := range r.files {
 			all[i] = r.durableSegment(f, e.point.offset)
 			if i+1 < len(r.files) {
@@ -296,7 +297,7 @@ func (r *recovery) openClean() error {
 		active.index.limitToDurable(e.nOffset, e.nTime)
 		active.index.maxKnown = true
 		if e.max >= 0 && e.maxAt >= active.base {
-			active.index.maxTime = timeEntry{ts: e.max, rel: int32(e.maxAt - active.base)}
+			active.index.maxTime = segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - active.base)}
 		}
 		l.setSegments(all)
 	}
@@ -319,12 +320,12 @@ func (r *recovery) openClean() error {
 }
 
 // durableSegment returns a segment below the recovery point. Its end is right if it is the last one.
-func (r *recovery) durableSegment(f segmentFiles, end int64) *segment {
+func (r *recovery) durableSegment(f segmentFiles, end int64) *logSegment {
 	s := newSegment(r.log, f.base)
 	s.size, s.end, s.synced = f.size, end, f.size
-	nOffset, nTime := int(f.index/offsetEntrySize), int(f.timeIndex/timeEntrySize)
+	nOffset, nTime := int(f.index/segment.OffsetEntrySize), int(f.timeIndex/segment.TimeEntrySize)
 	s.index = index{
-		maxTime: timeEntry{ts: record.NoTimestamp}, lastTime: record.NoTimestamp,
+		maxTime: segment.TimeEntry{Timestamp: record.NoTimestamp}, lastTime: record.NoTimestamp,
 		nOffset: nOffset, nTime: nTime, nOffsetSynced: nOffset, nTimeSynced: nTime, nOffsetDurable: nOffset, nTimeDurable: nTime,
 	}
 	return s
@@ -369,8 +370,8 @@ func (r *recovery) loadEpochs(offset int64) error {
 	}
 	l.mu.checkpoint.epochsCut = true
 	for _, s := range *l.segments.Load() {
-		if err := s.walk(s.base, offset, func(b *batchAt, _ *scanner) error {
-			r.noteEpoch(b.header)
+		if err := s.walk(s.base, offset, func(b *segment.Batch, _ *segment.Scanner) error {
+			r.noteEpoch(b.Header)
 			return nil
 		}); err != nil {
 			return err
@@ -398,7 +399,7 @@ func (r *recovery) noteEpoch(b record.Batch) {
 }
 
 // walk visits the batches of the segment from the one that holds the offset from up to the offset to.
-func (s *segment) walk(from, to int64, visit func(*batchAt, *scanner) error) error {
+func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Scanner) error) error {
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()
 	s.mu.Unlock()
@@ -414,16 +415,16 @@ func (s *segment) walk(from, to int64, visit func(*batchAt, *scanner) error) err
 	if err != nil {
 		return err
 	}
-	defer w.close()
+	defer w.Close()
 	var next int64
-	for ; err == nil && b.header.BaseOffset() < to; b, err = w.next() {
-		next = b.next() // before visit, which may use the scanner's buffer
+	for ; err == nil && b.Header.BaseOffset() < to; b, err = w.Next() {
+		next = b.NextOffset() // before visit, which may use the scanner's buffer
 		if err := visit(&b, w); err != nil {
 			return err
 		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return s.damaged(w.pos, next, err)
+		return s.damaged(w.Pos, next, err)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // errDropping: segments below the start of the log are missing or not whole. Retention was about to remove them, and flushes leave them out.
@@ -162,7 +163,7 @@ func (r *recovery) lost(f segmentFiles, why error) error {
 // prepare sets up the segments up to the recovery point, with the producer state and the epochs at that place.
 func (r *recovery) prepare(first int, from point) error {
 	l := r.log
-	all := make([]*segment, 0, len(r.files))
+	all := make([]*logSegment, 0, len(r.files))
 	for i, f := range r.files[:first+1] {
 		s := r.durableSegment(f, from.offset)
 		if i < first {
@@ -255,7 +256,7 @@ func (r *recovery) saveSealed(start int64) error {
 
 // scanSegment makes the bytes of a segment from pos on durable, and adds the batches that are intact and continue the log from
 // the offset end. At the first bad place it cuts the file, and returns the reason as the second value.
-func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int64, error, error) {
+func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (int64, error, error) {
 	h, err := s.acquire()
 	if err != nil {
 		return end, nil, s.openFailed(err)
@@ -265,16 +266,16 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 	if err != nil {
 		return end, nil, err
 	}
-	w := newScanner(h, pos, f.size, true)
-	defer w.close()
+	w := segment.NewScanner(h, pos, f.size, segment.Checksums)
+	defer w.Close()
 	interval := int64(r.log.options.Load().IndexIntervalBytes)
 	for {
-		b, err := w.next()
-		if err == nil && b.header.BaseOffset() > end && r.older {
+		b, err := w.Next()
+		if err == nil && b.Header.BaseOffset() > end && r.older {
 			r.log.cleaning.point.CompareAndSwap(-1, 0)
 		}
-		if err == nil && b.header.BaseOffset() != end && !s.mayLackOffsets(end, b.header.BaseOffset()) {
-			w.pos, err = b.pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, b.header.BaseOffset(), end)
+		if err == nil && b.Header.BaseOffset() != end && !s.mayLackOffsets(end, b.Header.BaseOffset()) {
+			w.Pos, err = b.Pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, b.Header.BaseOffset(), end)
 		}
 		if errors.Is(err, io.EOF) {
 			s.synced, s.unreleased = s.size, true
@@ -283,20 +284,20 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 		}
 		if err != nil {
 			r.scanned += f.size - pos
-			if !notBatch(err) {
+			if !segment.IsCorrupt(err) {
 				return end, nil, s.log.readFailed(s.path(logSuffix), err)
 			}
 			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) { // below the start of the log flushes leave segments out
 				return end, nil, errDropping
 			}
-			if w.pos < intact { // it was intact in memory and is not on the device: a flush has failed
+			if w.Pos < intact { // it was intact in memory and is not on the device: a flush has failed
 				r.strict = false
 			}
-			return end, err, r.cutSegment(s, h, f, w.pos, end, err)
+			return end, err, r.cutSegment(s, h, f, w.Pos, end, err)
 		}
-		s.addBatch(b.header, b.size, interval)
-		r.noteEpoch(b.header)
-		next := b.next()
+		s.addBatch(b.Header, b.Size, interval)
+		r.noteEpoch(b.Header)
+		next := b.NextOffset()
 		if err := s.replay(r.state, &b, w, end, r.aborts.found); err != nil {
 			return end, nil, err
 		}
@@ -307,7 +308,7 @@ func (r *recovery) scanSegment(s *segment, f segmentFiles, pos, end int64) (int6
 // mayLackOffsets reports whether the offsets from end to base may be missing between two batches of the segment: compaction
 // has removed them here, or at the leader that the log follows. Such a log has a clean point. In another one a hole is a sign of
 // damage, as the checksum of a batch does not cover its base offset.
-func (s *segment) mayLackOffsets(end, base int64) bool {
+func (s *logSegment) mayLackOffsets(end, base int64) bool {
 	return base > end && base-s.base <= math.MaxInt32 && s.log.cleaning.point.Load() >= 0
 }
 
@@ -334,11 +335,10 @@ func (r *recovery) makeDurable(h *handle, f segmentFiles, pos int64) (intact int
 
 // rewrite writes the bytes of a file from pos to end again, unchanged.
 func rewrite(f vfs.File, pos, end int64) error {
-	w := newScanner(f, pos, end, true) // for its buffer
-	defer w.close()
+	buffer := make([]byte, max(0, min(256<<10, end-pos)))
 	for pos < end {
-		p := w.buffer[:min(int64(len(w.buffer)), end-pos)]
-		if err := readFull(f, p, pos); err != nil {
+		p := buffer[:min(int64(len(buffer)), end-pos)]
+		if err := segment.ReadFull(f, p, pos); err != nil {
 			return err
 		}
 		if _, err := f.WriteAt(p, pos); err != nil {
@@ -351,11 +351,11 @@ func rewrite(f vfs.File, pos, end int64) error {
 
 // scanIntact returns up to where the batches of a file from pos on are intact.
 func scanIntact(f io.ReaderAt, pos, size int64) int64 {
-	w := newScanner(f, pos, size, true)
-	defer w.close()
+	w := segment.NewScanner(f, pos, size, segment.Checksums)
+	defer w.Close()
 	for {
-		if _, err := w.next(); err != nil {
-			return w.pos
+		if _, err := w.Next(); err != nil {
+			return w.Pos
 		}
 	}
 }
@@ -363,9 +363,9 @@ func scanIntact(f io.ReaderAt, pos, size int64) int64 {
 func (f segmentFiles) name() string { return offsetName(f.base, logSuffix) }
 
 // cutSegment ends a segment at a bad place, unless that must be damage.
-func (r *recovery) cutSegment(s *segment, h *handle, f segmentFiles, pos, end int64, bad error) error {
+func (r *recovery) cutSegment(s *logSegment, h *handle, f segmentFiles, pos, end int64, bad error) error {
 	l := r.log
-	at, base, followed := resync(h, pos+1, f.size, end)
+	at, base, followed := segment.Resync(h, pos+1, f.size, end)
 	if r.wasFlushed(end) || followed && r.strict {
 		l.dir.metrics.corruptions.Inc()
 		e := &CorruptionError{Path: s.path(logSuffix), Position: pos, Offset: end, Err: bad}

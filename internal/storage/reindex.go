@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // This file makes indexes fit the data: after a start, after a truncation, and when they are found wrong.
@@ -15,7 +16,7 @@ import (
 // loadIndex reads the state of the active segment's index that a clean start has left out. If the files do not fit the data
 // they are rebuilt. If that fails, because the data is damaged, appends go on without an index of the earlier batches. The
 // caller holds the log's lock.
-func (s *segment) loadIndex() {
+func (s *logSegment) loadIndex() {
 	if s.index.known {
 		return
 	}
@@ -37,7 +38,7 @@ func (s *segment) loadIndex() {
 
 // reindex keeps the index entries that fit the segment at its present size, and walks from the last one on to make the rest.
 // The caller makes sure that no other goroutine uses the index.
-func (s *segment) reindex(f io.ReaderAt) error {
+func (s *logSegment) reindex(f io.ReaderAt) error {
 	s.mu.Lock()
 	size, end := s.size, s.end
 	offsets, times := slices.Clone(s.index.offsets), slices.Clone(s.index.times)
@@ -61,11 +62,11 @@ func (s *segment) reindex(f io.ReaderAt) error {
 	x.nOffsetDurable, x.nTimeDurable = min(nOffsetDurable, x.nOffset), min(nTimeDurable, x.nTime)
 	x.nOffsetSynced, x.nTimeSynced = x.nOffsetDurable, x.nTimeDurable
 	if n := len(times); n > 0 {
-		x.maxTime, x.lastTime = times[n-1], times[n-1].ts
+		x.maxTime, x.lastTime = times[n-1], times[n-1].Timestamp
 	}
 	var from int64
 	if n := len(offsets); n > 0 {
-		from = int64(offsets[n-1].pos)
+		from = int64(offsets[n-1].Pos)
 	}
 	if err := s.walkIndex(f, &x, from, size, new(int64), false); err != nil {
 		return err
@@ -79,50 +80,50 @@ func (s *segment) reindex(f io.ReaderAt) error {
 
 // walkIndex adds the batches between two positions. from is the first batch of the segment, or that of the last entry. left is
 // how many bytes may be unpacked for timestamps (greatestIn). A damaged batch is an error, or is left out if past is set.
-func (s *segment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *int64, past bool) error {
+func (s *logSegment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *int64, past bool) error {
 	interval := int64(s.log.options.Load().IndexIntervalBytes)
-	w := newScanner(f, from, to, false)
-	defer w.close()
+	w := segment.NewScanner(f, from, to, segment.Headers)
+	defer w.Close()
 	entered, expected := len(x.offsets)+x.nOffset > 0, s.base
 	for {
-		b, err := w.next()
+		b, err := w.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err != nil && past && w.skipDamage(err, expected, math.MaxInt64) {
+		if err != nil && past && w.SkipCorrupt(err, expected, math.MaxInt64) {
 			continue
 		}
 		if err != nil {
-			return s.damaged(w.pos, s.base, err)
+			return s.damaged(w.Pos, s.base, err)
 		}
-		expected = b.next()
-		rel := int32(b.header.LastOffset() - s.base)
+		expected = b.NextOffset()
+		rel := int32(b.Header.LastOffset() - s.base)
 		ts, err := s.greatestIn(w, &b, left)
 		if err != nil {
 			return err
 		}
-		if entered && b.pos == from { // it has an entry
-			if ts > x.maxTime.ts {
-				x.maxTime = timeEntry{ts: ts, rel: rel}
+		if entered && b.Pos == from { // it has an entry
+			if ts > x.maxTime.Timestamp {
+				x.maxTime = segment.TimeEntry{Timestamp: ts, Rel: rel}
 			}
-			x.since = b.size
+			x.since = b.Size
 			continue
 		}
-		if ts == record.NoTimestamp && b.header.Count() > 0 {
+		if ts == record.NoTimestamp && b.Header.Count() > 0 {
 			s.headerTimes.Or(timesMissing)
 		}
-		x.add(interval, rel, int32(b.pos), int(b.size), ts)
+		x.add(interval, rel, int32(b.Pos), int(b.Size), ts)
 	}
 }
 
 // indexFiles is the content of a segment's two index files.
 type indexFiles struct {
-	offsets []offsetEntry
-	times   []timeEntry
+	offsets []segment.OffsetEntry
+	times   []segment.TimeEntry
 }
 
 // readIndexFiles reads the given numbers of entries.
-func (s *segment) readIndexFiles(nOffset, nTime int) (files indexFiles, err error) {
+func (s *logSegment) readIndexFiles(nOffset, nTime int) (files indexFiles, err error) {
 	read := func(suffix string, n int, f func(f vfs.File) error) {
 		if n == 0 || err != nil {
 			return
@@ -134,39 +135,42 @@ func (s *segment) readIndexFiles(nOffset, nTime int) (files indexFiles, err erro
 		defer file.Close()
 		err = f(file)
 	}
-	read(indexSuffix, nOffset, func(f vfs.File) (err error) { files.offsets, err = readOffsetEntries(f, 0, nOffset); return err })
-	read(timeIndexSuffix, nTime, func(f vfs.File) (err error) { files.times, err = readTimeEntries(f, 0, nTime); return err })
+	read(indexSuffix, nOffset, func(f vfs.File) (err error) {
+		files.offsets, err = segment.ReadOffsetEntries(f, 0, nOffset)
+		return err
+	})
+	read(timeIndexSuffix, nTime, func(f vfs.File) (err error) { files.times, err = segment.ReadTimeEntries(f, 0, nTime); return err })
 	return files, err
 }
 
 // checkIndex cuts the entries to those of a segment of size bytes that ends at offset rel. It returns an error if the rest
 // cannot be its index.
-func (s *segment) checkIndex(f io.ReaderAt, offsets *[]offsetEntry, times *[]timeEntry, size, rel int64) error {
+func (s *logSegment) checkIndex(f io.ReaderAt, offsets *[]segment.OffsetEntry, times *[]segment.TimeEntry, size, rel int64) error {
 	o, t := *offsets, *times
-	for len(o) > 0 && (int64(o[len(o)-1].pos) >= size || int64(o[len(o)-1].rel) >= rel) {
+	for len(o) > 0 && (int64(o[len(o)-1].Pos) >= size || int64(o[len(o)-1].Rel) >= rel) {
 		o = o[:len(o)-1]
 	}
 	last := int32(-1) // a time entry is made together with an offset entry, and not after it
 	if len(o) > 0 {
-		last = o[len(o)-1].rel
+		last = o[len(o)-1].Rel
 	}
-	for len(t) > 0 && t[len(t)-1].rel > last {
+	for len(t) > 0 && t[len(t)-1].Rel > last {
 		t = t[:len(t)-1]
 	}
 	*offsets, *times = o, t
-	if err := checkOffsetEntries(o, rel, size); err != nil {
+	if err := segment.CheckOffsetEntries(o, rel, size); err != nil {
 		return err
 	}
-	if err := checkTimeEntries(t, rel); err != nil {
+	if err := segment.CheckTimeEntries(t, rel); err != nil {
 		return err
 	}
 	if len(o) == 0 {
 		return nil
 	}
 	e := o[len(o)-1]
-	w := newScanner(f, int64(e.pos), size, false)
-	defer w.close()
-	if b, err := w.next(); err != nil || b.header.LastOffset() != s.base+int64(e.rel) {
+	w := segment.NewScanner(f, int64(e.Pos), size, segment.Headers)
+	defer w.Close()
+	if b, err := w.Next(); err != nil || b.Header.LastOffset() != s.base+int64(e.Rel) {
 		return s.misplaced(e)
 	}
 	return nil
@@ -193,7 +197,7 @@ func (l *Log) rebuildBroken() {
 
 // rebuildIndex walks the segment and replaces its indexes. Where the headers' times are in doubt it takes those of the records.
 // An active segment grows meanwhile: the rest is walked under the log's lock.
-func (s *segment) rebuildIndex() error {
+func (s *logSegment) rebuildIndex() error {
 	x, err := s.makeIndex()
 	if err != nil {
 		return err
@@ -209,7 +213,7 @@ type newerIndex struct {
 }
 
 // makeIndex makes an index of the batches that there are.
-func (s *segment) makeIndex() (*newerIndex, error) {
+func (s *logSegment) makeIndex() (*newerIndex, error) {
 	h, err := s.acquire()
 	if err != nil {
 		return nil, err
@@ -222,7 +226,7 @@ func (s *segment) makeIndex() (*newerIndex, error) {
 }
 
 // replaceIndex puts an index in the place of the segment's own. The caller holds maint.
-func (s *segment) replaceIndex(x *newerIndex) error {
+func (s *logSegment) replaceIndex(x *newerIndex) error {
 	h, err := s.acquire()
 	if err != nil {
 		return err
@@ -253,19 +257,19 @@ func (s *segment) replaceIndex(x *newerIndex) error {
 }
 
 // walkMore adds the batches that the index lacks, up to the position to. It does not read their records.
-func (s *segment) walkMore(f io.ReaderAt, x *newerIndex, to int64) error {
+func (s *logSegment) walkMore(f io.ReaderAt, x *newerIndex, to int64) error {
 	interval := int64(s.log.options.Load().IndexIntervalBytes)
-	w := newScanner(f, x.size, to, false)
-	defer w.close()
+	w := segment.NewScanner(f, x.size, to, segment.Headers)
+	defer w.Close()
 	for {
-		b, err := w.next()
+		b, err := w.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
-			return s.damaged(w.pos, s.base, err)
+			return s.damaged(w.Pos, s.base, err)
 		}
-		x.ofRecords = x.ofRecords && !misdated(b.header)
-		x.add(interval, int32(b.header.LastOffset()-s.base), int32(b.pos), int(b.size), greatestOf(b.header))
+		x.ofRecords = x.ofRecords && !misdated(b.Header)
+		x.add(interval, int32(b.Header.LastOffset()-s.base), int32(b.Pos), int(b.Size), greatestOf(b.Header))
 	}
 }

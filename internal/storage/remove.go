@@ -261,7 +261,7 @@ func (d *Directory) moveLog(from, to string) error {
 // dropSegments renames the files of segments that have left the list, in the order given, and has them unlinked later. The
 // renames are durable when the directory has been synced. After an error the other segments stay, for the next start to drop,
 // so that the log never has a hole.
-func (l *Log) dropSegments(segments []*segment, reason string) error {
+func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 	for _, s := range segments {
 		size, _ := s.extent()
 		l.size.Add(-size)

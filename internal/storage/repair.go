@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // cutSuffix is the suffix of a file that holds what a repair has cut off: the bytes of a segment from the offset in the name
@@ -158,28 +159,28 @@ func (d *Damage) scanSegment(fsys vfs.FS, path string, i int) error {
 	s := d.files[i]
 	pos := int64(0)
 	if d.intact() {
-		w := newScanner(f, 0, s.size, true)
-		defer w.close()
+		w := segment.NewScanner(f, 0, s.size, segment.Checksums)
+		defer w.Close()
 		for {
-			b, err := w.next()
+			b, err := w.Next()
 			if errors.Is(err, io.EOF) {
 				return nil
 			}
 			if err == nil {
-				mayLeap := d.leaps || s.base < d.holes.base || s.base == d.holes.base && b.pos < d.holes.pos
-				if base := b.header.BaseOffset(); base != d.End && (base < d.End || !mayLeap) {
-					w.pos, err = b.pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, d.End)
+				mayLeap := d.leaps || s.base < d.holes.base || s.base == d.holes.base && b.Pos < d.holes.pos
+				if base := b.Header.BaseOffset(); base != d.End && (base < d.End || !mayLeap) {
+					w.Pos, err = b.Pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, d.End)
 				}
 			}
-			if err != nil && !notBatch(err) {
+			if err != nil && !segment.IsCorrupt(err) {
 				return err
 			}
 			if err != nil {
-				pos = w.pos
+				pos = w.Pos
 				d.damaged(i, pos, fmt.Errorf("%s, position %d: %w", s.name(), pos, err))
 				break
 			}
-			d.End = b.next()
+			d.End = b.NextOffset()
 		}
 	}
 	d.Bytes += s.size - pos
@@ -190,16 +191,16 @@ func (d *Damage) scanSegment(fsys vfs.FS, path string, i int) error {
 // count counts the intact records from pos on.
 func (d *Damage) count(f io.ReaderAt, pos, size int64) {
 	for pos < size {
-		w := newScanner(f, pos, size, true)
-		b, err := w.next()
-		w.close()
+		w := segment.NewScanner(f, pos, size, segment.Checksums)
+		b, err := w.Next()
+		w.Close()
 		if err == nil {
-			d.Intact += int64(b.header.Count())
-			d.Lost = max(d.Lost, b.next())
-			pos = b.end()
+			d.Intact += int64(b.Header.Count())
+			d.Lost = max(d.Lost, b.NextOffset())
+			pos = b.End()
 			continue
 		}
-		at, _, ok := resync(f, pos+1, size, d.End)
+		at, _, ok := segment.Resync(f, pos+1, size, d.End)
 		if !ok {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // replace puts a cleaned segment in the place of those it was made from. Its file is complete and durable. If a crash interrupts replace, the
@@ -20,7 +21,7 @@ import (
 //  3. The file gets its name, durably: a .swap file that a crash brought back later would replace newer data.
 //
 // Slices of the old segments stay valid; later reads find the new one.
-func (r *cleaning) replace(group []*segment, s *segment) error {
+func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 	l, fsys := r.log, r.dir.fs
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -46,7 +47,7 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 	s.pinned.Store(true) // its file cannot be opened by its name yet
 	l.dir.files.opened(s)
 	l.publish(group, s)
-	if slices.ContainsFunc(group, func(old *segment) bool { return old.aborted.Load() != nil }) {
+	if slices.ContainsFunc(group, func(old *logSegment) bool { return old.aborted.Load() != nil }) {
 		l.maint.aborted.outdated = true // the next checkpoint writes the new index
 	}
 	err = l.dropSegments(group, deletedByCompaction)
@@ -70,7 +71,7 @@ func (r *cleaning) replace(group []*segment, s *segment) error {
 
 // writeCleanedIndex writes the index of a cleaned segment. If that fails, perhaps for lack of space, its files are removed, and
 // the checkpointer rebuilds the index when it is found missing.
-func (s *segment) writeCleanedIndex() {
+func (s *logSegment) writeCleanedIndex() {
 	err := s.writeIndex(true)
 	if err == nil {
 		return
@@ -81,19 +82,19 @@ func (s *segment) writeCleanedIndex() {
 }
 
 // hasRun reports whether the log still has these segments, one behind the other.
-func (l *Log) hasRun(group []*segment) bool {
+func (l *Log) hasRun(group []*logSegment) bool {
 	all := *l.segments.Load()
 	i := slices.Index(all, group[0])
 	return i >= 0 && i+len(group) < len(all) && slices.Equal(all[i:i+len(group)], group)
 }
 
 // publish replaces a group of segments in the list by s.
-func (l *Log) publish(group []*segment, s *segment) {
+func (l *Log) publish(group []*logSegment, s *logSegment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := *l.segments.Load()
 	i := slices.Index(all, group[0])
-	l.setSegments(slices.Concat(all[:i], []*segment{s}, all[i+len(group):]))
+	l.setSegments(slices.Concat(all[:i], []*logSegment{s}, all[i+len(group):]))
 	l.size.Add(s.size)
 }
 
@@ -156,7 +157,7 @@ func (r *recovery) finishReplacement(swap int64, bases map[int64]bool) error {
 }
 
 // readSwap builds the index of a cleaned segment, and finds its end: after its last batch, where those it replaces end too.
-func (r *recovery) readSwap(base int64) (*segment, error) {
+func (r *recovery) readSwap(base int64) (*logSegment, error) {
 	s := newSegment(r.log, base)
 	path := s.path(logSuffix) + swapSuffix
 	f, err := r.log.dir.fs.Open(path)
@@ -168,20 +169,20 @@ func (r *recovery) readSwap(base int64) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := newScanner(f, 0, size, false)
-	defer w.close()
+	w := segment.NewScanner(f, 0, size, segment.Headers)
+	defer w.Close()
 	for {
-		b, err := w.next()
+		b, err := w.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			s.index.addTime()
 			return s, nil
-		case err != nil && notBatch(err):
-			return nil, &CorruptionError{Path: path, Position: w.pos, Offset: s.end, Err: err}
+		case err != nil && segment.IsCorrupt(err):
+			return nil, &CorruptionError{Path: path, Position: w.Pos, Offset: s.end, Err: err}
 		case err != nil:
 			return nil, err
 		}
-		s.addBatch(b.header, b.size, int64(r.log.options.Load().IndexIntervalBytes))
+		s.addBatch(b.Header, b.Size, int64(r.log.options.Load().IndexIntervalBytes))
 	}
 }
 

@@ -153,21 +153,21 @@ func retained(setting int64) int64 {
 // future to be true, that is the time of the last write. Records older than old will be deleted. So if the segment was written
 // to after old, the timestamps are taken from the records and not from the headers, and a record without a timestamp counts as
 // new as the last write.
-func (s *segment) newest(now, old int64) int64 {
+func (s *logSegment) newest(now, old int64) int64 {
 	greatest, err := s.greatestTimestamp()
-	trusted := err == nil && greatest.ts >= 0 && greatest.ts <= now+clockTolerance.Milliseconds()
-	if trusted && greatest.ts >= old {
-		return greatest.ts
+	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds()
+	if trusted && greatest.Timestamp >= old {
+		return greatest.Timestamp
 	}
 	written := s.written()
 	if written >= old {
 		if err = s.indexTimes(); err == nil {
 			greatest, err = s.greatestTimestamp()
 		}
-		trusted = err == nil && greatest.ts >= 0 && greatest.ts <= now+clockTolerance.Milliseconds() && s.headerTimes.Load()&timesMissing == 0
+		trusted = err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds() && s.headerTimes.Load()&timesMissing == 0
 	}
 	if trusted {
-		return greatest.ts
+		return greatest.Timestamp
 	}
 	return written
 }
@@ -187,7 +187,7 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 // seal begins a new segment if s is still the active one, with records, and due, called with the log's lock, returns true. The new segment is
 // flushed although it is empty: when its name is durable the recovery point can move there, and the cleaner can work on the
 // segments below.
-func (l *Log) seal(s *segment, now int64, due func() bool) (sealed bool) {
+func (l *Log) seal(s *logSegment, now int64, due func() bool) (sealed bool) {
 	l.maint.Lock() // a truncation must find the segments that it was planned for
 	l.mu.Lock()
 	if size, _ := s.extent(); size > 0 && l.writableLocked() == nil && s == l.active() && due() {

@@ -10,15 +10,16 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
-// segment is one file of a log with its indexes. The last one of a log is active: appends go there, under the log's lock. The
+// logSegment is one file of a log with its indexes. The last one of a log is active: appends go there, under the log's lock. The
 // others are sealed: only truncation and compaction change them.
 //
 // The file is opened when it is needed and kept open by the directory's fileCache.
-type segment struct {
+type logSegment struct {
 	log  *Log
 	base int64 // in the name: no offset in it is lower
 
@@ -51,12 +52,12 @@ type segment struct {
 	index index
 }
 
-func newSegment(l *Log, base int64) *segment {
-	return &segment{log: l, base: base, end: base, index: newIndex()}
+func newSegment(l *Log, base int64) *logSegment {
+	return &logSegment{log: l, base: base, end: base, index: newIndex()}
 }
 
 // acquire returns the open file, to be released by the caller.
-func (s *segment) acquire() (*handle, error) {
+func (s *logSegment) acquire() (*handle, error) {
 	s.hot.Store(true)
 	s.mu.Lock()
 	h, gone := s.open, s.gone
@@ -84,7 +85,7 @@ func (s *segment) acquire() (*handle, error) {
 
 // install makes h the segment's file. h has a reference for the segment and one for the caller. If another goroutine has opened the file
 // meanwhile, that one is used. If the segment has gone, h may be the file of a new log with the same name, and is closed.
-func (s *segment) install(h *handle) (*handle, error) {
+func (s *logSegment) install(h *handle) (*handle, error) {
 	s.mu.Lock()
 	other, gone := s.open, s.gone
 	switch {
@@ -110,7 +111,7 @@ func (s *segment) install(h *handle) (*handle, error) {
 }
 
 // closeFile drops the segment's reference to its file.
-func (s *segment) closeFile() {
+func (s *logSegment) closeFile() {
 	s.mu.Lock()
 	h := s.open
 	s.open = nil
@@ -125,7 +126,7 @@ func (s *segment) closeFile() {
 }
 
 // retire closes the file for good: the segment has left its log. Slices stay valid.
-func (s *segment) retire() {
+func (s *logSegment) retire() {
 	s.mu.Lock()
 	s.gone = true
 	s.clearTrailLocked()
@@ -135,7 +136,7 @@ func (s *segment) retire() {
 }
 
 // extent returns the bytes and the end offset that may be read now.
-func (s *segment) extent() (size, end int64) {
+func (s *logSegment) extent() (size, end int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.size, s.end
@@ -150,7 +151,7 @@ type appended struct {
 }
 
 // addBatches makes written batches readable and adds them to the indexes.
-func (s *segment) addBatches(batches []appended, interval int64, cached tailcache.Ref) {
+func (s *logSegment) addBatches(batches []appended, interval int64, cached tailcache.Ref) {
 	var old []*trailMarks
 	s.mu.Lock()
 	s.tail.cached = cached
@@ -171,7 +172,7 @@ func (s *segment) addBatches(batches []appended, interval int64, cached tailcach
 }
 
 // addBatch adds a batch that was read from the file at the end of the known part.
-func (s *segment) addBatch(h record.Batch, size, interval int64) {
+func (s *logSegment) addBatch(h record.Batch, size, interval int64) {
 	s.index.add(interval, int32(h.LastOffset()-s.base), int32(s.size), int(size), greatestOf(h))
 	s.size += size
 	s.end = h.LastOffset() + 1
@@ -257,7 +258,7 @@ func (t *tail) after(i int, end mark) mark {
 }
 
 // pendingEntries returns the number of index entries that are not in the files.
-func (s *segment) pendingEntries() int {
+func (s *logSegment) pendingEntries() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.index.offsets)
@@ -271,7 +272,7 @@ const (
 )
 
 // reserve takes space for the file up to size and beyond. If that fails the write goes without.
-func (s *segment) reserve(h *handle, size int64, o *LogOptions) {
+func (s *logSegment) reserve(h *handle, size int64, o *LogOptions) {
 	if size <= s.reserved || size < reserveFrom && !o.Preallocate {
 		return
 	}
@@ -287,7 +288,7 @@ func (s *segment) reserve(h *handle, size int64, o *LogOptions) {
 }
 
 // release gives back the space that was reserved and not used. The file keeps the time of its last write: records without a time are as old as that.
-func (s *segment) release() error {
+func (s *logSegment) release() error {
 	size, _ := s.extent()
 	if s.reserved <= size && !s.unreleased {
 		return nil
@@ -306,11 +307,11 @@ func (s *segment) release() error {
 }
 
 // firstBatch reads the header of the segment's first batch.
-func firstBatch(f io.ReaderAt, s *segment) (batchAt, error) {
+func firstBatch(f io.ReaderAt, s *logSegment) (segment.Batch, error) {
 	size, _ := s.extent()
-	w := newScanner(f, 0, size, false)
-	defer w.close()
-	b, err := w.next()
-	b.header = slices.Clone(b.header)
+	w := segment.NewScanner(f, 0, size, segment.Headers)
+	defer w.Close()
+	b, err := w.Next()
+	b.Header = slices.Clone(b.Header)
 	return b, err
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // TimestampOffset is a record found by its timestamp. Offset is -1 if there is none.
@@ -21,7 +22,7 @@ var noTimestamp = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
 // OffsetForTime returns the first record whose timestamp is ts or later.
 func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
-	return l.retryMoved(func(segments []*segment, start int64) (TimestampOffset, error) {
+	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
 		wasted := 0
 		for _, s := range segments {
 			if err := s.indexTimesFor(ts); err != nil {
@@ -31,7 +32,7 @@ func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
 			if err != nil {
 				return noTimestamp, err
 			}
-			if greatest.ts < ts {
+			if greatest.Timestamp < ts {
 				continue
 			}
 			if found, err := s.offsetForTime(ts, start, &wasted); err != nil || found.Offset >= 0 {
@@ -44,35 +45,35 @@ func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
 
 // MaxTimestampOffset returns the first record with the greatest timestamp of the log.
 func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
-	return l.retryMoved(func(segments []*segment, start int64) (TimestampOffset, error) {
-		var best *segment
-		most := timeEntry{ts: -1}
+	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
+		var best *logSegment
+		most := segment.TimeEntry{Timestamp: -1}
 		for _, s := range slices.Backward(segments) { // the newest first: then the others are often older than its greatest timestamp, and skipped
-			if err := s.indexTimesFor(most.ts); err != nil {
+			if err := s.indexTimesFor(most.Timestamp); err != nil {
 				return noTimestamp, err
 			}
 			greatest, err := s.greatestTimestamp()
 			if err != nil {
 				return noTimestamp, err
 			}
-			if greatest.ts >= 0 && s.base < start {
+			if greatest.Timestamp >= 0 && s.base < start {
 				if greatest, err = s.greatestFrom(start, greatest); err != nil {
 					return noTimestamp, err
 				}
 			}
-			if greatest.ts >= max(most.ts, 0) {
+			if greatest.Timestamp >= max(most.Timestamp, 0) {
 				most, best = greatest, s
 			}
 		}
 		if best == nil {
 			return noTimestamp, nil
 		}
-		return best.offsetForTime(most.ts, start, new(int))
+		return best.offsetForTime(most.Timestamp, start, new(int))
 	})
 }
 
 // retryMoved repeats a search if segments were truncated or dropped meanwhile.
-func (l *Log) retryMoved(search func(segments []*segment, start int64) (TimestampOffset, error)) (TimestampOffset, error) {
+func (l *Log) retryMoved(search func(segments []*logSegment, start int64) (TimestampOffset, error)) (TimestampOffset, error) {
 	for {
 		truncations, segments := l.tail.truncations.Load(), l.segments.Load()
 		found, err := search(*segments, l.offsets.start.Load())
@@ -130,7 +131,7 @@ func (s *searches) done() { <-s.opens }
 
 // offsetForTime returns the segment's first record at or above start whose timestamp is ts or later. wasted counts the batches
 // that the search has opened in vain.
-func (s *segment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, error) {
+func (s *logSegment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, error) {
 	h, err := s.acquire()
 	if err != nil {
 		return noTimestamp, s.openFailed(err)
@@ -154,10 +155,10 @@ func (s *segment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, 
 	if err != nil {
 		return noTimestamp, err
 	}
-	defer w.close()
+	defer w.Close()
 	left := int64(unpackedBySearch)
-	for ; err == nil; b, err = w.next() {
-		greatest := greatestOf(b.header)
+	for ; err == nil; b, err = w.Next() {
+		greatest := greatestOf(b.Header)
 		if greatest < ts {
 			if greatest, err = s.greatestIn(w, &b, &left); err != nil {
 				return noTimestamp, err
@@ -167,7 +168,7 @@ func (s *segment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, 
 			continue
 		}
 		if *wasted == maxWasted {
-			return firstOf(b.header, start), nil
+			return firstOf(b.Header, start), nil
 		}
 		found, err := s.firstRecord(w, &b, ts, start)
 		if err != nil || found.Offset >= 0 {
@@ -178,40 +179,40 @@ func (s *segment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, 
 	if errors.Is(err, io.EOF) {
 		return noTimestamp, nil
 	}
-	return noTimestamp, s.damaged(w.pos, from, err)
+	return noTimestamp, s.damaged(w.Pos, from, err)
 }
 
 // findTime returns the last entry of the time index with a timestamp at or below ts: the records before its batch are older. It
 // reports false if there is none, or if the index cannot be read.
-func (s *segment) findTime(ts int64) (timeEntry, bool) {
+func (s *logSegment) findTime(ts int64) (segment.TimeEntry, bool) {
 	s.mu.Lock()
 	pending, n, broken := s.index.times, s.index.nTime, s.index.broken
 	s.mu.Unlock()
 	if broken {
-		return timeEntry{}, false
+		return segment.TimeEntry{}, false
 	}
 	for i := len(pending) - 1; i >= 0; i-- {
-		if pending[i].ts <= ts {
+		if pending[i].Timestamp <= ts {
 			return pending[i], true
 		}
 	}
 	if n == 0 {
-		return timeEntry{}, false
+		return segment.TimeEntry{}, false
 	}
 	f, err := s.log.dir.fs.Open(s.path(timeIndexSuffix))
 	if err != nil {
-		return timeEntry{}, false
+		return segment.TimeEntry{}, false
 	}
 	defer f.Close()
-	var found timeEntry
+	var found segment.TimeEntry
 	low, high := 0, n // all below low are at or below ts, all from high on are above
 	for low < high {
 		mid := (low + high) / 2
-		e, err := readTimeEntries(f, mid, 1)
+		e, err := segment.ReadTimeEntries(f, mid, 1)
 		if err != nil {
-			return timeEntry{}, false
+			return segment.TimeEntry{}, false
 		}
-		if e[0].ts <= ts {
+		if e[0].Timestamp <= ts {
 			found, low = e[0], mid+1
 		} else {
 			high = mid
@@ -221,21 +222,21 @@ func (s *segment) findTime(ts int64) (timeEntry, bool) {
 }
 
 // checkTime checks an entry of the time index against the data, and returns the last offset of its batch.
-func (s *segment) checkTime(f io.ReaderAt, v indexView, size int64, e timeEntry) (int64, error) {
-	at := s.base + int64(e.rel)
+func (s *logSegment) checkTime(f io.ReaderAt, v indexView, size int64, e segment.TimeEntry) (int64, error) {
+	at := s.base + int64(e.Rel)
 	w, b, err := s.seek(f, v, size, at)
 	if err != nil {
 		return 0, fmt.Errorf("time index: offset %d: %w", at, err)
 	}
-	defer w.close()
-	greatest, left := greatestOf(b.header), int64(unpackedBySearch)
-	if greatest != e.ts {
+	defer w.Close()
+	greatest, left := greatestOf(b.Header), int64(unpackedBySearch)
+	if greatest != e.Timestamp {
 		if greatest, err = s.greatestIn(w, &b, &left); err != nil {
 			return 0, err
 		}
 	}
-	if b.header.LastOffset() != at || greatest != e.ts {
-		return 0, fmt.Errorf("time index: no batch ending with offset %d has timestamp %d", at, e.ts)
+	if b.Header.LastOffset() != at || greatest != e.Timestamp {
+		return 0, fmt.Errorf("time index: no batch ending with offset %d has timestamp %d", at, e.Timestamp)
 	}
 	return at, nil
 }
@@ -265,8 +266,8 @@ func firstOf(h record.Batch, start int64) TimestampOffset {
 
 // firstRecord returns the first record of a batch at or above start whose timestamp is ts or later. If the batch
 // cannot be opened it is the first record.
-func (s *segment) firstRecord(w *scanner, at *batchAt, ts, start int64) (TimestampOffset, error) {
-	found, claimed := noTimestamp, firstOf(at.header, start)
+func (s *logSegment) firstRecord(w *segment.Scanner, at *segment.Batch, ts, start int64) (TimestampOffset, error) {
+	found, claimed := noTimestamp, firstOf(at.Header, start)
 	err := s.times(w, at, start, func(offset, t int64) bool {
 		if t >= ts {
 			found = TimestampOffset{Offset: offset, Timestamp: t, LeaderEpoch: claimed.LeaderEpoch}
@@ -286,12 +287,12 @@ func unopened(err error) bool {
 
 // times opens a batch and calls visit with the offset and the timestamp of its records at and above start, until visit returns
 // false.
-func (s *segment) times(w *scanner, at *batchAt, start int64, visit func(offset, t int64) bool) error {
+func (s *logSegment) times(w *segment.Scanner, at *segment.Batch, start int64, visit func(offset, t int64) bool) error {
 	if err := s.log.dir.searches.begin(); err != nil {
 		return err
 	}
 	defer s.log.dir.searches.done()
-	b, err := w.whole(at)
+	b, err := w.Whole(at)
 	if err != nil {
 		return s.log.readFailed(s.path(logSuffix), err)
 	}
@@ -309,7 +310,7 @@ func (s *segment) times(w *scanner, at *batchAt, start int64, visit func(offset,
 // greatestTimestamp returns the greatest timestamp of the segment and the last offset of the first batch that has it. For a
 // sealed segment that is the last entry of the time index. The first call checks the entry, and reads the headers of the
 // batches behind it: none may have a greater one.
-func (s *segment) greatestTimestamp() (timeEntry, error) {
+func (s *logSegment) greatestTimestamp() (segment.TimeEntry, error) {
 	s.mu.Lock()
 	known, greatest, nTime, size, view := s.index.maxKnown, s.index.maxTime, s.index.nTime, s.size, s.index.view()
 	s.mu.Unlock()
@@ -318,14 +319,14 @@ func (s *segment) greatestTimestamp() (timeEntry, error) {
 	}
 	greatest, err := s.lastTimeEntry(nTime, view, size)
 	if err != nil {
-		greatest = timeEntry{ts: record.NoTimestamp, rel: -1}
+		greatest = segment.TimeEntry{Timestamp: record.NoTimestamp, Rel: -1}
 	}
-	more, err := s.walkGreatest(s.base+int64(greatest.rel)+1, 0)
+	more, err := s.walkGreatest(s.base+int64(greatest.Rel)+1, 0)
 	if err != nil {
 		return greatest, err
 	}
-	if more.ts > greatest.ts {
-		s.rejectIndex(fmt.Errorf("time index: timestamp %d at offset %d is missing", more.ts, s.base+int64(more.rel)))
+	if more.Timestamp > greatest.Timestamp {
+		s.rejectIndex(fmt.Errorf("time index: timestamp %d at offset %d is missing", more.Timestamp, s.base+int64(more.Rel)))
 		greatest = more
 	}
 	s.mu.Lock()
@@ -339,50 +340,50 @@ func (s *segment) greatestTimestamp() (timeEntry, error) {
 // greatestFrom returns the greatest timestamp of the segment's records at and above start; greatest is that of all its records.
 // The record with that one may lie below start, even in the batch that holds start. So that batch is opened, unless greatest
 // lies behind it.
-func (s *segment) greatestFrom(start int64, greatest timeEntry) (timeEntry, error) {
-	at, behind := s.base+int64(greatest.rel), start
-	left := timeEntry{ts: record.NoTimestamp}
-	err := s.walk(start, start+1, func(b *batchAt, w *scanner) error {
-		claimed := greatestOf(b.header)
-		if behind = b.next(); at >= behind {
+func (s *logSegment) greatestFrom(start int64, greatest segment.TimeEntry) (segment.TimeEntry, error) {
+	at, behind := s.base+int64(greatest.Rel), start
+	left := segment.TimeEntry{Timestamp: record.NoTimestamp}
+	err := s.walk(start, start+1, func(b *segment.Batch, w *segment.Scanner) error {
+		claimed := greatestOf(b.Header)
+		if behind = b.NextOffset(); at >= behind {
 			return nil
 		}
-		left.rel = int32(behind - 1 - s.base)
+		left.Rel = int32(behind - 1 - s.base)
 		err := s.times(w, b, start, func(_, t int64) bool {
-			left.ts = max(left.ts, t)
+			left.Timestamp = max(left.Timestamp, t)
 			return true
 		})
 		if unopened(err) {
-			left.ts, err = claimed, nil
+			left.Timestamp, err = claimed, nil
 		}
 		return err
 	})
 	if err != nil || at >= behind {
 		return greatest, err
 	}
-	if greatest, err = s.walkGreatest(behind, unpackedBySearch); err != nil || greatest.ts > left.ts {
+	if greatest, err = s.walkGreatest(behind, unpackedBySearch); err != nil || greatest.Timestamp > left.Timestamp {
 		return greatest, err
 	}
 	return left, nil
 }
 
 // lastTimeEntry reads the last entry of a sealed segment's time index and checks it against the data.
-func (s *segment) lastTimeEntry(n int, v indexView, size int64) (timeEntry, error) {
+func (s *logSegment) lastTimeEntry(n int, v indexView, size int64) (segment.TimeEntry, error) {
 	if n == 0 {
-		return timeEntry{}, io.EOF
+		return segment.TimeEntry{}, io.EOF
 	}
 	f, err := s.log.dir.fs.Open(s.path(timeIndexSuffix))
 	if err != nil {
-		return timeEntry{}, err
+		return segment.TimeEntry{}, err
 	}
 	defer f.Close()
-	last, err := readTimeEntries(f, n-1, 1)
+	last, err := segment.ReadTimeEntries(f, n-1, 1)
 	if err != nil {
-		return timeEntry{}, err
+		return segment.TimeEntry{}, err
 	}
 	h, err := s.acquire()
 	if err != nil {
-		return timeEntry{}, err
+		return segment.TimeEntry{}, err
 	}
 	defer h.release()
 	if _, err = s.checkTime(h, v, size, last[0]); err != nil {
@@ -393,8 +394,8 @@ func (s *segment) lastTimeEntry(n int, v indexView, size int64) (timeEntry, erro
 
 // walkGreatest returns the greatest timestamp of the batches that end at or above start: of their headers, or of their records
 // if the headers are in doubt, as long as left allows that (greatestIn).
-func (s *segment) walkGreatest(start, left int64) (timeEntry, error) {
-	greatest := timeEntry{ts: record.NoTimestamp}
+func (s *logSegment) walkGreatest(start, left int64) (segment.TimeEntry, error) {
+	greatest := segment.TimeEntry{Timestamp: record.NoTimestamp}
 	h, err := s.acquire()
 	if err != nil {
 		return greatest, s.openFailed(err)
@@ -410,18 +411,18 @@ func (s *segment) walkGreatest(start, left int64) (timeEntry, error) {
 	if err != nil {
 		return greatest, err
 	}
-	defer w.close()
-	for ; err == nil; b, err = w.next() {
+	defer w.Close()
+	for ; err == nil; b, err = w.Next() {
 		ts, err := s.greatestIn(w, &b, &left)
 		if err != nil {
 			return greatest, err
 		}
-		if ts > greatest.ts {
-			greatest = timeEntry{ts: ts, rel: int32(b.header.LastOffset() - s.base)}
+		if ts > greatest.Timestamp {
+			greatest = segment.TimeEntry{Timestamp: ts, Rel: int32(b.Header.LastOffset() - s.base)}
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return greatest, s.damaged(w.pos, s.base, err)
+		return greatest, s.damaged(w.Pos, s.base, err)
 	}
 	return greatest, nil
 }

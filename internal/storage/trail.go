@@ -28,7 +28,7 @@ type trail struct {
 }
 
 type trailMarks struct {
-	of    *segment
+	of    *logSegment
 	slot  int // in the directory's trails
 	n     int
 	marks [trailPart]offsetMark
@@ -39,7 +39,7 @@ type offsetMark struct{ rel, pos int32 }
 
 // markLocked adds the batch that begins at m to the segment's trail, if it is far enough from the last mark. It may return an
 // old part of any trail. The caller drops that part, without the segment's lock.
-func (s *segment) markLocked(m mark) (old *trailMarks) {
+func (s *logSegment) markLocked(m mark) (old *trailMarks) {
 	t := &s.trail
 	if m.pos-t.last < trailStep {
 		return nil
@@ -142,7 +142,7 @@ func (p *trailMarks) drop() {
 }
 
 // clearTrailLocked drops the segment's trail: the file was cut, or is gone.
-func (s *segment) clearTrailLocked() {
+func (s *logSegment) clearTrailLocked() {
 	s.log.dir.trails.forget(s.trail.parts)
 	s.trail = trail{}
 }

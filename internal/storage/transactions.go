@@ -65,7 +65,7 @@ func (l *Log) setProducersLocked(state *producers.State) {
 }
 
 // confirmProducersLocked publishes the transactions that the batches just written to s have started and ended.
-func (l *Log) confirmProducersLocked(s *segment) {
+func (l *Log) confirmProducersLocked(s *logSegment) {
 	for i := range l.mu.write.changes {
 		if a, aborts := l.mu.producers.Confirm(&l.mu.write.changes[i]); aborts {
 			s.addAborted(a)

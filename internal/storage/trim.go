@@ -148,7 +148,7 @@ func (l *Log) dropBelowStart(reason string) error {
 func (l *Log) forgetBelow(first int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	below := func(s *segment) bool { return s.base < first }
+	below := func(s *logSegment) bool { return s.base < first }
 	l.setSegments(slices.DeleteFunc(l.segmentsCopy(), below))
 	l.mu.checkpoint.sealed = slices.DeleteFunc(l.mu.checkpoint.sealed, func(s sealed) bool { return below(s.segment) })
 	l.mu.flush.unsynced = slices.DeleteFunc(l.mu.flush.unsynced, below)

@@ -62,15 +62,15 @@ type truncation struct {
 	done        bool // there is nothing to remove
 
 	start int64 // of the log, afterwards
-	keep  *segment
-	pos   int64      // where keep is cut
-	drop  []*segment // deleted as a whole, oldest first
-	fresh bool       // keep is a new, empty segment
+	keep  *logSegment
+	pos   int64         // where keep is cut
+	drop  []*logSegment // deleted as a whole, oldest first
+	fresh bool          // keep is a new, empty segment
 
-	lowered    bool       // the recovery point was lowered
-	before     point      // the recovery point before that
-	bound      int64      // the retention bound before the truncation
-	sync       []*segment // segments that stay, with bytes that no flush has covered
+	lowered    bool          // the recovery point was lowered
+	before     point         // the recovery point before that
+	bound      int64         // the retention bound before the truncation
+	sync       []*logSegment // segments that stay, with bytes that no flush has covered
 	startMoved bool
 	filesMade  uint64 // names that the sync of the log's directory covers
 }
@@ -213,7 +213,7 @@ func (cut *truncation) abandon(err error) {
 
 // limitDurableIndex has the recovery points count no index entries of batches from a position on: the files keep such entries
 // for a while.
-func (s *segment) limitDurableIndex(pos int64) {
+func (s *logSegment) limitDurableIndex(pos int64) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffsetDurable, s.index.nTimeDurable
 	s.mu.Unlock()
@@ -221,12 +221,12 @@ func (s *segment) limitDurableIndex(pos int64) {
 	if err != nil {
 		files = indexFiles{}
 	}
-	nOffset = sort.Search(len(files.offsets), func(i int) bool { return int64(files.offsets[i].pos) >= pos })
+	nOffset = sort.Search(len(files.offsets), func(i int) bool { return int64(files.offsets[i].Pos) >= pos })
 	last := int32(-1)
 	if nOffset > 0 {
-		last = files.offsets[nOffset-1].rel
+		last = files.offsets[nOffset-1].Rel
 	}
-	nTime = sort.Search(len(files.times), func(i int) bool { return files.times[i].rel > last })
+	nTime = sort.Search(len(files.times), func(i int) bool { return files.times[i].Rel > last })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.index.nOffsetDurable, s.index.nTimeDurable, s.index.nOffsetSynced, s.index.nTimeSynced = nOffset, nTime, nOffset, nTime
@@ -255,7 +255,7 @@ func (l *Log) setCutEpochsLocked(end int64) {
 
 // positionOf returns where the first batch begins whose base offset is not below offset, and the end offset of the batch before
 // it, or of the segment before.
-func (s *segment) positionOf(offset int64) (pos, after int64, err error) {
+func (s *logSegment) positionOf(offset int64) (pos, after int64, err error) {
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()
 	s.mu.Unlock()
@@ -274,12 +274,12 @@ func (s *segment) positionOf(offset int64) (pos, after int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	defer w.close()
-	switch base, next := b.header.BaseOffset(), b.next(); {
+	defer w.Close()
+	switch base, next := b.Header.BaseOffset(), b.NextOffset(); {
 	case next == offset:
-		return b.end(), offset, nil
+		return b.End(), offset, nil
 	case base >= offset:
-		return b.pos, b.after, nil
+		return b.Pos, b.After, nil
 	default:
 		return 0, 0, fmt.Errorf("%w: cannot truncate to offset %d, which is inside the batch from %d to %d", ErrNotContiguous, offset, base, next-1)
 	}
@@ -327,7 +327,7 @@ func (cut *truncation) begin() error {
 		cut.keep = newSegment(l, cut.base)
 		cut.keep.end, cut.keep.noFile = cut.offset, true
 		l.mu.flush.filesMade++
-		l.setSegments([]*segment{cut.keep})
+		l.setSegments([]*logSegment{cut.keep})
 		l.epochs.Store(&[]Epoch{})
 	} else {
 		l.setSegments(slices.Clone((*l.segments.Load())[:len(*l.segments.Load())-len(cut.drop)]))
@@ -347,7 +347,7 @@ func (cut *truncation) begin() error {
 	l.mu.checkpoint.sealed = slices.DeleteFunc(l.mu.checkpoint.sealed, func(s sealed) bool {
 		return s.segment == cut.keep || slices.Contains(cut.drop, s.segment)
 	})
-	cut.sync = slices.DeleteFunc(l.mu.flush.unsynced, func(s *segment) bool { return slices.Contains(cut.drop, s) })
+	cut.sync = slices.DeleteFunc(l.mu.flush.unsynced, func(s *logSegment) bool { return slices.Contains(cut.drop, s) })
 	l.mu.flush.unsynced, l.mu.flush.unflushed, l.mu.flush.records = nil, 0, 0
 	l.mu.active.begun = 0
 	return nil
@@ -492,7 +492,7 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 }
 
 // makeFile makes the file of an empty segment.
-func (l *Log) makeFile(s *segment) error {
+func (l *Log) makeFile(s *logSegment) error {
 	var f vfs.File
 	err := l.dir.reserve.Room(func() (err error) {
 		f, err = l.dir.fs.Create(s.path(logSuffix))

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/logging"
-	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 const (
@@ -199,45 +199,43 @@ func (l *Log) check(from int64, bytes int) error {
 // verify reads a slice that begins with the batch at an offset, with its checksums.
 func (l *Log) verify(s Slice, from int64) error {
 	truncations := l.tail.truncations.Load()
-	w := newScanner(s.File, s.Off, s.Off+int64(s.Len), true)
-	defer w.close()
+	w := segment.NewScanner(s.File, s.Off, s.Off+int64(s.Len), segment.Checksums)
+	defer w.Close()
 	for at := from; ; {
-		b, err := w.next()
+		b, err := w.Next()
 		if errors.Is(err, io.EOF) || l.tail.truncations.Load() != truncations {
 			return nil
 		}
 		if err != nil {
-			return s.segment.damaged(w.pos, at, err)
+			return s.segment.damaged(w.Pos, at, err)
 		}
-		at = b.next()
+		at = b.NextOffset()
 	}
 }
 
 // readable cuts a slice of a log with unreadable records to the whole batches that can be read, so that the error does not come
 // in the middle of a response. A batch whose checksum is wrong ends the slice: the client handles it.
 func (s Slice) readable(from int64) (Slice, error) {
-	w := newScanner(s.File, s.Off, s.Off+int64(s.Len), true)
-	defer w.close()
+	w := segment.NewScanner(s.File, s.Off, s.Off+int64(s.Len), segment.Checksums)
+	defer w.Close()
 	for at := from; ; {
-		b, err := w.next()
+		b, err := w.Next()
 		if errors.Is(err, io.EOF) {
 			return s, nil
 		}
 		if err == nil {
-			at = b.next()
+			at = b.NextOffset()
 			continue
 		}
-		end := w.pos
-		if notBatch(err) && !errors.Is(err, errTorn) {
-			if h, err := w.bytes(w.pos, record.HeaderSize); err == nil {
-				if n, err := record.Size(h); err == nil { // else the header does not tell where the batch ends
-					end, at = w.pos+int64(n), record.Batch(h).LastOffset()+1
-				}
+		end := w.Pos
+		if segment.IsCorrupt(err) && !errors.Is(err, segment.ErrTorn) {
+			if b, err := w.Peek(); err == nil { // else the header does not tell where the batch ends
+				end, at = b.End(), b.NextOffset()
 			}
 		}
 		if end == s.Off {
 			s.Release()
-			return Slice{}, s.segment.damaged(w.pos, at, err)
+			return Slice{}, s.segment.damaged(w.Pos, at, err)
 		}
 		s.Len, s.Next = int(end-s.Off), at
 		return s, nil

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // badDisk is a disk that cannot read some bytes of segment files.
@@ -348,7 +349,7 @@ func TestABatchWithoutAHeaderBehindAnEmptyOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			first := make(record.Batch, record.HeaderSize)
-			if err := readFull(s.File, first, s.Off); err != nil {
+			if err := segment.ReadFull(s.File, first, s.Off); err != nil {
 				t.Fatal(err)
 			}
 			s.Release()

@@ -45,7 +45,7 @@ func (d *Directory) initWAL(o *DirectoryOptions) {
 func (d *Directory) EnableWAL() { d.committer.walEnabled.Store(true) }
 
 // cacheLocked copies the batches that were just written to s into the tail cache, if they are small.
-func (l *Log) cacheLocked(s *segment) tailcache.Ref {
+func (l *Log) cacheLocked(s *logSegment) tailcache.Ref {
 	w := &l.mu.write
 	if w.bytes > min(smallFlush, smallBatch*int64(len(w.bufs))) {
 		return 0

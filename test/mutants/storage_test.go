@@ -83,8 +83,8 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestPowerLoss"},
 		Edits: []edit{{
 			File: "internal/storage/recover_scan.go",
-			Old:  `w := newScanner(h, pos, f.size, true)`,
-			New:  `w := newScanner(h, pos, f.size, !MUTATED)`,
+			Old:  `w := segment.NewScanner(h, pos, f.size, segment.Checksums)`,
+			New:  `w := segment.NewScanner(h, pos, f.size, map[bool]segment.Mode{false: segment.Checksums, true: segment.Headers}[MUTATED])`,
 		}},
 	},
 	{

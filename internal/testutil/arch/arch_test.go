@@ -28,7 +28,7 @@ var levels = map[string]int{
 	"internal/coordinator/group/ledger": 2, "internal/admin/sharelag": 4,
 	"internal/coordinator/group/assign": 0, "internal/coordinator/group/streams": 2,
 
-	"internal/storage/tailcache": 1, "internal/storage/wal": 1,
+	"internal/storage/segment": 1, "internal/storage/tailcache": 1, "internal/storage/wal": 1,
 	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1, "internal/storage/txnindex": 1,
 
 	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2, "internal/telemetry": 2,
