@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/chronik-stream/chronik/internal/record"
@@ -47,7 +48,7 @@ type Marker struct {
 	Version2 bool
 }
 
-// Append returns the marker for AppendInEpoch. It counts once the high watermark has passed NextOffset, which
+// Append returns the marker for Partition.Write. It counts once the high watermark has passed NextOffset, which
 // implies a flush by the whole ISR even with write.caching. A repeated marker may be reported as a duplicate.
 func (m Marker) Append(nowMillis int64) storage.Append {
 	return storage.Append{
@@ -73,65 +74,24 @@ func WriteMarkers(ctx context.Context, nowMillis int64, writes []MarkerWrite) {
 		w := &writes[i]
 		byPartition[w.Partition] = append(byPartition[w.Partition], w)
 	}
-	results := make(markerResults, len(byPartition))
-	n := new(Notifications)
+	pending := make(map[*Partition]PendingWrite, len(byPartition))
 	for p, list := range byPartition {
-		appended, end := p.appendMarkers(list, nowMillis, n)
-		if byPartition[p] = appended; len(appended) == 0 || p.Await(end, true, results) {
-			delete(byPartition, p)
+		batches := make([]storage.Append, len(list))
+		for i, w := range list {
+			batches[i] = w.Marker.Append(nowMillis)
+		}
+		write, err := p.Write(AnyEpoch, batches)
+		for i, w := range list {
+			w.Err = cmp.Or(batches[i].Err, err)
+		}
+		if err == nil {
+			pending[p] = write
 		}
 	}
-	n.Send()
-	finish := func(p *Partition, err error) {
+	for p, write := range pending {
+		err := write.Wait(ctx)
 		for _, w := range byPartition[p] {
-			w.Err = err
-		}
-		delete(byPartition, p)
-	}
-	for len(byPartition) > 0 {
-		select {
-		case r := <-results:
-			finish(r.p, r.err)
-		case <-ctx.Done():
-			for p := range byPartition {
-				if p.Cancel(results) > 0 { // otherwise its result is on the way
-					finish(p, ErrTimedOut)
-				}
-			}
-			ctx = context.WithoutCancel(ctx)
+			w.Err = cmp.Or(w.Err, err)
 		}
 	}
-}
-
-// appendMarkers sets the errors of the writes, and returns the others with the offset that they wait for.
-func (p *Partition) appendMarkers(writes []*MarkerWrite, nowMillis int64, n *Notifications) (appended []*MarkerWrite, end int64) {
-	batches := make([]storage.Append, len(writes))
-	for i, w := range writes {
-		batches[i] = w.Marker.Append(nowMillis)
-	}
-	err := p.CheckLeader(-1)
-	if err == nil && !p.InSync() {
-		err = ErrNotEnoughReplicas
-	}
-	if err == nil {
-		err = p.AppendLeader(batches, n)
-	}
-	for i, w := range writes {
-		if w.Err = batches[i].Err; w.Err == nil {
-			w.Err = err
-		}
-		if w.Err == nil {
-			appended, end = append(appended, w), max(end, NextOffset(&batches[i]))
-		}
-	}
-	return appended, end
-}
-
-// markerResults is a Waiter with room for one result per partition.
-type markerResults chan completion
-
-// Reached implements Waiter.
-func (c markerResults) Reached(p *Partition, _ int64, err error) Flusher {
-	c <- completion{p: p, err: err}
-	return nil
 }

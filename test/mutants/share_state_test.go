@@ -46,9 +46,9 @@ var shareStateMutants = []mutant{
 		Bug:   "a record is archived before its dead letter is replicated",
 		Tests: tests{"test/sim": "TestDeadLettersWaitForTheReplicas"},
 		Edits: []edit{{
-			File: "internal/share/deadletter/append.go",
-			Old:  `(&one[0]), true, done)`,
-			New:  `(&one[0]), !MUTATED, done)`,
+			File: "internal/replica/write.go",
+			Old:  `(w.end, true, waiter)`,
+			New:  `(w.end, !MUTATED, waiter)`,
 		}},
 	},
 	{

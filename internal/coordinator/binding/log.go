@@ -180,44 +180,20 @@ func replayBatch(b record.Batch, start int64, add func(offset int64, r coordinat
 // Append implements coordinator.Log.
 func (l *partitionLog) Append(epoch int32, records []coordinator.Record, done func(error)) error {
 	p, err := l.replicas.ByID(l.topic, l.index)
-	if err == nil {
-		err = p.CheckLeader(epoch)
-	}
-	if err == nil && !p.InSync() {
-		err = replica.ErrNotEnoughReplicas
-	}
 	if err != nil {
 		return logError(err)
 	}
-	target, err := l.append(p, epoch, records)
+	batch, err := buildBatch(records, l.clock.NowMillis())
 	if err != nil {
 		return logError(err)
 	}
-	if p.Await(target, true, &appended{done}) {
-		done(nil)
+	// The shard of a newer leader epoch may be loaded already, and would not know of these records.
+	write, err := p.Write(epoch, []storage.Append{batch})
+	if err != nil {
+		return logError(err)
 	}
+	write.Notify(func(err error) { done(logError(err)) })
 	return nil
-}
-
-// append writes one batch and returns the offset that the high watermark has to pass.
-func (l *partitionLog) append(p *replica.Partition, epoch int32, records []coordinator.Record) (int64, error) {
-	a, err := buildBatch(records, l.clock.NowMillis())
-	if err != nil {
-		return 0, err
-	}
-	one := []storage.Append{a}
-	var notify replica.Notifications
-	// The epoch is checked with the append. The shard of a newer leadership may be loaded already, and would not know of
-	// these records.
-	err = p.AppendInEpoch(epoch, one, &notify)
-	notify.Send()
-	if err == nil {
-		err = one[0].Err
-	}
-	if err != nil {
-		return 0, err
-	}
-	return replica.NextOffset(&one[0]), nil
 }
 
 // buildBatch encodes records that share a transaction, or have none.

@@ -29,28 +29,14 @@ func (w *Writer) append(ctx context.Context, req *sharev1.Request) error {
 	if err != nil {
 		return err
 	}
-	one := []storage.Append{{Batch: req.GetRecords()}}
-	var notify replica.Notifications
-	err = p.AppendInEpoch(req.GetLeaderEpoch(), one, &notify)
-	notify.Send()
-	if err == nil {
-		err = one[0].Err
-	}
+	write, err := p.Write(req.GetLeaderEpoch(), []storage.Append{{Batch: req.GetRecords()}})
 	if err != nil {
 		return err
 	}
-	if done := make(committed, 1); !p.Await(replica.NextOffset(&one[0]), true, done) {
-		select {
-		case err = <-done:
-		case <-ctx.Done():
-			p.Cancel(done)
-			err = ctx.Err()
-		}
-	}
-	if err != nil {
+	if err := write.Wait(ctx); err != nil {
 		return fmt.Errorf("waiting for the replicas: %w", err)
 	}
-	return p.CheckLeader(req.GetLeaderEpoch()) // in a later epoch, other records may have taken these offsets
+	return nil
 }
 
 // admit returns the partition of a request that may be appended.
@@ -76,17 +62,5 @@ func (w *Writer) admit(ctx context.Context, req *sharev1.Request) (*replica.Part
 	if err != nil {
 		return nil, err
 	}
-	if !p.InSync() {
-		return nil, replica.ErrNotEnoughReplicas
-	}
 	return p, record.Batch(req.GetRecords()).CheckProduced(record.Limits{MaxBytes: max(int(p.Config().MaxMessageBytes), 1)})
-}
-
-// committed is a replica.Waiter that sends the result to its channel, which has capacity 1.
-type committed chan error
-
-// Reached implements replica.Waiter.
-func (c committed) Reached(_ *replica.Partition, _ int64, err error) replica.Flusher {
-	c <- err
-	return nil
 }
