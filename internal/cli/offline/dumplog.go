@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
@@ -285,19 +286,14 @@ func baseOffset(path string) int64 {
 
 // segment dumps the batches of one file.
 func (d *dump) segment(path string, from int64) error {
-	f, err := d.fs.Open(path)
-	if err != nil {
-		return fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	defer f.Close()
-	size, err := f.Size()
+	r, err := d.openSegment(path)
 	if err != nil {
 		return err
 	}
-	if err := d.show(item{kind: "segment", fields: []field{{"file", path}, {"bytes", size}}}); err != nil {
+	defer r.f.Close()
+	if err := d.show(item{kind: "segment", fields: []field{{"file", path}, {"bytes", r.size}}}); err != nil {
 		return err
 	}
-	r := segmentReader{f: f, size: size, patience: d.patience}
 	for {
 		if err := d.interrupted(); err != nil {
 			return err
@@ -318,52 +314,49 @@ func (d *dump) segment(path string, from int64) error {
 	}
 }
 
-// segmentReader reads a segment's batches one after the other.
-type segmentReader struct {
+// liveSegment is a segment file that a node may be writing or may have preallocated.
+type liveSegment struct {
 	f        vfs.File
 	size     int64
 	patience time.Duration
-	at       int64
-	buf      []byte
+	batches  segment.Scanner
 }
 
-// next returns the next batch and its position; io.EOF at the end, and where only zeros follow,
-// for the space of a segment may have been reserved.
-func (r *segmentReader) next() (record.Batch, int64, error) {
-	at := r.at
-	if at == r.size {
-		return nil, at, io.EOF
-	}
-	head := make([]byte, min(record.SizePrefix, r.size-at))
-	if _, err := r.f.ReadAt(head, at); err != nil && !errors.Is(err, io.EOF) {
-		return nil, at, err
-	}
-	n, err := record.Size(head)
+// openSegment opens a segment file. The caller closes f.
+func (d *dump) openSegment(path string) (*liveSegment, error) {
+	f, err := d.fs.Open(path)
 	if err != nil {
-		zeros, zerr := r.zeros(at)
-		switch {
-		case zerr != nil:
-			return nil, at, zerr
-		case zeros:
-			return nil, at, io.EOF
-		case errors.Is(err, record.ErrIncomplete):
-			return nil, at, r.torn(at)
-		}
-		return nil, at, err
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
-	if at+int64(n) > r.size {
-		return nil, at, r.torn(at)
+	r := &liveSegment{f: f, patience: d.patience}
+	if r.size, err = f.Size(); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
-	r.buf = slices.Grow(r.buf[:0], n)[:n]
-	if _, err := r.f.ReadAt(r.buf, at); err != nil && !errors.Is(err, io.EOF) {
-		return nil, at, err
+	r.batches.Reset(f, r.size, 64<<10)
+	return r, nil
+}
+
+// next returns the next batch, unchecked, and its position. It returns io.EOF at the end, and if only the zeros of
+// preallocated space follow.
+func (r *liveSegment) next() (record.Batch, int64, error) {
+	at := r.batches.Pos
+	b, err := r.batches.NextUnchecked()
+	if !segment.IsCorrupt(err) {
+		return b, at, err
 	}
-	r.at = at + int64(n)
-	return record.Batch(r.buf), at, nil
+	switch zeros, readErr := r.zeros(at); {
+	case readErr != nil:
+		err = readErr
+	case zeros:
+		err = io.EOF
+	case errors.Is(err, segment.ErrTorn):
+		err = r.torn(at)
+	}
+	return nil, at, err
 }
 
 // torn handles a batch that is cut off by the end of the file. If the file is growing that is no damage.
-func (r *segmentReader) torn(at int64) error {
+func (r *liveSegment) torn(at int64) error {
 	if grows(r.f, r.size, r.patience) {
 		return io.EOF
 	}
@@ -384,7 +377,7 @@ func grows(f vfs.File, size int64, patience time.Duration) bool {
 	}
 }
 
-func (r *segmentReader) zeros(at int64) (bool, error) {
+func (r *liveSegment) zeros(at int64) (bool, error) {
 	p := make([]byte, 64<<10)
 	for at < r.size {
 		n, err := r.f.ReadAt(p[:min(int64(len(p)), r.size-at)], at)

@@ -1,7 +1,6 @@
 package offline
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
@@ -29,12 +29,6 @@ type batchPlace struct {
 	aborts       int64 // the producer whose transaction it aborts; -1 if it is no abort marker
 }
 
-// Sizes of an index's entries; docs/reference/formats/indexes.md has the diagrams.
-const (
-	offsetEntryBytes = 8
-	timeEntryBytes   = 12
-)
-
 // verify reads a segment with its indexes. It shows a line for each error, and then one for the segment.
 func (d *dump) verify(path string) error {
 	if dir := filepath.Dir(path); d.checked == nil || d.checked.dir != dir {
@@ -44,11 +38,11 @@ func (d *dump) verify(path string) error {
 	v.batches, v.records = v.batches[:0], 0
 	bad := d.bad
 	// The indexes are read first, because the log may be written meanwhile: a batch is in its segment before it is in an index.
-	offsets, err := d.readIndex(strings.TrimSuffix(path, ".log")+".index", offsetEntryBytes)
+	offsets, err := d.readIndex(strings.TrimSuffix(path, ".log")+".index", segment.OffsetEntrySize)
 	if err != nil {
 		return err
 	}
-	times, err := d.readIndex(strings.TrimSuffix(path, ".log")+".timeindex", timeEntryBytes)
+	times, err := d.readIndex(strings.TrimSuffix(path, ".log")+".timeindex", segment.TimeEntrySize)
 	if err != nil {
 		return err
 	}
@@ -56,16 +50,12 @@ func (d *dump) verify(path string) error {
 	if err != nil {
 		return err
 	}
-	f, err := d.fs.Open(path)
-	if err != nil {
-		return fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	defer f.Close()
-	size, err := f.Size()
+	r, err := d.openSegment(path)
 	if err != nil {
 		return err
 	}
-	if err := d.verifyBatches(path, segmentReader{f: f, size: size, patience: d.patience}); err != nil {
+	defer r.f.Close()
+	if err := d.verifyBatches(path, r); err != nil {
 		return err
 	}
 	if err := d.verifyIndex(offsets, v.offsetEntry(baseOffset(path))); err != nil {
@@ -84,7 +74,7 @@ func (d *dump) verify(path string) error {
 	return d.show(item{kind: "verified", name: path, fields: []field{
 		{"file", path},
 		{"state", state},
-		{"bytes", size},
+		{"bytes", r.size},
 		{"batches", len(v.batches)},
 		{"records", v.records},
 		{"offsetEntries", len(offsets.data) / offsets.entry},
@@ -93,7 +83,7 @@ func (d *dump) verify(path string) error {
 }
 
 // verifyBatches checks every batch, and that offsets only rise, from those in the segment's name on.
-func (d *dump) verifyBatches(path string, r segmentReader) error {
+func (d *dump) verifyBatches(path string, r *liveSegment) error {
 	v := d.checked
 	if base := baseOffset(path); base > v.next {
 		v.next = base
@@ -185,8 +175,8 @@ func (d *dump) verifyIndex(x indexFile, check func(entry []byte) error) error {
 func (v *verification) offsetEntry(base int64) func([]byte) error {
 	lastOffset, lastAt, i := int64(-1), int64(-1), 0
 	return func(entry []byte) error {
-		offset := base + int64(binary.BigEndian.Uint32(entry))
-		at := int64(binary.BigEndian.Uint32(entry[4:]))
+		e := segment.DecodeOffsetEntries(entry)[0]
+		offset, at := base+int64(e.Rel), int64(e.Pos)
 		if offset <= lastOffset || at <= lastAt {
 			return fmt.Errorf("offset %d at position %d follows offset %d at position %d", offset, at, lastOffset, lastAt)
 		}
@@ -209,8 +199,8 @@ func (v *verification) offsetEntry(base int64) func([]byte) error {
 func (v *verification) timeEntry(base int64) func([]byte) error {
 	lastTime, lastOffset, youngest, i := int64(-1), int64(-1), int64(-1), 0
 	return func(entry []byte) error {
-		at := int64(binary.BigEndian.Uint64(entry))
-		offset := base + int64(binary.BigEndian.Uint32(entry[8:]))
+		e := segment.DecodeTimeEntries(entry)[0]
+		at, offset := e.Timestamp, base+int64(e.Rel)
 		if at < lastTime || offset < lastOffset {
 			return fmt.Errorf("%s at offset %d follows %s at offset %d", timeText(at), offset, timeText(lastTime), lastOffset)
 		}
