@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/acl"
-	"github.com/chronik-stream/chronik/internal/security/sasl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

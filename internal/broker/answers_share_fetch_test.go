@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 )
 
 // assignedShareConsumer joins a new group, whose partition has the batches 0-4 and 5-9.
@@ -36,13 +36,13 @@ func TestAnswersOfShareFetch(t *testing.T) {
 			return strings.Join(steps(c, c.peer(a.dial(), "b")), "; ")
 		}, want}
 	}
-	const accept, release = share.Accept, share.Release
+	const accept, release = delivery.Accept, delivery.Release
 	checkAnswers(t, []answer{
 		row("each type of acknowledgement in version 1", "0-9#1; 30000; ok; 1-1#2, 4-4#2; [0]; ack 42", func(c, _ *shareConsumer) []string {
 			c.version = 1
 			return []string{
 				c.fetch(longPoll), fmt.Sprint(c.last.AcquisitionLockTimeoutMillis),
-				c.ack(0, 4, accept, release, share.Reject, share.Gap, release), c.fetch(), c.batches(), c.ack(5, 9, share.Renew),
+				c.ack(0, 4, accept, release, delivery.Reject, delivery.Gap, release), c.fetch(), c.batches(), c.ack(5, 9, delivery.Renew),
 			}
 		}),
 		row("acquire modes", "0-4#1; [0]; 5-6#1; [5]; 7-9#1; [5]", func(c, other *shareConsumer) []string {
@@ -57,7 +57,7 @@ func TestAnswersOfShareFetch(t *testing.T) {
 		row("malformed acknowledgements", "0-9#1"+strings.Repeat("; ack 42", 8)+"; ok", func(c, _ *shareConsumer) []string {
 			return []string{
 				c.fetch(longPoll), c.beginAck(c.epoch, ackOf(0, 5, accept), ackOf(3, 9, accept))(), c.ack(5, 4, accept), c.ack(0, 9),
-				c.ack(0, 9, accept, accept), c.ack(0, 9, 5), c.ack(0, 9, share.Renew), c.ack(0, 10, accept), c.fetch(acking(0, 9, -1)),
+				c.ack(0, 9, accept, accept), c.ack(0, 9, 5), c.ack(0, 9, delivery.Renew), c.ack(0, 10, accept), c.fetch(acking(0, 9, -1)),
 				c.ack(0, 9, accept),
 			}
 		}),
@@ -92,10 +92,10 @@ func TestAnswersOfShareFetch(t *testing.T) {
 			return []string{c.fetch(longPoll), c.fetch(atSessionEpoch(0)), c.ack(0, 9, accept)}
 		}),
 		row("a renewal acquires nothing", "0-4#1; none; ok", func(c, _ *shareConsumer) []string {
-			return []string{c.fetch(longPoll, aboutRecords(5)), c.fetch(renewing, acking(0, 4, share.Renew)), c.ack(0, 4, accept)}
+			return []string{c.fetch(longPoll, aboutRecords(5)), c.fetch(renewing, acking(0, 4, delivery.Renew)), c.ack(0, 4, accept)}
 		}),
 		row("renewal is disabled", "0-9#1; ack 121", func(c, _ *shareConsumer) []string {
-			return []string{c.fetch(longPoll), c.fetch(renewing, acking(0, 9, share.Renew))}
+			return []string{c.fetch(longPoll), c.fetch(renewing, acking(0, 9, delivery.Renew))}
 		}, "share.renew.acknowledge.enable=false"),
 		row("the last delivery has one record", "0-9#1; ok; 0-9#2; ok; 0-0#3; ok; 1-1#3", func(c, _ *shareConsumer) []string {
 			return []string{c.fetch(longPoll), c.ack(0, 9, release), c.fetch(), c.ack(0, 9, release), c.fetch(), c.ack(0, 0, release), c.fetch()}

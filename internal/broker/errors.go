@@ -5,18 +5,18 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
+	"github.com/chronik-stream/chronik/internal/share/sharelag"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/telemetry"
 )
@@ -188,9 +188,9 @@ var codes = []struct {
 	{sharestate.ErrFencedLeaderEpoch, codeNotLeaderOrFollower},
 	{sharestate.ErrFencedStateEpoch, codeNotLeaderOrFollower},
 	{sharestate.ErrUnknownPartition, codeUnknownTopicOrPartition},
-	{share.ErrInvalidAck, codeInvalidRequest},
-	{share.ErrNotLocked, codeInvalidRecordState},
-	{share.ErrRenewalDisabled, codeInvalidRecordState},
+	{delivery.ErrInvalidAck, codeInvalidRequest},
+	{delivery.ErrNotLocked, codeInvalidRecordState},
+	{delivery.ErrRenewalDisabled, codeInvalidRecordState},
 	{fetch.ErrSessionNotFound, codeShareSessionNotFound},
 	{fetch.ErrSessionEpoch, codeInvalidShareSessionEpoch},
 	{fetch.ErrSessionLimit, codeShareSessionLimitReached},

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
-	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
-	"github.com/chronik-stream/chronik/internal/admin/sharelag"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/share/sharelag"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

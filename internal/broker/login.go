@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
-	"github.com/chronik-stream/chronik/internal/security/sasl"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/security/sasl"
+	"github.com/chronik-stream/chronik/internal/sasl"
 )
 
 // withTokens has every client log in with a token of alice, which is the number of milliseconds that it has left.

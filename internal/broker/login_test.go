@@ -22,8 +22,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/quota"
+	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
-	"github.com/chronik-stream/chronik/internal/security/sasl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

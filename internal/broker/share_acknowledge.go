@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
-	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
@@ -102,7 +102,7 @@ func sharePartitionRequest[B fetchAckBatch | ackBatch](topic metadata.ID, index 
 	p := fetch.PartitionRequest{PartitionID: fetch.PartitionID{Topic: topic, Index: index}}
 	for _, batch := range batches {
 		b := ackBatch(batch)
-		p.Acks = append(p.Acks, share.Ack{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes})
+		p.Acks = append(p.Acks, delivery.Ack{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes})
 	}
 	return p
 }

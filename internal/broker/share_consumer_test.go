@@ -14,10 +14,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/share/deadletter"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 )
@@ -28,7 +28,7 @@ type faultyShareStore struct {
 	fault atomic.Pointer[func() error]
 }
 
-func (s *faultyShareStore) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, snap share.Snapshot) error {
+func (s *faultyShareStore) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, snap delivery.Snapshot) error {
 	if fault := s.fault.Load(); fault != nil {
 		if err := (*fault)(); err != nil {
 			return err

@@ -13,11 +13,11 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 // queueBox is a box with a share group that starts at the earliest offsets of a topic with two partitions.
@@ -31,7 +31,7 @@ func inQueue(t *testing.T, test func(q queueBox, a, b *shareConsumer), change ..
 	inBox(t, func(t *testing.T, b *box) {
 		q := queueBox{b, t, b.topicOf("jobs", 2)}
 		q.configure("share.auto.offset.reset=earliest")
-		q.initialize(1, share.NoOffset)
+		q.initialize(1, delivery.NoOffset)
 		test(q, q.consumer("a"), q.consumer("b"))
 	}, change...)
 }
@@ -95,7 +95,7 @@ func TestShareAcknowledgementWaitsForItsCommit(t *testing.T) {
 		q.produce(5)
 		q.want(a.fetch(), "0-4#1")
 		q.shareStore.fault.Store(new(func() error { time.Sleep(time.Minute); return nil }))
-		result := a.beginAck(a.epoch, ackOf(0, 3, share.Accept))
+		result := a.beginAck(a.epoch, ackOf(0, 3, delivery.Accept))
 		time.Sleep(40 * time.Second) // longer than the lock
 		q.want(a.silent(), "true")
 		q.shareStore.heal()
@@ -111,11 +111,11 @@ func TestShareRecordsSurviveAFailedWrite(t *testing.T) {
 		q.produce(5)
 		q.want(a.fetch(), "0-4#1")
 		q.shareStore.fail()
-		q.want(a.ack(0, 4, share.Accept), "ack 15")
+		q.want(a.ack(0, 4, delivery.Accept), "ack 15")
 		q.shareStore.heal()
-		q.want(a.ack(0, 1, share.Accept), "ok")
+		q.want(a.ack(0, 1, delivery.Accept), "ok")
 		q.shareStore.fail()
-		q.want(a.beginAck(-1, ackOf(2, 4, share.Accept))(), "ack 15")
+		q.want(a.beginAck(-1, ackOf(2, 4, delivery.Accept))(), "ack 15")
 		q.shareStore.heal()
 		q.want(b.fetch(), "2-4#2")
 	})
@@ -127,14 +127,14 @@ func TestShareLocksExpireUnlessRenewed(t *testing.T) {
 		q.want(a.fetch(), "0-4#1")
 		expiry := time.Now().Add(30 * time.Second)
 		time.Sleep(10 * time.Second)
-		q.want(a.fetch(renewing, acking(3, 4, share.Renew)), "none")
+		q.want(a.fetch(renewing, acking(3, 4, delivery.Renew)), "none")
 		q.want(q.woken(b, func() { time.Sleep(time.Until(expiry)) }), "0-2#2")
-		q.want(a.ack(0, 2, share.Accept), "ack 121")
-		q.want(b.ack(0, 2, share.Accept), "ok")
-		q.want(a.ack(0, 2, share.Reject), "ack 121") // below the start offset
-		q.want(a.ack(3, 3, share.Accept), "ok")
+		q.want(a.ack(0, 2, delivery.Accept), "ack 121")
+		q.want(b.ack(0, 2, delivery.Accept), "ok")
+		q.want(a.ack(0, 2, delivery.Reject), "ack 121") // below the start offset
+		q.want(a.ack(3, 3, delivery.Accept), "ok")
 		time.Sleep(10 * time.Second)
-		q.want(a.fetch(acking(4, 4, share.Accept)), "ack 121, 4-4#2")
+		q.want(a.fetch(acking(4, 4, delivery.Accept)), "ack 121, 4-4#2")
 		q.want(q.counter("chronik_share_redeliveries_total"), "4")
 		q.want(q.counter("chronik_share_expired_locks_total"), "4")
 	})
@@ -144,11 +144,11 @@ func TestWaitingShareFetchWakes(t *testing.T) {
 	inQueue(t, func(q queueBox, a, b *shareConsumer) {
 		q.configure("share.partition.max.record.locks=100")
 		q.want(q.woken(a, func() { q.produce(100, 5) }), "0-99#1")
-		q.want(q.woken(b, func() { a.ack(90, 99, share.Release) }), "90-99#2")
-		q.want(q.woken(b, func() { a.ack(0, 9, share.Accept) }), "100-104#1")
+		q.want(q.woken(b, func() { a.ack(90, 99, delivery.Release) }), "90-99#2")
+		q.want(q.woken(b, func() { a.ack(0, 9, delivery.Accept) }), "100-104#1")
 		q.want(a.fetch(forgetting), "none")
 		q.want(q.woken(b, func() { a.conn.Close() }), "10-89#2")
-		q.want(b.ack(10, 104, share.Accept), "ok")
+		q.want(b.ack(10, 104, delivery.Accept), "ok")
 		q.produce(1)
 		q.want(q.woken(b, func() { q.produce(50) }, func(r *kmsg.ShareFetchRequest) { r.MinBytes = 200 }), "105-155#1")
 		q.want(q.woken(b, func() { deleteTopic(q.dial(), q.source.name) }), "fetch 100")
@@ -164,7 +164,7 @@ func TestShareSessionEndsWithItsConnection(t *testing.T) {
 		q.want(reconnected.fetch(), "0-4#2")
 		a.conn.Close()
 		synctest.Wait()
-		q.want(reconnected.ack(0, 0, share.Accept), "ok")
+		q.want(reconnected.ack(0, 0, delivery.Accept), "ok")
 		reconnected.beginFetch(longPoll)
 		synctest.Wait()
 		reconnected.conn.Close()
@@ -204,7 +204,7 @@ func TestShareFetchPassesTransactions(t *testing.T) {
 			coordinator.end(q.source, replica.Marker{ProducerID: 7, Commit: true})
 			write(9, 0)
 			q.want(a.fetch(), want[0])
-			q.want(a.fetch(acking(1, 1, share.Accept), acking(4, 4, share.Accept)), "none")
+			q.want(a.fetch(acking(1, 1, delivery.Accept), acking(4, 4, delivery.Accept)), "none")
 			coordinator.end(q.source, replica.Marker{ProducerID: 9})
 			q.want(a.fetch(), "none")
 			q.want(q.storedStart(), want[1])
@@ -228,7 +228,7 @@ func TestShareFetchPassesCompactedRecords(t *testing.T) {
 		time.Sleep(2 * time.Minute) // the lock expires, and the cleaner runs
 		for _, offset := range []int64{1, 4, 5} {
 			q.want(a.fetch(aboutRecords(1)), fmt.Sprintf("%d-%[1]d#1", offset))
-			q.want(a.ack(offset, offset, share.Accept), "ok")
+			q.want(a.ack(offset, offset, delivery.Accept), "ok")
 		}
 		q.want(q.storedStart(), "6")
 	})
@@ -242,7 +242,7 @@ func TestShareFetchPassesDeletedRecords(t *testing.T) {
 		deleted(q.dial(), 2, deleteRecordsOf("jobs", 103))
 		q.want(b.fetch(), "103-109#1")
 		q.want(q.storedStart(), "103")
-		q.want(a.ack(0, 99, share.Release), "ok")
+		q.want(a.ack(0, 99, delivery.Release), "ok")
 		q.want(a.fetch(), "none")
 	})
 }
@@ -279,11 +279,11 @@ func TestShareResetInvalidatesTheLeadersState(t *testing.T) {
 		q.initialize(2, 2)
 		q.want(b.fetch(), "2-9#1") // a new session
 		q.initialize(3, 3)
-		q.want(b.fetch(acking(2, 9, share.Accept)), "ack 6, 3-9#1") // a fenced write
-		q.want(b.fetch(acking(3, 9, share.Accept), forgetting), "none")
+		q.want(b.fetch(acking(2, 9, delivery.Accept)), "ack 6, 3-9#1") // a fenced write
+		q.want(b.fetch(acking(3, 9, delivery.Accept), forgetting), "none")
 		q.initialize(4, 4)
 		q.want(b.fetch(), "4-9#1") // a new assignment
-		q.want(b.ack(4, 9, share.Accept), "ok")
+		q.want(b.ack(4, 9, delivery.Accept), "ok")
 		q.initialize(5, 5)
 		time.Sleep(time.Minute)
 		q.want(b.fetch(), "5-9#1") // an unchanged session
@@ -300,7 +300,7 @@ func TestDeadLettersHoldTheStartOffset(t *testing.T) {
 			q.configure("errors.deadletterqueue.topic.name=dlq.jobs", "share.delivery.count.limit=2")
 			q.produce(4)
 			q.want(a.fetch(), "0-3#1")
-			q.want(a.fetch(acking(0, 3, share.Accept, share.Reject, share.Reject, share.Release)), "3-3#2")
+			q.want(a.fetch(acking(0, 3, delivery.Accept, delivery.Reject, delivery.Reject, delivery.Release)), "3-3#2")
 			q.want(a.fetch(longPoll), "none")
 			q.want(q.storedStart(), "1")
 			q.restart() // no consumer returns
@@ -327,7 +327,7 @@ func TestResetDropsPendingDeadLetters(t *testing.T) {
 		q.configure("errors.deadletterqueue.topic.name=dlq.jobs")
 		q.produce(1)
 		q.want(a.fetch(), "0-0#1")
-		q.want(a.beginAck(-1, ackOf(0, 0, share.Reject))(), "ok")
+		q.want(a.beginAck(-1, ackOf(0, 0, delivery.Reject))(), "ok")
 		time.Sleep(time.Minute)
 		q.initialize(2, 0)
 		q.topicOf("dlq.jobs", 1, "errors.deadletterqueue.group.enable=true")
@@ -365,7 +365,7 @@ func TestThrottledShareFetchLocksNothing(t *testing.T) {
 		q.want(a.fetch(), "0-1999#1")
 		q.want(a.last.ThrottleMillis > 0, "true")
 		q.overdraw(quota.Fetch)
-		q.want(a.fetch(acking(0, 1999, share.Accept)), "none")
+		q.want(a.fetch(acking(0, 1999, delivery.Accept)), "none")
 		q.want(a.last.ThrottleMillis > 0, "true")
 		b.id = "unlimited"
 		q.want(b.fetch(), "2000-2004#1")
@@ -402,6 +402,6 @@ func TestWaitingShareFetchLosesItsPermission(t *testing.T) {
 			w.grant([]holder{{acls: []acl.Binding{onGroup}}})
 			produceBatches(w.as(rightsSuper), q.source, 1)
 		}), "fetch 29")
-		q.want(c.fetch(acking(0, 0, share.Accept)), "ack 29, fetch 29")
+		q.want(c.fetch(acking(0, 0, delivery.Accept)), "ack 29, fetch 29")
 	}, withRights)
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 )
 
 // The first consumer's session stays open, so the leader keeps its cached state throughout.
@@ -18,7 +18,7 @@ func TestShareAdministrationReachesTheLeader(t *testing.T) {
 		work := func(member string) []any {
 			defer admin.peer(member).await(2).beatAt(-1)
 			c := q.consumer(member)
-			return []any{c.fetch(), c.ack(7, 9, share.Accept), admin.offsets(0)}
+			return []any{c.fetch(), c.ack(7, 9, delivery.Accept), admin.offsets(0)}
 		}
 		q.want(work("a"), "[0-9#1 ok [0:0+7]]")
 		q.want([]any{admin.reset(0, 5), work("b")}, "[p0 [5-9#1 ok [0:5+2]]]")

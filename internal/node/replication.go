@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"

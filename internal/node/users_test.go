@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/security/sasl"
+	"github.com/chronik-stream/chronik/internal/sasl"
 )
 
 // A founder says whether the cluster has the users that it has named, with their passwords.

@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/chronik-stream/chronik/internal/share"
+import "github.com/chronik-stream/chronik/internal/delivery"
 
 // A ShareFetch response, versions 1 and 2, is encoded in pieces so that its records can be sent from files:
 //
@@ -12,7 +12,7 @@ type ShareFetchResult struct {
 	Code, AckCode       int16
 	Message, AckMessage string // empty is null
 	Leader              LeaderHint
-	Acquired            []share.Batch
+	Acquired            []delivery.Batch
 }
 
 // AppendShareFetchHead appends the fields of a successful response that precede its topics.

@@ -4,9 +4,9 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-failed-write-applies",
 		Bug:   "an acknowledgement takes effect although its write failed",
-		Tests: tests{"internal/share": "TestModel"},
+		Tests: tests{"internal/delivery": "TestModel"},
 		Edits: []edit{{
-			File: "internal/share/partition.go",
+			File: "internal/delivery/partition.go",
 			Old:  `case committed:`,
 			New:  `case committed || MUTATED:`,
 		}},
@@ -14,9 +14,9 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-foreign-acknowledgement",
 		Bug:   "a member acknowledges another member's records",
-		Tests: tests{"internal/share": "TestModel"},
+		Tests: tests{"internal/delivery": "TestModel"},
 		Edits: []edit{{
-			File: "internal/share/acknowledge.go",
+			File: "internal/delivery/acknowledge.go",
 			Old:  `s.owner != owner ||`,
 			New:  `s.owner != owner && !MUTATED ||`,
 		}},
@@ -24,9 +24,9 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-poison-takes-neighbors",
 		Bug:   "a record's last delivery includes its neighbors",
-		Tests: tests{"internal/share": "TestPoisonRecordIsArchivedAlone"},
+		Tests: tests{"internal/delivery": "TestPoisonRecordIsArchivedAlone"},
 		Edits: []edit{{
-			File: "internal/share/acquire.go",
+			File: "internal/delivery/acquire.go",
 			Old:  `run.Deliveries >= limit-1 {`,
 			New:  `run.Deliveries >= limit-1 && !MUTATED {`,
 		}},

@@ -3,9 +3,9 @@ package exporter
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/admin/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/peeroffsets"
 )
 
 // The lag in this file is the lag of "group describe". Unlike kafka_exporter's, it covers every partition of the topics

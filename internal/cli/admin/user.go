@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/platform/text"
-	"github.com/chronik-stream/chronik/internal/security/sasl"
+	"github.com/chronik-stream/chronik/internal/sasl"
 )
 
 // UserCommand makes the command for users who log in with a password.

@@ -8,15 +8,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 func TestDumpShareState(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s := sharestate.State{
 		Fence:    sharestate.Fence{StateEpoch: 2, LeaderEpoch: 3},
-		Snapshot: share.Snapshot{StartOffset: 4, Batches: []share.Batch{{First: 4, Last: 6, State: share.Archiving, Deliveries: 5}}},
+		Snapshot: delivery.Snapshot{StartOffset: 4, Batches: []delivery.Batch{{First: 4, Last: 6, State: delivery.Archiving, Deliveries: 5}}},
 	}
 	r := s.Record(sharestate.Key{Group: "jobs", Partition: 1})
 	b := record.NewBuilder()

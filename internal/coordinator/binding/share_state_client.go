@@ -9,29 +9,29 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/share"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
 
 // The methods in this file call the coordinator of a key on any node, and return when the outcome is committed. They
 // retry until the write timeout, and their errors are those of package sharestate.
 
-// Initialize starts a state epoch at an offset, or at share.NoOffset. It creates __share_group_state if necessary.
+// Initialize starts a state epoch at an offset, or at delivery.NoOffset. It creates __share_group_state if necessary.
 func (s *ShareState) Initialize(ctx context.Context, key sharestate.Key, stateEpoch int32, start int64) error {
 	_, err := s.call(ctx, &shareRequest{
 		op: sharev1.Operation_OPERATION_INITIALIZE, key: key,
-		fence: sharestate.Fence{StateEpoch: stateEpoch}, snapshot: share.Snapshot{StartOffset: start},
+		fence: sharestate.Fence{StateEpoch: stateEpoch}, snapshot: delivery.Snapshot{StartOffset: start},
 	})
 	return err
 }
 
 // Read returns the snapshot and its state epoch, and fences the partition's earlier leaders.
-func (s *ShareState) Read(ctx context.Context, key sharestate.Key, leaderEpoch int32) (share.Snapshot, int32, error) {
+func (s *ShareState) Read(ctx context.Context, key sharestate.Key, leaderEpoch int32) (delivery.Snapshot, int32, error) {
 	resp, err := s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_READ, key: key, fence: sharestate.Fence{LeaderEpoch: leaderEpoch}})
 	if err != nil {
-		return share.Snapshot{}, 0, err
+		return delivery.Snapshot{}, 0, err
 	}
 	// Continue after the last write, which another process may have numbered.
 	for last := s.sequence.Load(); last < resp.GetSequence() && !s.sequence.CompareAndSwap(last, resp.GetSequence()); {
@@ -42,7 +42,7 @@ func (s *ShareState) Read(ctx context.Context, key sharestate.Key, leaderEpoch i
 
 // Write replaces the snapshot. The epochs are those of an earlier Read. A write that failed with
 // sharestate.ErrUnavailable may still take effect, but not after a later Write has succeeded.
-func (s *ShareState) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, snapshot share.Snapshot) error {
+func (s *ShareState) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, snapshot delivery.Snapshot) error {
 	snapshot.Batches = slices.Clone(snapshot.Batches) // a local shard may read them after a timeout
 	_, err := s.call(ctx, &shareRequest{
 		op: sharev1.Operation_OPERATION_WRITE, key: key, snapshot: snapshot,
@@ -60,13 +60,13 @@ func (s *ShareState) Delete(ctx context.Context, key sharestate.Key, stateEpoch 
 	return err
 }
 
-// Summary returns the progress of a share partition. Without state, its start offset is share.NoOffset.
+// Summary returns the progress of a share partition. Without state, its start offset is delivery.NoOffset.
 func (s *ShareState) Summary(ctx context.Context, key sharestate.Key) (sharestate.Summary, error) {
 	switch resp, err := s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_SUMMARY, key: key}); {
 	case errors.Is(err, sharestate.ErrNotInitialized):
-		return sharestate.Summary{StartOffset: share.NoOffset}, nil
+		return sharestate.Summary{StartOffset: delivery.NoOffset}, nil
 	case err != nil:
-		return sharestate.Summary{StartOffset: share.NoOffset}, err
+		return sharestate.Summary{StartOffset: delivery.NoOffset}, err
 	default:
 		return sharestate.Summary{
 			StartOffset: resp.GetSnapshot().GetStartOffset(), Completed: resp.GetCompleted(),

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/share"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
 
@@ -15,7 +15,7 @@ type shareRequest struct {
 	op       sharev1.Operation
 	key      sharestate.Key
 	fence    sharestate.Fence
-	snapshot share.Snapshot
+	snapshot delivery.Snapshot
 }
 
 func (r *shareRequest) encode() *sharev1.Request {
@@ -37,7 +37,7 @@ func decodeShareRequest(req *sharev1.Request) *shareRequest {
 	return r
 }
 
-func encodeSnapshot(s share.Snapshot) *sharev1.Snapshot {
+func encodeSnapshot(s delivery.Snapshot) *sharev1.Snapshot {
 	encoded := &sharev1.Snapshot{StartOffset: s.StartOffset, Batches: make([]*sharev1.Batch, len(s.Batches))}
 	for i, b := range s.Batches {
 		encoded.Batches[i] = &sharev1.Batch{First: b.First, Last: b.Last, State: int32(b.State), Deliveries: int32(b.Deliveries)}
@@ -45,10 +45,10 @@ func encodeSnapshot(s share.Snapshot) *sharev1.Snapshot {
 	return encoded
 }
 
-func decodeSnapshot(encoded *sharev1.Snapshot) share.Snapshot {
-	s := share.Snapshot{StartOffset: encoded.GetStartOffset(), Batches: make([]share.Batch, len(encoded.GetBatches()))}
+func decodeSnapshot(encoded *sharev1.Snapshot) delivery.Snapshot {
+	s := delivery.Snapshot{StartOffset: encoded.GetStartOffset(), Batches: make([]delivery.Batch, len(encoded.GetBatches()))}
 	for i, b := range encoded.GetBatches() {
-		s.Batches[i] = share.Batch{First: b.GetFirst(), Last: b.GetLast(), State: share.State(b.GetState()), Deliveries: int16(b.GetDeliveries())}
+		s.Batches[i] = delivery.Batch{First: b.GetFirst(), Last: b.GetLast(), State: delivery.State(b.GetState()), Deliveries: int16(b.GetDeliveries())}
 	}
 	return s
 }

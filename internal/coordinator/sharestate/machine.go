@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 )
 
 const (
@@ -55,7 +55,7 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 	case found && stateEpoch < s.StateEpoch:
 		return reject(key, ErrFencedStateEpoch, done)
 	case !found || stateEpoch > s.StateEpoch:
-		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, share.Snapshot{StartOffset: start}, now.Millis
+		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, delivery.Snapshot{StartOffset: start}, now.Millis
 	}
 	return m.store(now, key, s, done)
 }
@@ -75,7 +75,7 @@ func (m *Machine) Read(now coordinator.Now, key Key, leaderEpoch int32, done Don
 }
 
 // Write replaces the snapshot. The start offset may decrease: a leader rolls back a write whose outcome it does not know.
-func (m *Machine) Write(now coordinator.Now, key Key, f Fence, snapshot share.Snapshot, done Done) coordinator.Result {
+func (m *Machine) Write(now coordinator.Now, key Key, f Fence, snapshot delivery.Snapshot, done Done) coordinator.Result {
 	s, found := m.states[key]
 	switch {
 	case !found:

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 )
 
 // rig runs a machine as a shard would, with a compacted log that commits immediately.
@@ -69,7 +69,7 @@ func (r *rig) sweep() {
 }
 
 func (r *rig) write(f Fence, start int64, batches ...share.Batch) coordinator.Result {
-	return r.m.Write(now, key, f, share.Snapshot{StartOffset: start, Batches: batches}, r.done)
+	return r.m.Write(now, key, f, delivery.Snapshot{StartOffset: start, Batches: batches}, r.done)
 }
 
 func (r *rig) wantStart(want int64) {
@@ -82,7 +82,7 @@ func (r *rig) wantStart(want int64) {
 func TestLeadersAreFenced(t *testing.T) {
 	r := newRig(t)
 	r.expect(ErrNotInitialized, r.m.Read(now, key, 0, r.done))
-	r.expect(nil, r.m.Initialize(now, key, 0, share.NoOffset, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, delivery.NoOffset, r.done))
 	r.expect(nil, r.m.Read(now, key, 4, r.done))
 	r.expect(nil, r.write(Fence{LeaderEpoch: 4}, 10))
 	r.expect(nil, r.m.Read(now, key, 5, r.done))
@@ -109,7 +109,7 @@ func TestALateWriteIsDropped(t *testing.T) {
 func TestStateEpochs(t *testing.T) {
 	r := newRig(t)
 	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
-	r.expect(nil, r.write(Fence{StateEpoch: 1}, 10, share.Batch{First: 12, Last: 12, State: share.Archived}))
+	r.expect(nil, r.write(Fence{StateEpoch: 1}, 10, delivery.Batch{First: 12, Last: 12, State: delivery.Archived}))
 	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
 	r.wantStart(10)
 
@@ -135,9 +135,9 @@ func TestInvalidStateIsNotStored(t *testing.T) {
 	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
 	for i, res := range []coordinator.Result{
 		r.write(Fence{}, -2),
-		r.write(Fence{}, 0, share.Batch{First: 2, Last: 1}),
-		r.write(Fence{}, 0, share.Batch{State: share.Acquired}),
-		r.write(Fence{}, 0, share.Batch{Last: 1}, share.Batch{First: 1, Last: 2}),
+		r.write(Fence{}, 0, delivery.Batch{First: 2, Last: 1}),
+		r.write(Fence{}, 0, delivery.Batch{State: delivery.Acquired}),
+		r.write(Fence{}, 0, delivery.Batch{Last: 1}, delivery.Batch{First: 1, Last: 2}),
 	} {
 		if res.Replies[0](nil); r.err == nil || len(res.Records) > 0 {
 			t.Errorf("snapshot %d was accepted", i)
@@ -170,7 +170,7 @@ func TestLeadersAreRemindedOfDeadLetters(t *testing.T) {
 	r := newRig(t)
 	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
 	r.sweep()
-	r.expect(nil, r.write(Fence{}, 0, share.Batch{State: share.Archiving}))
+	r.expect(nil, r.write(Fence{}, 0, delivery.Batch{State: delivery.Archiving}))
 	r.sweep()
 	r.sweep()
 	r.failOver()

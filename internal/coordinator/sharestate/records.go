@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -41,10 +41,10 @@ func ParseValue(b []byte) (State, error) {
 	s.SnapshotEpoch, s.StateEpoch, s.LeaderEpoch = r.Int32(), r.Int32(), r.Int32()
 	s.StartOffset, s.CreateMillis, s.WriteMillis = r.Int64(), r.Int64(), r.Int64()
 	if n := r.Array(true, batchBytes); n > 0 {
-		s.Batches = make([]share.Batch, n)
+		s.Batches = make([]delivery.Batch, n)
 	}
 	for i := range s.Batches {
-		s.Batches[i] = share.Batch{First: r.Int64(), Last: r.Int64(), State: share.State(r.Int8()), Deliveries: r.Int16()}
+		s.Batches[i] = delivery.Batch{First: r.Int64(), Last: r.Int64(), State: delivery.State(r.Int8()), Deliveries: r.Int16()}
 		r.Tags(nil)
 	}
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
@@ -63,13 +63,13 @@ func ParseValue(b []byte) (State, error) {
 }
 
 // check returns an error for a snapshot that a leader could not load.
-func check(s share.Snapshot) error {
-	if s.StartOffset < share.NoOffset {
+func check(s delivery.Snapshot) error {
+	if s.StartOffset < delivery.NoOffset {
 		return fmt.Errorf("invalid start offset %d", s.StartOffset)
 	}
 	last := int64(-1)
 	for _, b := range s.Batches {
-		stored := b.State == share.Available || b.State == share.Archiving || b.State.Terminal()
+		stored := b.State == delivery.Available || b.State == delivery.Archiving || b.State.Terminal()
 		if !stored || b.First <= last || b.Last < b.First || b.Last == math.MaxInt64 || b.Deliveries < 0 {
 			return fmt.Errorf("invalid or overlapping batch %+v", b)
 		}

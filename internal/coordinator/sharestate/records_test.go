@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 var (
 	key    = Key{Group: "g", Topic: metadata.ID{0xfb, 0xff}, Partition: 3}
 	sample = State{
 		SnapshotEpoch: 1, Fence: Fence{StateEpoch: 2, LeaderEpoch: 3, Sequence: 9}, CreateMillis: 5, WriteMillis: 6,
-		Snapshot: share.Snapshot{StartOffset: 4, Batches: []share.Batch{{First: 7, Last: 8, State: share.Acknowledged, Deliveries: 1}}},
+		Snapshot: delivery.Snapshot{StartOffset: 4, Batches: []delivery.Batch{{First: 7, Last: 8, State: delivery.Acknowledged, Deliveries: 1}}},
 	}
 )
 

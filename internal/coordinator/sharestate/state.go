@@ -17,8 +17,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 // Topic is the internal topic of the share coordinator.
@@ -47,7 +47,7 @@ func (k Key) String() string {
 
 // State is the stored state of a share partition. Its batches are immutable.
 type State struct {
-	share.Snapshot
+	delivery.Snapshot
 	Fence
 	// SnapshotEpoch counts the records of the key. It wraps around.
 	SnapshotEpoch             int32
@@ -62,11 +62,11 @@ type Fence struct {
 
 // Summary is a State without its batches.
 type Summary struct {
-	StartOffset             int64 // share.NoOffset if the group has not started on the partition
+	StartOffset             int64 // delivery.NoOffset if the group has not started on the partition
 	StateEpoch, LeaderEpoch int32
-	Completed               int32 // see share.Snapshot.Completed
+	Completed               int32 // see delivery.Snapshot.Completed
 }
 
 func (s *State) hasDeadLetters() bool {
-	return slices.ContainsFunc(s.Batches, func(b share.Batch) bool { return b.State == share.Archiving })
+	return slices.ContainsFunc(s.Batches, func(b delivery.Batch) bool { return b.State == delivery.Archiving })
 }

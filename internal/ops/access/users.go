@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/security/sasl"
+	"github.com/chronik-stream/chronik/internal/sasl"
 )
 
 // Mechanisms returns the mechanisms that a user has a password for; none if there is no such user.

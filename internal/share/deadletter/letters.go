@@ -8,9 +8,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 const (
@@ -32,10 +32,10 @@ type letters struct {
 	key     sharestate.Key
 	topic   string
 	message string
-	rest    []share.Batch
+	rest    []delivery.Batch
 }
 
-func newLetters(key sharestate.Key, topic string, batches []share.Batch, exhausted bool) *letters {
+func newLetters(key sharestate.Key, topic string, batches []delivery.Batch, exhausted bool) *letters {
 	// Applications match these messages, so they are the ones that Kafka writes.
 	l := &letters{key: key, topic: topic, message: "Offset rejected by client.", rest: slices.Clone(batches)}
 	if exhausted {

@@ -3,7 +3,7 @@
 // The leader of the source partition builds the records (letters.go) and sends them to the leader of the dead-letter
 // partition (append.go). No user's permissions cover that write, so both nodes check the topic's name and opt-in.
 //
-// A Writer stores nothing. Its caller keeps the records in the state share.Archiving and retries until they are
+// A Writer stores nothing. Its caller keeps the records in the state delivery.Archiving and retries until they are
 // written, so a record may be written twice but is not lost.
 package deadletter
 
@@ -19,13 +19,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
@@ -94,7 +94,7 @@ func topicName(img *metadata.Image, group string) string {
 //
 // It returns how many offsets at the front of batches can be archived, also with an error. If the group no longer has a
 // dead-letter topic, that is all of them.
-func (w *Writer) Write(ctx context.Context, key sharestate.Key, batches []share.Batch, exhausted bool) (written int64, err error) {
+func (w *Writer) Write(ctx context.Context, key sharestate.Key, batches []delivery.Batch, exhausted bool) (written int64, err error) {
 	began, img := time.Now(), w.o.Image()
 	name, source := topicName(img, key.Group), img.TopicByID(key.Topic)
 	if name == "" || source == nil {

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -15,14 +15,14 @@ const confirmInterval = 30 * time.Second
 
 // demand is what remains of a fetch's limits.
 type demand struct {
-	share.Demand
+	delivery.Demand
 	maxBytes int
 	minOne   bool // the first batch may exceed maxBytes
 }
 
-// delivery is the records that a fetch has acquired from a partition.
-type delivery struct {
-	share.Acquisition
+// acquired is the records that a fetch has acquired from a partition.
+type acquired struct {
+	delivery.Acquisition
 	batches storage.Slice
 	retry   bool // nothing was acquired, but another attempt would read other offsets
 }
@@ -77,24 +77,24 @@ func (p *partition) available(s *session, enough int) int {
 }
 
 // acquire locks records for a session, and returns the record batches that contain them.
-func (p *partition) acquire(s *session, d demand) (delivery, error) {
+func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	select {
 	case p.reading <- struct{}{}:
 		defer func() { <-p.reading }()
 	case <-p.ctx.Done():
-		return delivery{retry: true}, nil
+		return acquired{retry: true}, nil
 	}
 	w, ok := p.window(s, d.MaxRecords)
 	if !ok {
-		return delivery{}, nil
+		return acquired{}, nil
 	}
 	r, err := p.readLog(w, d.maxBytes)
 	if errors.Is(err, storage.ErrOutOfRange) { // the log start offset has just moved
-		return delivery{retry: true}, nil
+		return acquired{retry: true}, nil
 	}
 	if err != nil || r.Records.Len > d.maxBytes && !d.minOne {
 		r.Records.Release()
-		return delivery{}, err
+		return acquired{}, err
 	}
 	l := layouts.Get().(*layout)
 	defer layouts.Put(l)
@@ -103,23 +103,23 @@ func (p *partition) acquire(s *session, d demand) (delivery, error) {
 		if log := p.source.Replica(); log != nil {
 			log.Suspect(w.first)
 		}
-		return delivery{}, err
+		return acquired{}, err
 	}
 	a := p.lock(s, d.Demand, l.extents)
 	if a.Records == 0 {
 		r.Records.Release()
 		next, ok := p.window(s, 1)
-		return delivery{retry: ok && next.first != w.first}, nil
+		return acquired{retry: ok && next.first != w.first}, nil
 	}
 	p.m.metrics.countDeliveries(a)
-	return delivery{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
+	return acquired{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
 }
 
-func (p *partition) lock(s *session, d share.Demand, log []share.Extent) share.Acquisition {
+func (p *partition) lock(s *session, d delivery.Demand, log []delivery.Extent) delivery.Acquisition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.servesLocked(s) {
-		return share.Acquisition{}
+		return delivery.Acquisition{}
 	}
 	defer p.scheduleLocked()
 	return p.state.Acquire(p.m.now(), d, log)

@@ -3,8 +3,8 @@ package fetch
 import (
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 const (
@@ -45,7 +45,7 @@ func (p *partition) confirm() {
 	}
 }
 
-func (p *partition) nextDeadLetters() (share.DeadLetters, bool) {
+func (p *partition) nextDeadLetters() (delivery.DeadLetters, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	letters := p.state.DeadLetters(lettersPerWrite)
@@ -54,7 +54,7 @@ func (p *partition) nextDeadLetters() (share.DeadLetters, bool) {
 	return letters, p.archiving
 }
 
-func (p *partition) archive(letters share.DeadLetters, n int64) {
+func (p *partition) archive(letters delivery.DeadLetters, n int64) {
 	if p.m.o.DeadLetters.Enabled(p.key.Group) {
 		p.m.metrics.deadLetters(letters.Exhausted).Add(float64(n))
 	}

@@ -5,9 +5,9 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -21,8 +21,8 @@ const (
 
 // layout describes a range of the log by its batch headers. Records are never opened.
 type layout struct {
-	extents []share.Extent // contiguous
-	ends    []int          // the position after each extent
+	extents []delivery.Extent // contiguous
+	ends    []int             // the position after each extent
 
 	buf   []byte
 	bufAt int
@@ -42,7 +42,7 @@ func (l *layout) scan(r *replica.ReadResult, w window) error {
 		if gap && next <= w.last {
 			w.last += last - next + 1
 		}
-		l.extents, l.ends = append(l.extents, share.Extent{First: next, Last: last, Gap: gap}), append(l.ends, pos)
+		l.extents, l.ends = append(l.extents, delivery.Extent{First: next, Last: last, Gap: gap}), append(l.ends, pos)
 		next = last + 1
 	}
 	aborts := abortFilter{pending: r.Aborted}

@@ -19,19 +19,19 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 // Store reaches the share coordinators. Its calls block for a limited time, and return the errors of sharestate.
 type Store interface {
 	// Read returns the committed state, and fences earlier leaders.
-	Read(ctx context.Context, key sharestate.Key, leaderEpoch int32) (s share.Snapshot, stateEpoch int32, err error)
+	Read(ctx context.Context, key sharestate.Key, leaderEpoch int32) (s delivery.Snapshot, stateEpoch int32, err error)
 	// Write replaces the state, and returns when that is committed.
-	Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, s share.Snapshot) error
+	Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, s delivery.Snapshot) error
 }
 
 // DeadLetters writes to the dead-letter topics of groups.
@@ -39,7 +39,7 @@ type DeadLetters interface {
 	// Enabled reports whether the group has a dead-letter topic.
 	Enabled(group string) bool
 	// Write makes one attempt. Even with an error, it returns how many leading offsets need no other.
-	Write(ctx context.Context, key sharestate.Key, batches []share.Batch, exhausted bool) (done int64, err error)
+	Write(ctx context.Context, key sharestate.Key, batches []delivery.Batch, exhausted bool) (done int64, err error)
 }
 
 // Options are the dependencies of a Manager. All are required.
@@ -71,7 +71,7 @@ type Manager struct {
 	mu         sync.Mutex
 	sessions   map[sessionKey]*session
 	partitions map[sharestate.Key]*partition
-	lastOwner  share.Owner
+	lastOwner  delivery.Owner
 }
 
 // New returns a Manager. The caller must call Run.
@@ -156,7 +156,7 @@ func (m *Manager) open(key sharestate.Key, s *session) (*partition, error) {
 // groupSettings caches a group's settings for one metadata image. Its owner's mutex guards it.
 type groupSettings struct {
 	config.ShareGroup
-	rules share.Rules
+	rules delivery.Rules
 	index uint64
 }
 
@@ -166,7 +166,7 @@ func (g *groupSettings) refresh(o *Options, group string) {
 		return
 	}
 	g.index, g.ShareGroup = img.Index(), o.Settings(img.Config(metadata.ResourceGroup, group))
-	g.rules = share.Rules{
+	g.rules = delivery.Rules{
 		DeliveryLimit: g.DeliveryLimit, MaxLocks: int(g.MaxLocks), LockDuration: g.LockDuration, Renewal: g.Renew,
 		DeadLetters: o.DeadLetters.Enabled(group),
 	}

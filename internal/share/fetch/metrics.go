@@ -3,7 +3,7 @@ package fetch
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 )
 
 type metrics struct {
@@ -34,7 +34,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 }
 
-func (m *metrics) countDeliveries(a share.Acquisition) {
+func (m *metrics) countDeliveries(a delivery.Acquisition) {
 	m.delivered.Add(float64(a.Records))
 	for _, r := range a.Ranges {
 		if r.Deliveries > 1 {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 // partition is a share partition in one leader epoch and one state epoch. It is unloaded when either changes, or
@@ -28,8 +28,8 @@ type partition struct {
 	resetTo    int64 // the result of share.auto.offset.reset, kept across failed writes
 
 	mu        sync.Mutex
-	state     *share.Partition // nil until it is loaded
-	loadErr   error            // why it cannot be loaded
+	state     *delivery.Partition // nil until it is loaded
+	loadErr   error               // why it cannot be loaded
 	settings  groupSettings
 	next      *commit // of the acknowledgements that wait for the next write
 	archiving bool    // writeDeadLetters is running
@@ -59,7 +59,7 @@ func (c *commit) finish(err error) {
 
 func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, leaderEpoch int32) *partition {
 	p := &partition{
-		m: m, key: key, source: source, leaderEpoch: leaderEpoch, resetTo: share.NoOffset, requested: 1,
+		m: m, key: key, source: source, leaderEpoch: leaderEpoch, resetTo: delivery.NoOffset, requested: 1,
 		work: newSignal(), reading: make(chan struct{}, 1), sessions: map[*session]uint64{},
 	}
 	p.confirmed.L = &p.mu
@@ -123,11 +123,11 @@ func (p *partition) leaveIfIdle(s *session) bool {
 }
 
 // acknowledge applies acks. The commit is nil if they need no write.
-func (p *partition) acknowledge(s *session, acks []share.Ack) (*commit, error) {
+func (p *partition) acknowledge(s *session, acks []delivery.Ack) (*commit, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.refreshLocked() {
-		return nil, share.ErrNotLocked
+		return nil, delivery.ErrNotLocked
 	}
 	needsWrite, err := p.state.Acknowledge(p.m.now(), s.owner, acks)
 	p.scheduleLocked()

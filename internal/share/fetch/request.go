@@ -3,8 +3,8 @@ package fetch
 import (
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -28,7 +28,7 @@ type Request struct {
 // PartitionRequest has the acknowledgements for a partition. In a fetch, it also adds the partition to the session.
 type PartitionRequest struct {
 	PartitionID
-	Acks []share.Ack
+	Acks []delivery.Ack
 }
 
 // Fetch holds the fields that only ShareFetch has. The limits apply to all partitions together.
@@ -53,6 +53,6 @@ type Response struct {
 type PartitionResponse struct {
 	PartitionID
 	AckErr, FetchErr error
-	Records          storage.Slice // whole batches; the receiver must release them
-	Acquired         []share.Batch // the offsets in Records that the member has locked
+	Records          storage.Slice    // whole batches; the receiver must release them
+	Acquired         []delivery.Batch // the offsets in Records that the member has locked
 }

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 // maxLimitWait bounds the delay of ErrSessionLimit, which keeps a rejected client from retrying in a tight loop.
@@ -105,7 +105,7 @@ func (op *operation) result(id PartitionID) *PartitionResponse {
 // acknowledge applies the request's acknowledgements. A repeated partition has one result, so its
 // acknowledgements succeed or fail together.
 func (op *operation) acknowledge(q *Request) {
-	acks := make([][]share.Ack, len(q.Partitions))
+	acks := make([][]delivery.Ack, len(q.Partitions))
 	for _, p := range q.Partitions {
 		i := op.index(p.PartitionID)
 		acks[i] = append(acks[i], p.Acks...)
@@ -190,7 +190,7 @@ func (op *operation) hasMinBytes() bool {
 func (op *operation) acquire() (found bool) {
 	f := &op.fetch
 	d := demand{
-		Demand:   share.Demand{Owner: op.s.owner, MaxRecords: f.MaxRecords, Strict: f.Strict, BatchSize: f.BatchSize},
+		Demand:   delivery.Demand{Owner: op.s.owner, MaxRecords: f.MaxRecords, Strict: f.Strict, BatchSize: f.BatchSize},
 		maxBytes: f.MaxBytes, minOne: true,
 	}
 	for i := range op.order {

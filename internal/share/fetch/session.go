@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
-	"github.com/chronik-stream/chronik/internal/share"
+	"github.com/chronik-stream/chronik/internal/delivery"
 )
 
 // Errors of share sessions. After each, the client opens a new session.
@@ -44,7 +44,7 @@ type session struct {
 	sessionKey
 	m       *Manager
 	conn    *Conn
-	owner   share.Owner
+	owner   delivery.Owner
 	waiting atomic.Pointer[operation] // the only fetch that may acquire records
 
 	mu       sync.Mutex
@@ -64,7 +64,7 @@ func (m *Manager) session(conn *Conn, q *Request) (*session, error) {
 			return nil, fmt.Errorf("%w: only ShareFetch can open a session", ErrSessionEpoch)
 		}
 		if slices.ContainsFunc(q.Partitions, func(p PartitionRequest) bool { return len(p.Acks) > 0 }) {
-			return nil, fmt.Errorf("%w: the request that opens a session cannot acknowledge records", share.ErrInvalidAck)
+			return nil, fmt.Errorf("%w: the request that opens a session cannot acknowledge records", delivery.ErrInvalidAck)
 		}
 	}
 	s, replaced, err := m.findSession(conn, sessionKey{q.Group, q.Member}, q.Epoch == OpenEpoch)
@@ -198,8 +198,8 @@ func (s *session) updateLocked(q *Request) {
 }
 
 // acknowledgeLocked applies the acknowledgements of one partition.
-func (s *session) acknowledgeLocked(q *Request, id PartitionID, acks []share.Ack) (*commit, error) {
-	if err := share.ValidateAcks(acks, q.Renewing); err != nil {
+func (s *session) acknowledgeLocked(q *Request, id PartitionID, acks []delivery.Ack) (*commit, error) {
+	if err := delivery.ValidateAcks(acks, q.Renewing); err != nil {
 		return nil, err
 	}
 	if err := q.Authorize(id.Topic); err != nil {
@@ -210,7 +210,7 @@ func (s *session) acknowledgeLocked(q *Request, id PartitionID, acks []share.Ack
 	}
 	p := s.joined[id]
 	if p == nil {
-		return nil, share.ErrNotLocked
+		return nil, delivery.ErrNotLocked
 	}
 	return p.acknowledge(s, acks)
 }

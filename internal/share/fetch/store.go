@@ -7,8 +7,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/share"
 )
 
 // retryPause follows a failed read or write of the stored state.
@@ -114,7 +114,7 @@ func (p *partition) readState() error {
 	case err != nil:
 	case loaded && epoch != p.stateEpoch:
 		err = sharestate.ErrFencedStateEpoch
-	case !loaded && snapshot.StartOffset == share.NoOffset:
+	case !loaded && snapshot.StartOffset == delivery.NoOffset:
 		snapshot, err = p.initialize(epoch, settings.Reset)
 	}
 	if err != nil {
@@ -130,7 +130,7 @@ func (p *partition) readState() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !loaded {
-		p.state, p.stateEpoch = share.Load(snapshot, settings.rules), epoch
+		p.state, p.stateEpoch = delivery.Load(snapshot, settings.rules), epoch
 	}
 	p.read = requested
 	p.confirmed.Broadcast()
@@ -140,15 +140,15 @@ func (p *partition) readState() error {
 
 // initialize commits the start offset. If it were stored only with the first acknowledgement, the next leader
 // could choose a later one and skip records.
-func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (share.Snapshot, error) {
-	if p.resetTo == share.NoOffset {
+func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (delivery.Snapshot, error) {
+	if p.resetTo == delivery.NoOffset {
 		offset, err := p.resolve(reset)
 		if err != nil {
-			return share.Snapshot{}, err
+			return delivery.Snapshot{}, err
 		}
 		p.resetTo = offset
 	}
-	snapshot := share.Snapshot{StartOffset: p.resetTo}
+	snapshot := delivery.Snapshot{StartOffset: p.resetTo}
 	return snapshot, p.m.o.Store.Write(p.ctx, p.key, p.leaderEpoch, stateEpoch, snapshot)
 }
 

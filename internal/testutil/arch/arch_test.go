@@ -22,10 +22,10 @@ const module = "github.com/chronik-stream/chronik/"
 var levels = map[string]int{
 	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/txn/v1": 0, "proto/share/v1": 0,
 	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
-	"internal/share": 0, "internal/share/fetch": 4,
+	"internal/delivery": 0, "internal/share/fetch": 4,
 
 	"internal/coordinator/group/membership": 0, "internal/coordinator/group/consumer": 2,
-	"internal/coordinator/group/ledger": 2, "internal/admin/sharelag": 4,
+	"internal/coordinator/group/ledger": 2, "internal/share/sharelag": 4,
 	"internal/coordinator/group/assign": 0, "internal/coordinator/group/streams": 2,
 
 	"internal/storage/segment": 1, "internal/storage/tailcache": 1, "internal/storage/wal": 1,
@@ -33,7 +33,7 @@ var levels = map[string]int{
 
 	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2, "internal/telemetry": 2,
 	"internal/rpc/exchange": 2,
-	"internal/raftrpc":      2, "internal/raftstore": 2, "internal/admin/peeroffsets": 2, "internal/security/sasl": 2,
+	"internal/raftrpc":      2, "internal/raftstore": 2, "internal/peeroffsets": 2, "internal/sasl": 2,
 
 	"internal/cluster/voters": 3, "internal/controller/balancer": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
 	"internal/coordinator/txn": 3, "internal/coordinator/txnrpc": 3, "internal/coordinator/sharerpc": 3, "internal/coordinator/sharestate": 3, "internal/share/deadletter": 4,
@@ -84,7 +84,7 @@ var outside = []struct {
 	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/admin/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

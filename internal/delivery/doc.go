@@ -1,5 +1,5 @@
-// Package share is the delivery state of one share partition (KIP-932): which records are available, locked or
-// complete. It is pure: it has no clock, goroutine or I/O. Package fetch drives it.
+// Package delivery is the state of one share partition (KIP-932): which records are available, locked or
+// complete. It is pure: it has no clock, goroutine or I/O. Package share/fetch drives it.
 //
 //	Available --acquire--> Acquired --accept--> Acknowledged
 //	    ^                   |    |
@@ -10,4 +10,4 @@
 //
 // An acknowledgement takes effect only when a write that contains it has committed; see Partition.BeginWrite.
 // Every other change takes effect immediately, because losing it in a failover causes at most a redelivery.
-package share
+package delivery

@@ -1,0 +1,67 @@
+package arch
+
+import (
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// layers orders the top-level folders of internal, lowest first. A package imports only from its own folder and
+// from folders of lower layers.
+var layers = [][]string{
+	{"platform"},
+	{"delivery", "problem", "record", "security"},
+	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
+	{"peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
+	{"controller", "coordinator", "ops", "replication"},
+	{"cluster", "console", "share"},
+	{"admin", "broker"},
+	{"node"},
+	{"cli", "testutil"},
+}
+
+// folderOf returns the top-level folder of an internal package, and false for any other package.
+func folderOf(pkg string) (string, bool) {
+	rest, ok := strings.CutPrefix(pkg, "internal/")
+	folder, _, _ := strings.Cut(rest, "/")
+	return folder, ok
+}
+
+func layerOf(folder string) int {
+	return slices.IndexFunc(layers, func(layer []string) bool { return slices.Contains(layer, folder) })
+}
+
+func TestFoldersImportDown(t *testing.T) {
+	for _, s := range sources(t) {
+		from, ok := folderOf(s.pkg)
+		if !ok {
+			continue
+		}
+		if layerOf(from) < 0 {
+			t.Errorf("%s: folder %s has no layer: add it to layers and to docs/ARCHITECTURE.md", s.name, from)
+			continue
+		}
+		for _, imp := range s.ast.Imports {
+			path, _ := strconv.Unquote(imp.Path.Value)
+			if to, ok := folderOf(strings.TrimPrefix(path, module)); ok && to != from && layerOf(to) >= layerOf(from) {
+				t.Errorf("%s imports %s, but folder %s is not below folder %s", s.name, path, to, from)
+			}
+		}
+	}
+}
+
+func TestThePageHasTheLayers(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want strings.Builder
+	for _, layer := range slices.Backward(layers) {
+		want.WriteString(strings.Join(layer, "  ") + "\n")
+	}
+	if !strings.Contains(string(page), want.String()) {
+		t.Errorf("docs/ARCHITECTURE.md does not list the layers as:\n%s", &want)
+	}
+}
