@@ -214,6 +214,9 @@ func (m *Manager) reconcile(p *Partition) {
 // publish lets requests see the state that reconcile has prepared. If a newer image has changed the leadership, it does
 // nothing: the partition is queued again.
 func (p *Partition) publish(w *want, log *storage.Log) {
+	if w.leader == p.m.o.NodeID && w.state.Recovering {
+		log.LostTail()
+	}
 	n := new(Notifications)
 	p.mu.Lock()
 	if p.want.leader != w.leader || p.want.epoch != w.epoch || p.want.deleted || p.failed != nil {

@@ -46,6 +46,13 @@ type Marker struct {
 	// Version2 is set if the coordinator bumped ProducerEpoch for this marker. The marker then cannot end a
 	// transaction of the same epoch, which would be the producer's next one (KIP-1228).
 	Version2 bool
+	// Overrides is producers.Rules.Overrides.
+	Overrides int32
+}
+
+// Rules returns the checks for the marker's batch.
+func (m Marker) Rules() producers.Rules {
+	return producers.Rules{Version2: m.Version2, Overrides: m.Overrides}
 }
 
 // Append returns the marker for Partition.Write. It counts once the high watermark has passed NextOffset, which
@@ -53,7 +60,7 @@ type Marker struct {
 func (m Marker) Append(nowMillis int64) storage.Append {
 	return storage.Append{
 		Batch: record.NewMarker(m.ProducerID, m.ProducerEpoch, record.Marker{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}, nowMillis),
-		Rules: producers.Rules{Version2: m.Version2},
+		Rules: m.Rules(),
 	}
 }
 

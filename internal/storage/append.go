@@ -93,7 +93,8 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 		return refuse(batches, fmt.Errorf("%w: %d is older than the log's latest epoch %d", ErrFencedEpoch, epoch, latest))
 	}
 	o := l.options.Load()
-	if err := l.roomFor(o, true); err != nil {
+	hasData := slices.ContainsFunc(batches, func(a Append) bool { return isData(a.Batch) })
+	if err := l.roomFor(o.Internal || !hasData, true); err != nil {
 		return refuse(batches, fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err))
 	}
 	begin := l.offsets.end.Load()
@@ -157,7 +158,7 @@ func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 	if !a.Batch.HasProducerID() {
 		return true
 	}
-	earlier, duplicate, err := l.mu.producers.Check(a.Batch, a.Rules)
+	earlier, duplicate, err := l.checkProducerLocked(a)
 	if err != nil {
 		a.Err = err
 		return false

@@ -115,7 +115,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 		return err
 	}
 	o := l.options.Load()
-	if err := l.roomFor(o, false); err != nil {
+	if err := l.roomFor(o.Internal || !slices.ContainsFunc(batches, isData), false); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {

@@ -29,15 +29,17 @@ func (d *Directory) SetSpace(s Space, why error) {
 }
 
 // HasRoomToFollow reports whether the disk has room for what the log gets from its leader, as far as is known without a write.
-func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load(), false) == nil }
+func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load().Internal, false) == nil }
 
 // roomFor returns why the disk has no room for an append, as the leader of the partition or as a follower.
-func (l *Log) roomFor(o *LogOptions, leads bool) error {
+// Essential appends may use the reserve: those to internal topics, and transaction markers, for which read_committed
+// consumers wait.
+func (l *Log) roomFor(essential, leads bool) error {
 	lack := l.dir.lack.Load()
 	switch {
-	case l.dir.reserve.Refuses(o.Internal):
+	case l.dir.reserve.Refuses(essential):
 		return errDiskFull
-	case lack != nil && (leads || lack.space == SpaceForNone) && !o.Internal && l.replicated.Load():
+	case lack != nil && (leads || lack.space == SpaceForNone) && !essential && l.replicated.Load():
 		return lack.why
 	}
 	return nil

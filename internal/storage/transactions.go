@@ -3,6 +3,7 @@ package storage
 import (
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
@@ -19,6 +20,8 @@ func (l *Log) LastStable(watermark int64) int64 {
 	}
 	return stable
 }
+
+func isData(b record.Batch) bool { return !b.IsControl() }
 
 // MarkerEnd returns the offset after the last transaction marker, or 0 if the log knows none. It rises before End.
 func (l *Log) MarkerEnd() int64 { return l.txns.Load().MarkerEnd() }

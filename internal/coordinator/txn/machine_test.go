@@ -399,10 +399,12 @@ func TestTimeoutSurvivesTakeover(t *testing.T) {
 	tests := map[string]struct {
 		jumpBefore, jumpAfter int64 // of the wall clock, around the start of the transaction
 		restart               bool  // the new coordinator's node has started since
+		updated               bool  // a partition is added just before the takeover
 		elapsed, left         time.Duration
 	}{
 		"steady clock":            {elapsed: 40 * time.Second, left: 20 * time.Second},
 		"another node":            {restart: true, elapsed: 40 * time.Second, left: 20 * time.Second},
+		"recently updated":        {updated: true, elapsed: 40 * time.Second, left: 20 * time.Second},
 		"almost over":             {elapsed: timeout - time.Second, left: takeoverGrace},
 		"jump forward":            {jumpAfter: hour, elapsed: 40 * time.Second, left: 20 * time.Second},
 		"jump back":               {jumpAfter: -hour, elapsed: 40 * time.Second, left: timeout},
@@ -412,9 +414,13 @@ func TestTimeoutSurvivesTakeover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.now.Millis += tc.jumpBefore
-			r.ok(r.add("a", r.init("a"), v2, p0))
+			producer := r.init("a")
+			r.ok(r.add("a", producer, v2, p0))
 			r.now.Millis += tc.jumpAfter
 			r.advance(tc.elapsed)
+			if tc.updated {
+				r.ok(r.add("a", producer, v2, p1))
+			}
 			if tc.restart {
 				r.o.Started = r.now
 			}

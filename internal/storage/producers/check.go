@@ -32,7 +32,18 @@ type Rules struct {
 	Version2 bool
 	// Unsequenced skips the sequence checks, for batches that a coordinator writes on behalf of a producer.
 	Unsequenced bool
+	// Overrides, if positive, is a coordinator epoch that does not fence this marker, because no coordinator has it.
+	Overrides int32
 }
+
+// CoordinatorFencedError is ErrCoordinatorFenced with the coordinator epoch of the producer's last marker.
+type CoordinatorFencedError struct{ Epoch int32 }
+
+func (e CoordinatorFencedError) Error() string {
+	return fmt.Sprintf("%v by coordinator epoch %d", ErrCoordinatorFenced, e.Epoch)
+}
+
+func (CoordinatorFencedError) Unwrap() error { return ErrCoordinatorFenced }
 
 // Guard closes the race between the verification of a transaction and its first append. The leader takes a
 // guard, asks the coordinator, and appends with the guard. A marker that arrives in between voids the guard,
@@ -89,6 +100,9 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 		return Duplicate{}, false, p.fenced(id, epoch)
 	}
 	if b.IsControl() {
+		if err := s.checkLostMarker(p, b, rules); err != nil {
+			return Duplicate{}, false, err
+		}
 		return p.checkMarker(b, rules)
 	}
 	if p != nil && epoch == p.epoch && !rules.Unsequenced {
@@ -100,6 +114,9 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 		}
 	}
 	err := s.checkTransaction(p, b, rules.Guard)
+	if err == nil && b.IsTransactional() {
+		err = s.checkLostMarker(p, b, rules)
+	}
 	switch {
 	case err != nil, rules.Unsequenced:
 	case p == nil:
@@ -121,8 +138,8 @@ func (p *producer) checkMarker(b record.Batch, rules Rules) (Duplicate, bool, er
 	switch {
 	case unbumped && p.txnStart >= 0 && epoch < math.MaxInt16: // KIP-1228; the last epoch cannot be bumped
 		err = fmt.Errorf("%w: the marker of producer %d with epoch %d is late: the next transaction has started", ErrInvalidProducerEpoch, id, epoch)
-	case m.CoordinatorEpoch < p.coordinatorEpoch:
-		err = fmt.Errorf("%w: producer %d has coordinator epoch %d, but the marker has %d", ErrCoordinatorFenced, id, p.coordinatorEpoch, m.CoordinatorEpoch)
+	case m.CoordinatorEpoch < p.coordinatorEpoch && (rules.Overrides <= 0 || rules.Overrides != p.coordinatorEpoch):
+		err = fmt.Errorf("%w: the marker of producer %d has %d", CoordinatorFencedError{p.coordinatorEpoch}, id, m.CoordinatorEpoch)
 	case unbumped && m.CoordinatorEpoch == p.coordinatorEpoch && p.marker > p.lastDataOffset():
 		return Duplicate{BaseOffset: p.marker, Timestamp: p.lastTimestamp}, true, nil
 	}
@@ -148,12 +165,16 @@ func (s *State) checkTransaction(p *producer, b record.Batch, g *Guard) error {
 	return nil
 }
 
+func (p *producer) nextSequence(epoch int16) int32 {
+	if epoch == p.epoch && p.n > 0 {
+		return record.AddSequence(p.last().lastSeq, 1)
+	}
+	return 0
+}
+
 func (p *producer) checkSequence(b record.Batch) error {
 	id, epoch, first := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
-	expected := int32(0)
-	if epoch == p.epoch && p.n > 0 {
-		expected = record.AddSequence(p.last().lastSeq, 1)
-	}
+	expected := p.nextSequence(epoch)
 	switch {
 	case first == expected:
 		return nil
@@ -179,7 +200,7 @@ func (s *State) checkUnknown(b record.Batch, rules Rules) error {
 		reason = ErrOutOfOrderSequence
 	case waits && a.epoch == b.ProducerEpoch() && a.sequence < first:
 		expected = a.sequence
-	case !s.tooEarly(id, first):
+	case s.limited || !s.tooEarly(id, first):
 		return nil
 	case s.lastOffset < 0 && id >= s.newFrom:
 		reason = ErrOutOfOrderSequence
@@ -196,7 +217,7 @@ const maxEarly = 1000
 // tooEarly reports whether a producer may have a batch before the one with this sequence, and records the rejection.
 func (s *State) tooEarly(id int64, first int32) bool {
 	e, known := s.early[id]
-	if s.limited || known && (first == e.least || first == e.last) || !known && len(s.early) >= maxEarly {
+	if known && (first == e.least || first == e.last) || !known && len(s.early) >= maxEarly {
 		return false
 	}
 	if s.early == nil {

@@ -28,6 +28,10 @@ func abort(id int64, epoch int16, coordinatorEpoch int32) record.Batch {
 	return record.NewMarker(id, epoch, record.Marker{CoordinatorEpoch: coordinatorEpoch}, 0)
 }
 
+func commit(id int64, epoch int16) record.Batch {
+	return record.NewMarker(id, epoch, record.Marker{Commit: true}, 0)
+}
+
 // expect appends a batch if the rules allow it, and compares the result.
 func (l *log) expect(t testing.TB, want error, b record.Batch, rules Rules) {
 	t.Helper()
@@ -165,6 +169,32 @@ func TestTransactionRules(t *testing.T) {
 			l.open(t, 1, 1, 0)
 			l.expect(t, ErrInvalidProducerEpoch, abort(1, 1, 0), v2)
 			l.expect(t, nil, abort(1, 2, 0), v2)
+		},
+		"a coordinator overrides only the epoch that it names": func(t *testing.T, l *log) {
+			l.expect(t, nil, abort(1, 0, 1000), v1)
+			l.expect(t, CoordinatorFencedError{1000}, abort(1, 0, 3), Rules{Overrides: 999})
+			l.expect(t, nil, abort(1, 0, 3), Rules{Overrides: 1000})
+			l.expect(t, nil, abort(1, 0, 4), v1)
+			l.expect(t, CoordinatorFencedError{4}, abort(1, 0, 3), Rules{Overrides: 1000})
+		},
+		"a later epoch can only abort a transaction without a marker": func(t *testing.T, l *log) {
+			l.open(t, 1, 0, 0)
+			l.expect(t, ErrLostMarker, transactional(t, 1, 1, 0), l.guarded(t, 1, 1, 0))
+			l.expect(t, ErrLostMarker, commit(1, 1), v1)
+			l.expect(t, ErrLostMarker, commit(1, 2), v2)
+			l.expect(t, nil, abort(1, 2, 0), v2)
+			l.open(t, 1, 2, 0)
+			l.expect(t, nil, commit(1, 3), v2)
+		},
+		"in version 1 no transaction continues across a lost tail": func(t *testing.T, l *log) {
+			l.open(t, 1, 0, 0)
+			l.open(t, 2, 0, 0)
+			l.LostTail(l.end)
+			l.expect(t, nil, transactional(t, 2, 0, 1), v2)
+			l.expect(t, ErrLostMarker, transactional(t, 1, 0, 1), v1)
+			l.expect(t, nil, commit(1, 0), v1)
+			l.open(t, 1, 0, 1)
+			l.expect(t, nil, transactional(t, 1, 0, 2), v1)
 		},
 		"a transaction in the last epoch can end": func(t *testing.T, l *log) {
 			l.open(t, 1, math.MaxInt16, 0)

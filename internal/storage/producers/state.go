@@ -62,6 +62,7 @@ type State struct {
 	limited         bool  // Limit has forgotten producers, which may go on at any time
 	newFrom         int64 // see NewFrom
 	watermark       int64 // see SetWatermark
+	lostFrom        int64 // see LostTail
 	forgottenMarker int64 // the highest marker offset of the forgotten producers, for guards
 }
 
@@ -138,8 +139,10 @@ func (s *State) Stage(b record.Batch, rules Rules, now int64) (Change, error) {
 	if p == nil {
 		p = &producer{epoch: epoch, coordinatorEpoch: -1, txnStart: -1, marker: -1, epochMarker: -1}
 		s.byID[id] = p
-		delete(s.early, id)
 		delete(s.awaited, id)
+	}
+	if len(s.early) > 0 {
+		delete(s.early, id)
 	}
 	change.before = *p
 	if epoch != p.epoch {

@@ -1,0 +1,53 @@
+package storage
+
+import (
+	"errors"
+
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// maxGapSearch bounds the batch headers that an out-of-order batch makes the log read under its lock.
+const maxGapSearch = 1000
+
+// checkProducerLocked is producers.State.Check, with an allowance for batches that compaction has removed.
+func (l *Log) checkProducerLocked(a *Append) (producers.Duplicate, bool, error) {
+	state := l.mu.producers
+	earlier, duplicate, err := state.Check(a.Batch, a.Rules)
+	if err != nil && errors.Is(err, ErrOutOfOrderSequence) && l.cleaning.holes.Load() {
+		end := l.offsets.end.Load()
+		if from, ok := state.Skips(a.Batch, a.Rules, end); ok && !l.gapless(from, end) {
+			err = state.CheckAfterGap(a.Batch)
+		}
+	}
+	return earlier, duplicate, err
+}
+
+var errStopWalk = errors.New("storage: walk stopped")
+
+// gapless reports whether the log is certain to have a batch for every offset in [from, to).
+func (l *Log) gapless(from, to int64) bool {
+	next, left := from, maxGapSearch
+	for _, s := range *l.segments.Load() {
+		err := s.walk(from, to, func(b *segment.Batch, _ *segment.Scanner) error {
+			if left--; left < 0 || b.Header.BaseOffset() > next {
+				return errStopWalk
+			}
+			next = b.NextOffset()
+			return nil
+		})
+		if err != nil {
+			break
+		}
+	}
+	return next >= to
+}
+
+// LostTail reports that the current leader epoch began with an unclean election. See producers.State.LostTail.
+func (l *Log) LostTail() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if epochs := l.Epochs(); len(epochs) > 0 {
+		l.mu.producers.LostTail(epochs[len(epochs)-1].Start)
+	}
+}
