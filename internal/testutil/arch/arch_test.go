@@ -58,6 +58,8 @@ var levels = map[string]int{
 
 	"internal/console/series": 0, "internal/console/view": 3, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
 
+	"chroniktest": 7,
+
 	"internal/cli": 9,
 
 	"cmd/chronik-server": 10, "internal/cli/mangen": 10,
@@ -101,7 +103,7 @@ var outside = []struct {
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text"}},
 	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/listener", "internal/rpc", "internal/cli"}},
-	{"testing", []string{"internal/testutil/testcluster", "internal/security/certs/certstest"}},
+	{"testing", []string{"chroniktest", "internal/testutil/testcluster", "internal/security/certs/certstest"}},
 }
 
 // osFiles are the calls of package os that touch files; they belong to vfs.
@@ -113,7 +115,7 @@ var osFiles = []string{
 // osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
 var osAllowed = []string{
 	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/cli/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
-	"internal/testutil/mutanttest", "internal/cli/mangen",
+	"internal/testutil/mutanttest", "internal/cli/mangen", "chroniktest",
 }
 
 const (
@@ -138,7 +140,7 @@ var parsed = sync.OnceValues(func() ([]source, error) {
 		return nil, err
 	}
 	var all []source
-	for _, dir := range []string{"cmd", "internal", "proto"} {
+	for _, dir := range []string{"chroniktest", "cmd", "internal", "proto"} {
 		err := filepath.WalkDir(filepath.Join(top, dir), func(p string, d fs.DirEntry, err error) error {
 			// The rules are for the product's files; what is generated is long by nature.
 			if err != nil || d.IsDir() || !strings.HasSuffix(p, ".go") || strings.HasSuffix(p, "_test.go") || strings.HasSuffix(p, ".pb.go") {
