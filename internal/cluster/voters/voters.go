@@ -5,7 +5,7 @@
 // current members, and a new controller continues where the last one stopped.
 //
 // A voter keeps its vote while it is down. Replacing it would move the whole quorum into the surviving racks
-// during an outage.
+// during an outage. The exception is a voter that fails in the middle of a handover, when there is one too many.
 package voters
 
 import (
@@ -74,6 +74,10 @@ func Next(nodes []Node, p Policy) Step {
 		demote = filter(demote, func(n Node) bool { return n.Fitness == Barred || !n.Healthy })
 		if len(current)-len(demote) >= len(wanted) {
 			promote = nil
+		}
+		if len(demote) == 0 && len(current) > len(wanted) && len(current)%2 == 0 {
+			// A failure has interrupted a handover. Without the failed voter, the quorum tolerates one more.
+			demote = filter(current, unhealthy)
 		}
 	}
 	if i := slices.IndexFunc(promote, func(n Node) bool { return !n.Stable }); i >= 0 {

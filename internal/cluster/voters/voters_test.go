@@ -69,7 +69,12 @@ func TestSteps(t *testing.T) {
 		{"but not from other racks", "aL bv cv ac ac", three, "+3 >0 -0"},
 		{"a broker never votes", "aL bv c!", three, ""},
 		{"a draining voter hands over", "aL bv cvr a c", three, "+4 -2"},
-		{"but not to another rack", "aL bv cvr a", three, ""},
+		{"unless its successor dies after the promotion", "aL bv cvr cvx", three, "-3"},
+		{"another successor then takes over", "aL bv cvr cvx c", three, "-3 +4 -2"},
+		{"a third voter dies during a handover", "-L -vx -vr -v", three, "-1"},
+		{"a handover among five voters is undone", "-L -v -v -v -vr -vx", five, "-5"},
+		{"a move to another rack is undone", "aL av bv cvx", three, "-3"},
+		{"a draining voter does not hand over to another rack", "aL bv cvr a", three, ""},
 		{"a departing voter does", "aL bv cv! a", three, "+3 -2"},
 		{"a dead one leaves first", "aL bv cv!x c", three, "-2 +3"},
 		{"without a successor", "aL bv cv!", three, "-2"},
@@ -171,6 +176,7 @@ func TestRandomClustersConverge(t *testing.T) {
 		voters := votersOf(nodes)
 		barred := slices.ContainsFunc(voters, func(n Node) bool { return n.Fitness == Barred })
 		check(barred == (s.Action == Blocked), "a barred node votes without a reason")
+		check(barred || len(voters) < 3 || len(voters)%2 == 1, "an even number of voters remains")
 		if eligible := filter(nodes, func(n Node) bool { return n.Fitness != Barred }); allHealthy && len(eligible) >= 3 {
 			check(len(voters) == 3 || len(voters) == policy.Size, "wrong number of voters")
 			check(RackAtRisk(nodes) == "" || policy == Policy{Size: 5}, "the racks allow better")
