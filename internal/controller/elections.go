@@ -51,7 +51,7 @@ func (d *decision) electAllLeaders(unclean bool) (topics []*clusterv1.ElectLeade
 // electLeader makes an election for one partition, and returns the result as one of Kafka's error codes.
 func (d *decision) electLeader(t *metadata.Topic, p *metadata.Partition, unclean bool) int16 {
 	e := d.election(t, p)
-	e.unclean, e.preferred = unclean, !unclean
+	e.unclean, e.preferred, e.requested = unclean, !unclean, true
 	switch {
 	case unclean && p.Leader != metadata.NoLeader, !unclean && p.Leader == p.Replicas[0]:
 		return metadata.CodeElectionNotNeeded

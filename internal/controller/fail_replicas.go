@@ -72,16 +72,18 @@ func (d *decision) awaitLeader(topic metadata.ID, p *metadata.Partition, broker 
 }
 
 // withoutLog returns the state of p after the loss of a broker's log, and false if the log may be the last one with all records: a restart may recover it, so
-// it must not make room for an empty one. Where an unclean election is allowed, another replica that is available is enough.
+// it must not make room for an empty one. Where an unclean election is allowed, another replica that is available is enough,
+// unless a reassignment is still adding it.
 //
 // A new leader epoch begins, also if the leader stays: it must forget how far the log had come. Otherwise it could take the empty log into the ISR.
 func (d *decision) withoutLog(t *metadata.Topic, p *metadata.Partition, broker int32) (n metadata.Partition, ok bool) {
 	lost := *p
 	lost.Directories = replaced(p, broker, metadata.LostDirectory)
 	e := d.election(t, &lost)
-	n, _ = e.next(&lost)
 	may := func(b int32) bool { return e.mayLead(&lost, b) }
-	if n.Leader == metadata.NoLeader && !slices.ContainsFunc(slices.Concat(n.ISR, n.ELR), may) && (!e.unclean || !slices.ContainsFunc(p.Replicas, may)) {
+	e.unclean = e.unclean && slices.ContainsFunc(replicasBefore(p), may)
+	n, _ = e.next(&lost)
+	if n.Leader == metadata.NoLeader && !slices.ContainsFunc(slices.Concat(n.ISR, n.ELR), may) && !e.unclean {
 		return n, false
 	}
 	n.LeaderEpoch, n.PartitionEpoch = p.LeaderEpoch+1, p.PartitionEpoch+1

@@ -19,6 +19,8 @@ type election struct {
 	minISR int
 	// unclean: a replica that may lack records may lead.
 	unclean bool
+	// requested: an operator has requested the election.
+	requested bool
 	// preferred: the first replica becomes the leader if it can, even if another one leads.
 	preferred bool
 	// dropped is a broker that has returned from an unclean stop; nil for none. It may have lost acknowledged records of partitions that
@@ -40,7 +42,7 @@ type election struct {
 //  2. a member of the ISR, in the order of the replicas, and such a one last; but not if nobody leads;
 //  3. a member of ISR or ELR, after a comparison of their logs;
 //  4. the last known leader, if ISR and ELR are empty and only one is known;
-//  5. with unclean, any replica, in the order of the replicas.
+//  5. with unclean, any of uncleanCandidates, in the order of the replicas.
 //
 // A replica is available if its broker is registered, neither fenced nor shutting down, and its directory is online. One whose broker is absent is not
 // elected, and leads on if it leads.
@@ -144,9 +146,20 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 		return e.longest(p, p.LastKnownELR)
 	}
 	if e.unclean {
-		return e.longest(p, p.Replicas)
+		return e.longest(p, e.uncleanCandidates(p))
 	}
 	return metadata.NoLeader, false
+}
+
+// uncleanCandidates returns the replicas of which one must be usable for an unclean election. A replica that is
+// being added may have only the start of the log. Unless an operator decides otherwise, it does not end the wait
+// for the original replicas, so that a reassignment causes no loss that would not have happened without it.
+func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
+	original := without(replicasBefore(p), func(b int32) bool { return e.lost(p, b) })
+	if e.requested || len(original) == 0 {
+		return p.Replicas
+	}
+	return original
 }
 
 // givenUp reports whether p's leader, which is absent, loses the leadership because a member of the ISR returns.
@@ -176,7 +189,7 @@ func (e election) complete(p *metadata.Partition, there []int32, down int) (lead
 	}
 	switch {
 	case ends[leader].Failed && e.unclean:
-		return e.longest(p, p.Replicas)
+		return e.longest(p, e.uncleanCandidates(p))
 	case ends[leader].Failed:
 		return metadata.NoLeader, false
 	}
@@ -208,9 +221,10 @@ func (e election) longest(p *metadata.Partition, candidates []int32) (leader int
 		if !complete {
 			return metadata.NoLeader, false
 		}
+		usable := func(b int32) bool { end, ok := ends[b]; return ok && !end.Failed && e.mayLead(p, b) }
 		leader = metadata.NoLeader
 		for _, b := range p.Replicas {
-			if end, ok := ends[b]; ok && !end.Failed && e.mayLead(p, b) && (leader == metadata.NoLeader || end.compare(ends[leader]) > 0) {
+			if usable(b) && (leader == metadata.NoLeader || ends[b].compare(ends[leader]) > 0) {
 				leader = b
 			}
 		}
@@ -218,8 +232,11 @@ func (e election) longest(p *metadata.Partition, candidates []int32) (leader int
 		if !e.unclean && leader != metadata.NoLeader && added(leader) && slices.ContainsFunc(asked, func(b int32) bool { return ends[b].Failed && !added(b) }) {
 			return metadata.NoLeader, false // it may have no more than a beginning of what the failed log had, which a restart may recover
 		}
-		if leader != metadata.NoLeader {
+		if slices.ContainsFunc(e.uncleanCandidates(p), usable) {
 			return leader, true
+		}
+		if leader != metadata.NoLeader { // only an operator may elect it, which requires a partition without a leader
+			candidates = without(candidates, func(b int32) bool { return ends[b].Failed })
 		}
 	}
 	for _, b := range candidates {

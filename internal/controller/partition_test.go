@@ -23,7 +23,11 @@ func TestAddedReplicasReplaceNoFailedLog(t *testing.T) {
 		t.Errorf("broker %d leads, recovering %v; want 1, which may lack records", n.Leader, n.Recovering)
 	}
 	p.Adding, e.unclean = []int32{1, 2}, true
+	if n, _ := e.next(p); n.Leader != metadata.NoLeader {
+		t.Errorf("broker %d leads after an automatic unclean election", n.Leader)
+	}
+	e.requested = true
 	if n, _ := e.next(p); n.Leader != 1 {
-		t.Errorf("broker %d leads where any may; want 1", n.Leader)
+		t.Errorf("broker %d leads after a requested unclean election; want 1", n.Leader)
 	}
 }
