@@ -31,4 +31,44 @@ var balancerMutants = []mutant{
 			New:  `if last := d.strandedPartitions(ids); len(last) > 0 && !MUTATED {`,
 		}},
 	},
+	{
+		Name:  "balancer-fills-destination",
+		Bug:   "a copy that no longer fits continues until its destination is full",
+		Tests: tests{"test/replication": "TestADrainReplansWhenItsCopyNoLongerFits"},
+		Edits: []edit{{
+			File: "internal/controller/balancer/copies.go",
+			Old:  `if c.Balancing && (`,
+			New:  `if !MUTATED && c.Balancing && (`,
+		}},
+	},
+	{
+		Name:  "controller-elects-partial-copy",
+		Bug:   "an unclean election prefers a replica that is still being added to waiting for the original",
+		Tests: tests{"test/replication": "TestAPartialCopyDoesNotReplaceARestartingLeader"},
+		Edits: []edit{{
+			File: "internal/controller/partition.go",
+			Old:  `if e.requested ||`,
+			New:  `if MUTATED || e.requested ||`,
+		}},
+	},
+	{
+		Name:  "controller-abandons-log-for-partial-copy",
+		Bug:   "a failed log is abandoned although only a partial copy can replace it",
+		Tests: tests{"internal/controller": "TestScripts"},
+		Edits: []edit{{
+			File: "internal/controller/fail_replicas.go",
+			Old:  `slices.ContainsFunc(replicasBefore(p), may)`,
+			New:  `(MUTATED && len(p.Adding) > 0 || slices.ContainsFunc(replicasBefore(p), may))`,
+		}},
+	},
+	{
+		Name:  "voters-stay-even",
+		Bug:   "a voter that fails during a handover keeps its vote",
+		Tests: tests{"internal/cluster/voters": "TestSteps"},
+		Edits: []edit{{
+			File: "internal/cluster/voters/voters.go",
+			Old:  `len(current)%2 == 0 {`,
+			New:  `len(current)%2 == 0 && !MUTATED {`,
+		}},
+	},
 }

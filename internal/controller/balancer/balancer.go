@@ -32,6 +32,8 @@ const (
 	settleTime = 5 * time.Second
 	// planLifetime bounds the age of the sizes that moves are based on.
 	planLifetime = 5 * time.Minute
+	// hinderedLifetime replaces planLifetime while a part of the plan cannot be carried out.
+	hinderedLifetime = 10 * time.Second
 	// A plan is replaced after replanPause at the earliest, or after replanRest times as long as it took to make. That
 	// bounds the CPU time that a blocked drain costs in a large cluster.
 	replanPause = time.Second
@@ -74,13 +76,16 @@ type Options struct {
 
 // Balancer runs drains and rebalances while this node is the controller.
 type Balancer struct {
-	o       Options
-	started *prometheus.CounterVec
-	plan    atomic.Pointer[plan] // nil without work
+	o        Options
+	started  *prometheus.CounterVec
+	plan     atomic.Pointer[plan] // nil without work
+	progress atomic.Pointer[progress]
 
 	nodes       []nodeView // as of the last step
 	nodesSince  time.Time
 	replanAfter time.Time
+	reviewed    time.Time
+	room        headroom // as of the last review, less the moves that have started since
 	checkedDisk time.Time
 	relieved    time.Time // when a move off a full disk was last planned or in progress
 	drained     bool      // a drain has run, and its preferred leaders may not lead yet
@@ -90,6 +95,7 @@ type Balancer struct {
 type plan struct {
 	moves       []planner.Move // not started yet
 	blocked     []planner.Blocked
+	rejected    []string // the controller's errors for moves that it did not start
 	nodes       []nodeView
 	rebalancing bool
 	relieves    bool // some moves are for the sake of free disk space
@@ -105,6 +111,7 @@ func (p *plan) current(img *metadata.Image) bool {
 // New returns a balancer. It starts nothing.
 func New(o Options) *Balancer {
 	b := &Balancer{o: o}
+	b.progress.Store(&progress{})
 	b.registerMetrics()
 	return b
 }
@@ -152,7 +159,11 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 		return false, nil
 	}
 	now := survey(img)
-	quiet := img.Balancer().Rebalancing && len(now.moving)+len(now.pauses) == 0
+	if canceled, err := b.review(ctx, img, now); canceled || err != nil {
+		b.plan.Store(nil)
+		return canceled, err
+	}
+	quiet := img.Balancer().Rebalancing && len(now.moving)+len(now.pauses)+len(now.short) == 0
 	if p := b.plan.Load(); quiet && (!p.current(img) || len(p.moves) == 0) {
 		// Plans even out the preferred leaders, which helps only if those lead.
 		if elected, err := b.electPreferred(ctx, img); elected || err != nil {
@@ -172,7 +183,7 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	if p.relieves {
 		b.relieved = time.Now()
 	}
-	return len(now.pauses) == 0, b.startMoves(ctx, img, now, p)
+	return len(now.pauses) == 0 && (draining || len(now.short) == 0), b.startMoves(ctx, img, now, p)
 }
 
 // imageOr returns the newest image, or img if this node is no longer the controller.
@@ -187,7 +198,7 @@ func (b *Balancer) imageOr(img *metadata.Image) *metadata.Image {
 // there is none yet.
 func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity) (*plan, error) {
 	old := b.plan.Load()
-	if old.current(img) && time.Since(old.made) < planLifetime {
+	if old.current(img) && !b.expired(img, now, old) {
 		if len(old.moves) > 0 || len(now.moving) > 0 {
 			return old, nil
 		}
@@ -214,11 +225,22 @@ func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity
 		return nil, nil
 	}
 	b.plan.Store(p)
-	if len(p.moves) > 0 {
+	if len(p.moves) > 0 && (!old.current(img) || len(p.moves) != len(old.moves)+len(old.rejected)) {
 		copies, bytes := copiesOf(p.moves)
 		b.o.Logger.Info("planned partition moves", "partitions", len(p.moves), "copies", copies, "bytes", bytes, "rebalance", p.rebalancing)
 	}
 	return p, nil
+}
+
+// expired reports whether a plan is too old to follow.
+func (b *Balancer) expired(img *metadata.Image, now activity, p *plan) bool {
+	age := time.Since(p.made)
+	if age < hinderedLifetime || time.Now().Before(b.replanAfter) {
+		return false
+	}
+	paused := len(now.pauses)+len(now.short) > 0
+	return age >= planLifetime || paused || len(p.blocked)+len(p.rejected) > 0 ||
+		slices.ContainsFunc(p.moves, func(m planner.Move) bool { return obstructed(img, b.room, m) })
 }
 
 func relieves(p planner.Plan) bool {

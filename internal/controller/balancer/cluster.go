@@ -144,7 +144,7 @@ func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
 		c.Topics = append(c.Topics, topic)
 	}
 	for _, n := range viewNodes(img) {
-		node := planner.Node{ID: n.id, Rack: n.rack, Mode: n.mode, Down: n.down}
+		node := planner.Node{ID: n.id, Rack: n.rack, Mode: n.mode, Down: n.down, Impaired: img.Broker(n.id).DiskProblem() != ""}
 		if v := u[n.id].volume; v.GetCapacity() > 0 {
 			node.Used, node.Capacity = v.GetCapacity()-v.GetFree()+pending[n.id], v.GetCapacity()
 		}

@@ -39,28 +39,39 @@ func partitionOf(img *metadata.Image, m planner.Move) (p partition, ok bool) {
 	return p, slices.Equal(p.Target(), m.From) && (!p.Pinned || m.Reason == planner.ForDrain)
 }
 
+// reassignment returns the request that moves the partition, or cancels its move if replicas is nil.
+func (p partition) reassignment(replicas []int32) *clusterv1.AlterPartitionReassignments_Topic {
+	return &clusterv1.AlterPartitionReassignments_Topic{
+		Name: p.topic.Name,
+		Partitions: []*clusterv1.AlterPartitionReassignments_Partition{
+			{Index: p.Index, Replicas: replicas, Cancel: replicas == nil, PartitionEpoch: &p.PartitionEpoch},
+		},
+	}
+}
+
 // activity is what happens in the cluster right now.
 type activity struct {
-	moving []partition   // being moved by the balancer, or off a draining node
-	copies map[int32]int // replicas that each node is copying, for any reassignment
-	pauses []string      // why only repairs may start
+	moving  []partition             // being moved by the balancer, or off a draining node
+	copying map[int32][]replicaCopy // by destination, for any reassignment
+	pauses  []string                // why only repairs may start
+	short   []string                // partitions below their min ISR during a rebalance; they pause it, but no drain
 }
 
 func survey(img *metadata.Image) activity {
-	a := activity{copies: map[int32]int{}}
-	var short []string
+	a := activity{copying: map[int32][]replicaCopy{}}
 	for t := range img.Topics() {
 		for _, state := range t.Partitions {
 			p := partition{t, state}
 			if p.Balancing || img.Drains(p.Removing) {
 				a.moving = append(a.moving, p)
 			}
-			if p.Leader == metadata.NoLeader || len(p.ISR) < len(p.Replicas) && len(p.ISR) < img.MinISR(t, state) {
-				short = append(short, p.String())
+			short := p.Leader == metadata.NoLeader || len(p.ISR) < len(p.Replicas) && len(p.ISR) < img.MinISR(t, state)
+			if short && img.Balancer().Rebalancing {
+				a.short = append(a.short, p.String())
 			}
 			for _, node := range p.Adding {
 				if p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, node) {
-					a.copies[node]++
+					a.copying[node] = append(a.copying[node], replicaCopy{p, node})
 				}
 			}
 		}
@@ -70,9 +81,6 @@ func survey(img *metadata.Image) activity {
 			a.pauses = append(a.pauses, fmt.Sprintf("paused while node %d is down or restarting; to continue without it, run "+
 				"'chronik-server node cordon %[1]d'", b.ID))
 		}
-	}
-	if len(short) > 0 {
-		a.pauses = append(a.pauses, "paused while partitions are below their min ISR: "+some(short))
 	}
 	return a
 }
@@ -85,39 +93,39 @@ func repairs(m planner.Move, p partition) bool {
 	})
 }
 
-// obstacle returns why a node cannot copy a replica now, or "".
-func obstacle(img *metadata.Image, node int32) string {
-	switch b := img.Broker(node); {
-	case b == nil || !b.Active():
-		return fmt.Sprintf("node %d is down", node)
-	case b.DiskProblem() != "":
-		return fmt.Sprintf("the disk of node %d is %s", node, b.DiskProblem())
-	}
-	return ""
+// obstructed reports whether a destination of a move cannot copy the partition now.
+func obstructed(img *metadata.Image, room headroom, m planner.Move) bool {
+	return slices.ContainsFunc(m.Added(), func(node int32) bool {
+		b := img.Broker(node)
+		return b == nil || !b.Active() || b.DiskProblem() != "" || !room.fits(node, m.Size)
+	})
 }
 
 // mayStart reports whether a move can start now.
-func (a activity) mayStart(img *metadata.Image, m planner.Move, p partition) bool {
+func (a activity) mayStart(img *metadata.Image, room headroom, m planner.Move, p partition) bool {
 	switch {
 	case p.Leader == metadata.NoLeader:
 		return false
 	case len(a.pauses) > 0 && !repairs(m, p):
 		return false
+	case len(a.short) > 0 && m.Reason != planner.ForDrain && !repairs(m, p):
+		return false
 	case p.reassigning() && !img.Drains(m.From): // a drain redirects it, because its destination may be dead
 		return false
 	}
-	return !slices.ContainsFunc(m.Added(), func(node int32) bool { return a.copies[node] >= copiesPerNode || obstacle(img, node) != "" })
+	busy := func(node int32) bool { return len(a.copying[node]) >= copiesPerNode }
+	return !slices.ContainsFunc(m.Added(), busy) && !obstructed(img, room, m)
 }
 
 // due splits the moves of a plan into those that start now and those that wait. It drops outdated moves.
 //
 // Moves that copy nothing go first. A drain ends with its last copy, and would leave them undone.
-func (a activity) due(img *metadata.Image, moves []planner.Move) (start, wait []planner.Move) {
+func (a activity) due(img *metadata.Image, room headroom, moves []planner.Move) (start, wait []planner.Move) {
 	var rest []planner.Move
 	for _, m := range moves {
 		switch p, ok := partitionOf(img, m); {
 		case !ok:
-		case len(start) < reordersPerStep && len(m.Added()) == 0 && a.mayStart(img, m, p):
+		case len(start) < reordersPerStep && len(m.Added()) == 0 && a.mayStart(img, room, m, p):
 			start = append(start, m)
 		default:
 			rest = append(rest, m)
@@ -127,13 +135,15 @@ func (a activity) due(img *metadata.Image, moves []planner.Move) (start, wait []
 		return start, rest
 	}
 	for _, m := range rest {
-		if p, _ := partitionOf(img, m); !a.mayStart(img, m, p) {
+		p, _ := partitionOf(img, m)
+		if !a.mayStart(img, room, m, p) {
 			wait = append(wait, m)
 			continue
 		}
 		start = append(start, m)
 		for _, node := range m.Added() {
-			a.copies[node]++
+			a.copying[node] = append(a.copying[node], replicaCopy{p, node})
+			room.take(node, m.Size)
 		}
 	}
 	return start, wait
@@ -141,38 +151,49 @@ func (a activity) due(img *metadata.Image, moves []planner.Move) (start, wait []
 
 // startMoves starts the moves that are due, and publishes the rest of the plan.
 func (b *Balancer) startMoves(ctx context.Context, img *metadata.Image, now activity, p *plan) error {
-	start, wait := now.due(img, p.moves)
-	if len(start) > 0 {
-		cmd := &clusterv1.AlterPartitionReassignments{KeepReplicationFactor: true, Origin: clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER}
-		for _, m := range start {
-			state, _ := partitionOf(img, m)
-			cmd.Topics = append(cmd.Topics, &clusterv1.AlterPartitionReassignments_Topic{
-				Name:       m.Topic,
-				Partitions: []*clusterv1.AlterPartitionReassignments_Partition{{Index: m.Partition, Replicas: m.To, PartitionEpoch: &state.PartitionEpoch}},
-			})
-		}
-		answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{
-			Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: cmd},
-		})
-		if err == nil {
-			err = metadata.AnswerError(answer)
-		}
-		if err != nil {
-			return err
-		}
-		for i, t := range answer.GetAlterPartitionReassignments().GetTopics() {
-			switch result := t.GetPartitions()[0]; int16(result.GetCode()) {
-			case metadata.CodeNone:
-				b.started.WithLabelValues(start[i].Reason.String()).Inc()
-			case metadata.CodeInvalidUpdateVersion: // its ISR has just changed
-				wait = append(wait, start[i])
-			default: // the next plan has another move, if one is still needed
-				b.o.Logger.Debug("cannot start move", "topic", t.GetName(), "partition", result.GetIndex(), "error", result.GetMessage())
-			}
-		}
+	start, wait := now.due(img, b.room, p.moves)
+	requests := make([]*clusterv1.AlterPartitionReassignments_Topic, len(start))
+	for i, m := range start {
+		state, _ := partitionOf(img, m)
+		requests[i] = state.reassignment(m.To)
+	}
+	results, err := b.reassign(ctx, requests)
+	if err != nil {
+		return err
 	}
 	rest := *p
 	rest.moves = wait
+	for i, result := range results {
+		switch int16(result.GetCode()) {
+		case metadata.CodeNone:
+			b.started.WithLabelValues(start[i].Reason.String()).Inc()
+		case metadata.CodeInvalidUpdateVersion: // its ISR has just changed
+			rest.moves = append(rest.moves, start[i])
+		default: // the next plan has another move, if one is still needed
+			rest.rejected = append(slices.Clip(rest.rejected), result.GetMessage())
+		}
+	}
 	b.plan.Store(&rest)
 	return nil
+}
+
+// reassign submits requests for one partition each, and returns their results in the same order.
+func (b *Balancer) reassign(
+	ctx context.Context, requests []*clusterv1.AlterPartitionReassignments_Topic,
+) (results []*clusterv1.AlterPartitionReassignmentsAnswer_Partition, err error) {
+	if len(requests) == 0 {
+		return nil, nil
+	}
+	answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{
+		AlterPartitionReassignments: &clusterv1.AlterPartitionReassignments{
+			Topics: requests, KeepReplicationFactor: true, Origin: clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER,
+		},
+	}})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range answer.GetAlterPartitionReassignments().GetTopics() {
+		results = append(results, t.GetPartitions()...)
+	}
+	return results, metadata.AnswerError(answer)
 }

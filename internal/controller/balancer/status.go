@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/controller"
@@ -20,16 +19,17 @@ func (b *Balancer) Status(ctx context.Context) (*clusterv1.BalanceStatus, error)
 	if img == nil {
 		return nil, ErrNotController
 	}
-	now, req := survey(img), &clusterv1.DiskUsageRequest{}
-	for _, m := range now.moving {
-		req.Partitions = append(req.Partitions, &clusterv1.DiskUsageRequest_Partition{TopicId: m.topic.ID[:], Index: m.Index})
-	}
-	r := report{img, now, p, b.measure(ctx, img, req), b.o.Nodes.PendingVoterChange()}
+	now := survey(img)
+	r := report{img, now, p, b.measureCopies(ctx, img, now), b.progress.Load().lagging, b.o.Nodes.PendingVoterChange()}
 	s := &clusterv1.BalanceStatus{
 		Nodes: r.nodes(), Rebalancing: img.Balancer().Rebalancing, Auto: controller.AutoBalance(img, b.o.Auto), CopyRate: b.o.CopyRate(),
 	}
 	s.Drains = r.work(replicasToDrain(img) > 0, img.Drains)
 	s.All = r.work(replicasToDrain(img) > 0 || s.Rebalancing, func([]int32) bool { return true })
+	if len(now.short) > 0 {
+		s.All.Waiting = append(s.All.Waiting, fmt.Sprintf(
+			"the rebalance is paused while partitions are below their min ISR: %s; %s", some(now.short), seeStatus))
+	}
 	return s, nil
 }
 
@@ -39,6 +39,7 @@ type report struct {
 	now         activity
 	plan        *plan
 	usage       usage
+	lagging     map[int32]bool
 	voterChange string
 }
 
@@ -59,7 +60,7 @@ func (r report) nodes() (nodes []*clusterv1.BalanceStatus_Node) {
 
 // work sums up the moves of the partitions whose replicas match. pending is whether any moves are called for.
 func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1.BalanceStatus_Work {
-	w, stalled := &clusterv1.BalanceStatus_Work{}, stalls{}
+	w, stalled, room := &clusterv1.BalanceStatus_Work{}, stalls{}, headroomOf(r.now, r.usage)
 	for _, p := range r.now.moving {
 		if !match(p.Replicas) {
 			continue
@@ -67,10 +68,10 @@ func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1
 		w.InProgress++
 		for _, node := range p.Adding {
 			if !slices.Contains(p.ISR, node) {
-				w.Bytes += r.usage.size(p.topic, p.Partition) - r.usage.log(node, p.topic.ID, p.Index)
+				w.Bytes += r.usage.remaining(replicaCopy{p, node})
 			}
 		}
-		stalled.add(r.img, p, slices.DeleteFunc(slices.Clone(p.Target()), func(node int32) bool { return slices.Contains(p.ISR, node) }))
+		stalled.addRunning(r.img, p, r.lagging)
 	}
 	w.Partitions = w.InProgress
 	if pending {
@@ -81,12 +82,15 @@ func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1
 		for _, m := range r.plan.moves {
 			if p, ok := partitionOf(r.img, m); ok && match(m.From) {
 				queued = append(queued, m)
-				stalled.add(r.img, p, m.Added())
+				stalled.addQueued(r.img, p, m, room)
 			}
 		}
 		_, bytes := copiesOf(queued)
 		w.Partitions, w.Bytes = w.Partitions+int32(len(queued)+len(r.plan.blocked)), w.Bytes+bytes
 		w.Waiting = append(w.Waiting, shortages(r.img, r.plan.blocked)...)
+		for _, why := range r.plan.rejected[:min(len(r.plan.rejected), few)] {
+			w.Waiting = append(w.Waiting, why+"; "+seeStatus)
+		}
 		if r.plan.reclaiming {
 			w.Waiting = append(w.Waiting, "the files of moved replicas are not deleted yet, so the free disk space is unknown")
 		}
@@ -100,27 +104,4 @@ func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1
 		}
 	}
 	return w
-}
-
-// stalls has the partitions that cannot make progress, by cause.
-type stalls map[string][]string
-
-// add records why the nodes cannot copy a partition, if they cannot.
-func (s stalls) add(img *metadata.Image, p partition, nodes []int32) {
-	if p.Leader == metadata.NoLeader {
-		s["there is no leader"] = append(s["there is no leader"], p.String())
-		return
-	}
-	for _, node := range nodes {
-		if why := obstacle(img, node); why != "" {
-			s[why] = append(s[why], p.String())
-		}
-	}
-}
-
-func (s stalls) lines() (lines []string) {
-	for _, why := range slices.Sorted(maps.Keys(s)) {
-		lines = append(lines, fmt.Sprintf("%s, so these partitions cannot move: %s", why, some(s[why])))
-	}
-	return lines
 }

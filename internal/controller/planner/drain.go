@@ -52,7 +52,7 @@ func (s *state) replacements(p *partition, size int64) ([]int32, Shortage) {
 				return rank{}, false
 			}
 			return rank{
-				int64(s.inRack(kept, n.rack)), penalty(n.Down), penalty(!n.fits(p.Size, n.fill)),
+				int64(s.inRack(kept, n.rack)), penalty(n.Down || n.Impaired), penalty(!n.fits(p.Size, n.fill)),
 				int64(n.replicas), int64(p.topic.on(i).replicas),
 			}, true
 		})

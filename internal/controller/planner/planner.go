@@ -49,6 +49,8 @@ type Node struct {
 	Mode Mode
 	// Down nodes receive a replica only if a drain has no equally good live destination.
 	Down bool
+	// Impaired nodes have a slow or full disk. A drain avoids them like nodes that are down.
+	Impaired bool
 	// Used and Capacity are the bytes of the node's volume. A Capacity of 0 means that neither is known.
 	Used, Capacity int64
 }
