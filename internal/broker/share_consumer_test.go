@@ -70,11 +70,11 @@ type shareConsumer struct {
 
 type shareOption = func(*kmsg.ShareFetchRequest)
 
-func ackOf(first, last int64, types ...share.AckType) ackBatch {
+func ackOf(first, last int64, types ...delivery.AckType) ackBatch {
 	return ackBatch{FirstOffset: first, LastOffset: last, AcknowledgeTypes: types}
 }
 
-func acking(first, last int64, types ...share.AckType) shareOption {
+func acking(first, last int64, types ...delivery.AckType) shareOption {
 	return func(r *kmsg.ShareFetchRequest) {
 		p := &r.Topics[0].Partitions[0]
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches, fetchAckBatch(ackOf(first, last, types...)))
@@ -162,7 +162,7 @@ func (c *shareConsumer) batches() string {
 	return fmt.Sprint(offsetsOf(c.t.(*testing.T), c.last.Topics[0].Partitions[0].Records))
 }
 
-func (c *shareConsumer) ack(first, last int64, types ...share.AckType) string {
+func (c *shareConsumer) ack(first, last int64, types ...delivery.AckType) string {
 	return c.beginAck(c.epoch, ackOf(first, last, types...))()
 }
 

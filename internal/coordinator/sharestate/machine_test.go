@@ -68,7 +68,7 @@ func (r *rig) sweep() {
 	}
 }
 
-func (r *rig) write(f Fence, start int64, batches ...share.Batch) coordinator.Result {
+func (r *rig) write(f Fence, start int64, batches ...delivery.Batch) coordinator.Result {
 	return r.m.Write(now, key, f, delivery.Snapshot{StartOffset: start, Batches: batches}, r.done)
 }
 
