@@ -316,7 +316,7 @@ func (l *Log) temporaryFailure(op string, err error) error {
 func (l *Log) writeFileLocked(s *logSegment, h *handle, o *LogOptions) error {
 	w := &l.mu.write
 	pos := s.size
-	s.reserve(h, pos+w.bytes, o)
+	s.preallocate(h, pos+w.bytes, o)
 	var err error
 	if len(w.bufs) == 1 {
 		_, err = h.WriteAt(w.bufs[0], pos)

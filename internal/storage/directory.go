@@ -74,6 +74,7 @@ type Directory struct {
 	reads       readChecks
 
 	inheritedPurges *offsetFile
+	preallocator    *preallocator
 
 	mu        sync.RWMutex
 	logs      map[logKey]*Log
@@ -136,6 +137,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.cleaner = newCleaner(d, o.Cleaner)
 	d.watermarks = newWatermarks(d, o.WatermarkInterval)
 	d.inheritedPurges = newInheritedPurges(d)
+	d.preallocator = newPreallocator(d)
 	d.searches = newSearches()
 	d.clockWatch = newClockWatch(d)
 	d.metrics = newMetrics(o.Registerer, d)
@@ -192,9 +194,10 @@ func (d *Directory) loadCheckpoint() error {
 //   - readChecks: reads records again that a consumer could not read (unreadable.go).
 //   - scrub: reads finished segments again, to find damage (scrub.go).
 //   - reserve: keeps space for a full disk (datadir.Reserve).
+//   - preallocator: releases preallocated space (preallocate.go).
 func (d *Directory) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
-	for _, run := range []func(context.Context){d.committer.run, d.checkpoints.run, d.runRetention, d.remover.run, d.cleaner.run, d.watermarks.run, d.reads.run, d.runScrub, d.runReserve} {
+	for _, run := range []func(context.Context){d.committer.run, d.checkpoints.run, d.runRetention, d.remover.run, d.cleaner.run, d.watermarks.run, d.reads.run, d.runScrub, d.runReserve, d.preallocator.run} {
 		parts.Go(func() { run(ctx) })
 	}
 	parts.Wait()

@@ -133,6 +133,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 		gauge("producer_ids", "Idempotent producers tracked for duplicate detection.", func() float64 { return float64(d.producers.Load()) }),
 		gauge("segments", "Segment files.", sum(func(l *Log) int64 { return int64(l.Segments()) })),
 		gauge("bytes", "Bytes in segment files.", sum((*Log).Size)),
+		gauge("preallocated_bytes", "Bytes that are preallocated for segment files and hold no records yet.", func() float64 { return float64(d.preallocator.unused()) }),
 		gauge("wal_bytes", "Bytes of the write-ahead log that a recovery would read.", func() float64 { return float64(d.wal.Used()) }),
 		gauge("open_segments", "Open segment files.", func() float64 { return float64(d.files.len()) }),
 		gauge("dir_free_bytes", "Free space of the file system that holds the data directory.", func() float64 {

@@ -160,6 +160,7 @@ func (d *Directory) runReserve(ctx context.Context) { d.reserve.Run(ctx, d.freeS
 // freeSpace is called while the disk is full: what was deleted goes at once, not after file.delete.delay.ms, and retention runs.
 func (d *Directory) freeSpace() {
 	d.remover.add(0, false)
+	d.preallocator.signalPressure()
 	select {
 	case d.retainNow <- struct{}{}:
 	default:

@@ -7,7 +7,6 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -34,8 +33,8 @@ type logSegment struct {
 
 	// Guarded by the log's lock:
 	synced     int64 // the length that is durable
-	reserved   int64 // up to where space was reserved
-	unreleased bool  // an earlier process may have reserved more, and did not give it back
+	reserved   int64 // appends up to this length need no preallocation
+	unreleased bool  // the file may have preallocated space, perhaps from an earlier process
 	cuts       int   // how often the file was cut back after a write that failed
 	noFile     bool  // the log has never had an append, and the file is not made yet
 
@@ -132,6 +131,7 @@ func (s *logSegment) retire() {
 	s.clearTrailLocked()
 	s.mu.Unlock()
 	s.log.dir.files.remove(s)
+	s.log.dir.preallocator.forget(s)
 	s.closeFile()
 }
 
@@ -262,48 +262,6 @@ func (s *logSegment) pendingEntries() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.index.offsets)
-}
-
-// Space is reserved ahead of the appends: that saves a tenth to a fifth of the time of an append and its flush. With preallocate it is reserved in
-// steps of reserveStep. Without, a segment from reserveFrom on gets as much again as it has, so that small logs take no more than they need.
-const (
-	reserveStep = 32 << 20
-	reserveFrom = 1 << 20
-)
-
-// reserve takes space for the file up to size and beyond. If that fails the write goes without.
-func (s *logSegment) reserve(h *handle, size int64, o *LogOptions) {
-	if size <= s.reserved || size < reserveFrom && !o.Preallocate {
-		return
-	}
-	step := int64(reserveStep)
-	if !o.Preallocate {
-		step = min(step, size)
-	}
-	want := min(size+step, max(int64(o.SegmentBytes), size))
-	if h.Preallocate(size, want-size) != nil {
-		want = size + reserveFrom // ask again later
-	}
-	s.reserved = want
-}
-
-// release gives back the space that was reserved and not used. The file keeps the time of its last write: records without a time are as old as that.
-func (s *logSegment) release() error {
-	size, _ := s.extent()
-	if s.reserved <= size && !s.unreleased {
-		return nil
-	}
-	h, err := s.acquire()
-	if err != nil {
-		return err
-	}
-	defer h.release()
-	written := s.written()
-	if err := h.Truncate(size); err != nil {
-		return err
-	}
-	_ = s.log.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written)) // some file systems refuse that; then they are kept for longer
-	return nil
 }
 
 // firstBatch reads the header of the segment's first batch.

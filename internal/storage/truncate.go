@@ -450,7 +450,8 @@ func (cut *truncation) finish(ctx context.Context) error {
 		l.mu.checkpoint.savedEpoch, l.mu.checkpoint.epochsCut = -1, false
 	}
 	l.mu.flush.newLog, l.mu.flush.filesSynced = false, cut.filesMade
-	s.synced, s.reserved, s.unreleased = cut.pos, 0, false
+	s.synced = cut.pos
+	s.released()
 	l.mu.flush.durable = point{offset: cut.offset, base: s.base, pos: cut.pos}
 	if cut.fresh {
 		l.mu.checkpoint.recovery, l.mu.checkpoint.noProducers = l.mu.flush.durable, cut.offset

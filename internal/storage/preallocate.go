@@ -1,0 +1,185 @@
+package storage
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// A segment preallocates at most preallocateStep at a time. Unless its topic sets preallocate, it starts at
+	// preallocateFrom and at most doubles its size, so that small logs take no extra space.
+	preallocateStep = 32 << 20
+	preallocateFrom = 1 << 20
+	// minPreallocation is the least that is worth a system call.
+	minPreallocation = 256 << 10
+
+	// All segments share 1% of the disk, up to maxPreallocated, and only while ten times as much is free. That
+	// is twice the free space at which a node reports a nearly full disk.
+	preallocateDiskShare = 100
+	maxPreallocated      = 1 << 30
+	preallocateHeadroom  = 10
+
+	// preallocateIdle is the interval in which a segment must grow to keep its space.
+	preallocateIdle = time.Minute
+)
+
+// preallocator bounds the space that a directory's segments allocate ahead of their appends, which saves 10% to 20%
+// of the time of an append and its flush. A grant counts in full until it is used up, so appends do no accounting.
+type preallocator struct {
+	dir      *Directory
+	pressure chan struct{} // capacity 1: free space is short
+
+	mu      sync.Mutex // never held across I/O; follows Log.mu in the lock order
+	grants  map[*logSegment]grant
+	granted int64
+}
+
+// grant is a preallocated range of a segment file.
+type grant struct{ from, bytes int64 }
+
+func newPreallocator(d *Directory) *preallocator {
+	return &preallocator{dir: d, pressure: make(chan struct{}, 1), grants: map[*logSegment]grant{}}
+}
+
+// budget returns how much all segments may preallocate now.
+func (p *preallocator) budget() int64 {
+	total, free, err := p.dir.Usage()
+	budget := min(total/preallocateDiskShare, maxPreallocated)
+	if err != nil || p.dir.reserve.Full() || free < budget*preallocateHeadroom {
+		return 0
+	}
+	return int64(budget)
+}
+
+// renew replaces the grant of a segment with one of at most want bytes, and returns its size.
+func (p *preallocator) renew(s *logSegment, from, want int64) int64 {
+	p.forget(s)
+	budget := p.budget()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.granted > budget {
+		p.signalPressure()
+	}
+	bytes := min(want, (budget-p.granted)/4) // leaves room for other segments
+	if bytes < minPreallocation {
+		return 0
+	}
+	p.grants[s] = grant{from, bytes}
+	p.granted += bytes
+	return bytes
+}
+
+func (p *preallocator) forget(s *logSegment) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.granted -= p.grants[s].bytes
+	delete(p.grants, s)
+}
+
+func (p *preallocator) signalPressure() {
+	select {
+	case p.pressure <- struct{}{}:
+	default:
+	}
+}
+
+func (p *preallocator) snapshot() map[*logSegment]grant {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.grants)
+}
+
+// unused returns the preallocated bytes that hold no records yet.
+func (p *preallocator) unused() (bytes int64) {
+	for s, g := range p.snapshot() {
+		size, _ := s.extent()
+		bytes += min(max(g.from+g.bytes-size, 0), g.bytes)
+	}
+	return bytes
+}
+
+// run releases the space of idle segments, and all space under pressure, until ctx ends.
+func (p *preallocator) run(ctx context.Context) {
+	ticker := time.NewTicker(preallocateIdle)
+	defer ticker.Stop()
+	var previous map[*logSegment]int64
+	for {
+		all := true
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.pressure:
+		case <-ticker.C:
+			all = p.budget() == 0
+		}
+		sizes := map[*logSegment]int64{}
+		for s := range p.snapshot() {
+			if size, _ := s.extent(); !all && size != previous[s] {
+				sizes[s] = size
+			} else if err := s.reclaim(); err != nil {
+				p.dir.logger.Warn("cannot release preallocated space", "segment", s.path(logSuffix), "error", err)
+			}
+		}
+		previous = sizes
+	}
+}
+
+// preallocate allocates space beyond size, if the budget allows it. The caller holds the log's lock.
+func (s *logSegment) preallocate(h *handle, size int64, o *LogOptions) {
+	if size <= s.reserved || size < preallocateFrom && !o.Preallocate {
+		return
+	}
+	want := min(preallocateStep, int64(o.SegmentBytes)-size)
+	if !o.Preallocate {
+		want = min(want, size)
+	}
+	bytes := s.log.dir.preallocator.renew(s, size, want)
+	if bytes == 0 {
+		s.reserved = size + preallocateFrom // the next attempt
+		return
+	}
+	s.reserved, s.unreleased = size+bytes, true
+	_ = h.Preallocate(size, bytes) // a failed call may still have allocated a part
+}
+
+// reclaim is release for a segment that may be in use.
+func (s *logSegment) reclaim() error {
+	l := s.log
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.writableLocked() != nil || s != l.active() {
+		return nil // a recovery, truncation or checkpoint releases the space
+	}
+	return s.release()
+}
+
+// release frees the unused preallocated space. No append may run concurrently. The file keeps its modification time,
+// which dates the records that have no timestamp.
+func (s *logSegment) release() error {
+	if !s.unreleased {
+		return nil
+	}
+	h, err := s.acquire()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	size, _ := s.extent()
+	written := s.written()
+	if err := h.Truncate(size); err != nil {
+		return err
+	}
+	_ = s.log.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written)) // if this fails, retention keeps them longer
+	s.released()
+	return nil
+}
+
+// released records that the file has no preallocated space.
+func (s *logSegment) released() {
+	s.reserved, s.unreleased = 0, false
+	s.log.dir.preallocator.forget(s)
+}
