@@ -189,6 +189,9 @@ func (m *Manager) reopen(p *Partition) bool {
 	p.mu.Lock()
 	log, damaged := p.log, p.damaged != nil
 	p.mu.Unlock()
+	if found := m.dir.Log(p.Topic, p.Index); found != nil && errors.Is(found.Err(), storage.ErrIncomplete) {
+		log = found // it was never opened, and lacks only its last records
+	}
 	if r := m.renewals[p]; log == nil || damaged || errors.Is(log.Err(), storage.ErrCorrupt) || r != nil && r.behind {
 		return false
 	}

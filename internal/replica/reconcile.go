@@ -260,6 +260,10 @@ func (m *Manager) open(p *Partition, w *want, anew bool) (log *storage.Log, agai
 	}
 	log = m.dir.Log(p.Topic, p.Index)
 	if log != nil && log.ID().Known() && log.ID().TopicID != p.TopicID {
+		if !anew && created(w.directory) {
+			return nil, false, fmt.Errorf("%w: partition.metadata of %s has topic id %s instead of %s; correct that file or restore the log, and restart this node",
+				storage.ErrStorage, id, metadata.FormatID(log.ID().TopicID), metadata.FormatID(p.TopicID))
+		}
 		m.o.Logger.Warn("moving aside log of an earlier topic with the same name",
 			"topic", p.Topic, "partition", p.Index, "log_topic_id", metadata.FormatID(log.ID().TopicID))
 		if err := m.dir.Stray(log); err != nil {
@@ -304,6 +308,10 @@ func (m *Manager) open(p *Partition, w *want, anew bool) (log *storage.Log, agai
 	p.mu.Unlock()
 	return log, false, nil
 }
+
+// created reports whether the directory of a replica, as the metadata records it, shows that this broker has created
+// the log. Any earlier log of that name was removed before, so a different topic id is no evidence of a deleted topic.
+func created(directory metadata.ID) bool { return directory != metadata.ID{} }
 
 // enqueueNew has the controller told of the directory of a log, if it does not know it. An earlier failure of the partition has to be over: otherwise the
 // image with the new directory would have that failure reported again, of a log that is well.
@@ -350,6 +358,13 @@ func (m *Manager) SetStraysAside(img *metadata.Image) error {
 		if part != nil {
 			if _, here := part.Directory(m.o.NodeID); here {
 				continue
+			}
+		}
+		if t := img.TopicByName(id.Topic); t != nil {
+			if namesake := img.Partition(t.ID, id.Partition); namesake != nil {
+				if directory, here := namesake.Directory(m.o.NodeID); here && created(directory) {
+					continue
+				}
 			}
 		}
 		m.o.Logger.Warn("log is not assigned to this broker; moving it aside for later deletion", "log", id.String(), "topic_id", metadata.FormatID(id.TopicID))

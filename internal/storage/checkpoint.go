@@ -20,7 +20,10 @@ const checkpointName = "recovery-point"
 const (
 	checkpointTitle = "chronik recovery-point 1\n"
 	checkpointHead  = "# topic partition topic-id start recovery-point segment position index-entries time-entries producers max-timestamp max-timestamp-offset state\n"
-	abortEndField   = " aborted@%d"
+	// epochsState is the state "ok" with a checksum. Earlier releases read any unknown state as "ok".
+	epochsState   = "ok/epochs=%08x"
+	cleanedFlag   = "/cleaned"
+	abortEndField = " aborted@%d"
 )
 
 // checkpoint is the content of the file. It holds for each log the point below which its data, indexes, epochs and producer
@@ -46,8 +49,18 @@ type checkpointEntry struct {
 	maxAt int64
 	// abortEnd: below the point, no abort marker lies at or above this offset. The field is left out while it is 0.
 	abortEnd int64
-	failed   bool // the log was fenced by the disk
-	corrupt  bool // or it is damaged and could not be recovered
+	epochs   uint32 // see sumEpochs; 0 if unknown
+	cleaned  bool   // the log has a clean point, so it may have offset gaps
+	failed   bool   // the log was fenced by the disk
+	corrupt  bool   // or it is damaged and could not be recovered
+}
+
+// line returns the entry of a log, or the zero entry if there is none. c may be nil.
+func (c *checkpoint) line(id LogID) checkpointEntry {
+	if c == nil || c.entries[id.String()].id != id {
+		return checkpointEntry{}
+	}
+	return c.entries[id.String()]
 }
 
 func (e *checkpointEntry) state() string {
@@ -56,6 +69,10 @@ func (e *checkpointEntry) state() string {
 		return "corrupt"
 	case e.failed:
 		return "failed"
+	case e.cleaned:
+		return fmt.Sprintf(epochsState, e.epochs) + cleanedFlag
+	case e.epochs != 0:
+		return fmt.Sprintf(epochsState, e.epochs)
 	default:
 		return "ok"
 	}
@@ -130,6 +147,8 @@ func decodeCheckpointEntry(line string) (e checkpointEntry, err error) {
 	}
 	copy(e.id.TopicID[:], raw)
 	e.snapshot, e.failed, e.corrupt = producers == "snapshot", state == "failed", state == "corrupt"
+	_, _ = fmt.Sscanf(state, epochsState, &e.epochs) // other states have no checksum
+	e.cleaned = strings.HasSuffix(state, cleanedFlag)
 	return e, nil
 }
 

@@ -85,6 +85,11 @@ func (c *checkpointer) pass(ctx context.Context) {
 	}
 	c.saveEpochs(ctx, logs)
 	c.checkpointLogs(ctx, logs)
+	if c.dir.wal.Used() > 0 { // the recovery points lag behind the WAL, so they cannot reveal the loss of its frames
+		if err := c.dir.flushed.sync(); err != nil {
+			c.dir.logger.Warn("cannot sync the flushed offsets", "error", err)
+		}
+	}
 	if err := c.save(true); err != nil {
 		c.dir.logger.Warn("cannot write recovery points; the next recovery may take longer", "error", err)
 		c.enqueueAll(logs)
@@ -186,6 +191,8 @@ func (l *Log) checkpointEntry() checkpointEntry {
 		}
 		s.mu.Unlock()
 	}
+	e.cleaned = l.cleaning.point.Load() >= 0
+	e.epochs = sumEpochs(*l.epochs.Load(), e.start, e.point.offset)
 	e.producers, e.snapshot = l.knownProducersLocked(e.point.offset)
 	return e
 }

@@ -709,7 +709,7 @@ func TestRecoveryOfACleanedLogWithoutRecoveryPoints(t *testing.T) {
 func TestOffsetFile(t *testing.T) {
 	points := map[string]int64{"orders-7": 42, "a-b-0": 0, "__consumer_offsets-49": 1 << 40}
 	text := encodeOffsets(points)
-	if want := "0\n3\n__consumer_offsets 49 1099511627776\na-b 0 0\norders 7 42\n"; string(text) != want {
+	if want := "0\n4\n__consumer_offsets 49 1099511627776\na-b 0 0\norders 7 42\n@crc32c 0 4040766144\n"; string(text) != want {
 		t.Fatalf("%q", text)
 	}
 	if got, err := decodeOffsets(text); err != nil || !maps.Equal(got, points) {

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"sort"
 	"strconv"
@@ -151,6 +153,16 @@ func trimEpochs(all []Epoch, start int64) []Epoch {
 	all = slices.Clone(all[i-1:])
 	all[0].Start = start
 	return all
+}
+
+// sumEpochs returns a checksum of the epochs of the records from start to end, or 0 if there are none. The recovery
+// points store it, because Kafka's format of leader-epoch-checkpoint has no room for one.
+func sumEpochs(all []Epoch, start, end int64) uint32 {
+	var p []byte
+	for _, e := range cutEpochs(trimEpochs(all, start), end) {
+		p = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(p, uint32(e.Epoch)), uint64(e.Start))
+	}
+	return crc32.Checksum(p, castagnoli)
 }
 
 // encodeEpochs writes Kafka's checkpoint format: version, count, and a line each.

@@ -93,7 +93,7 @@ func ownName(name string) bool {
 			return true
 		}
 	}
-	return name == epochsName || name == partitionName || name == txnCheckpointName
+	return name == epochsName || name == partitionName || name == txnCheckpointName || name == incompleteName
 }
 
 // file returns the path of one of the log's files.

@@ -1,8 +1,10 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -106,13 +108,17 @@ func (f *offsetFile) stored(name string) int64 {
 	return -1
 }
 
+// checksumLine is the last line of the file, with the CRC-32C of all others. Earlier releases do not write it, and
+// read it as the line of a topic that cannot exist.
+const checksumLine = "@crc32c 0 "
+
 func encodeOffsets(offsets map[string]int64) []byte {
-	p := fmt.Appendf(nil, "0\n%d\n", len(offsets))
+	p := fmt.Appendf(nil, "0\n%d\n", len(offsets)+1)
 	for _, name := range slices.Sorted(maps.Keys(offsets)) {
 		topic, partition, _ := datadir.ParseLogName(name)
 		p = fmt.Appendf(p, "%s %d %d\n", topic, partition, offsets[name])
 	}
-	return p
+	return fmt.Appendf(p, "%s%d\n", checksumLine, crc32.Checksum(p, castagnoli))
 }
 
 // decodeOffsets returns the offsets by topic-partition.
@@ -124,6 +130,12 @@ func decodeOffsets(p []byte) (map[string]int64, error) {
 	}
 	if n, err := strconv.Atoi(lines[1]); err != nil || n != len(lines)-2 {
 		return nil, bad(1)
+	}
+	if sum, ok := strings.CutPrefix(lines[len(lines)-1], checksumLine); ok {
+		if body := p[:bytes.LastIndex(p, []byte(checksumLine))]; sum != fmt.Sprint(crc32.Checksum(body, castagnoli)) {
+			return nil, fmt.Errorf("%w: offset checkpoint file: checksum mismatch", ErrCorrupt)
+		}
+		lines = lines[:len(lines)-1]
 	}
 	offsets := make(map[string]int64, len(lines)-2)
 	for i, line := range lines[2:] {

@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/base64"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -36,6 +37,31 @@ func decodePartitionMetadata(p []byte) (topicID [16]byte, err error) {
 		return topicID, fmt.Errorf("%w: %s: %q is not a usable topic id", ErrCorrupt, partitionName, fields["topic_id"])
 	}
 	return topicID, nil
+}
+
+// corruptCopy reports whether a topic ID from partition.metadata, which has no checksum, is a corrupt copy of the ID
+// in the recovery points. IDs are random, so those of two topics never share half of their bytes.
+func corruptCopy(id, recorded [16]byte) bool {
+	same := 0
+	for i, b := range id {
+		if b == recorded[i] && b != 0 {
+			same++
+		}
+	}
+	return id != recorded && same >= len(id)/2
+}
+
+// identify returns id with the topic ID that recovery will find for its directory. c may be nil.
+func (c *checkpoint) identify(fsys vfs.FS, dir string, id LogID) LogID {
+	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, id.String(), partitionName)); err == nil {
+		id.TopicID, _ = decodePartitionMetadata(p)
+	}
+	if c != nil {
+		if recorded := c.entries[id.String()].id.TopicID; !id.Known() || corruptCopy(id.TopicID, recorded) {
+			id.TopicID = recorded
+		}
+	}
+	return id
 }
 
 // writePartitionMetadata makes the file. The log's first flush syncs it.

@@ -72,7 +72,7 @@ func TestACopyInheritsThePurgeOffset(t *testing.T) {
 	mustFlush(t, l.dir)
 	wantPurgeOffset(t, l.Log, 2)
 	wantPurgeOffset(t, afterPowerLoss(t, l.mem), 2)
-	if got, want := string(fileContent(t, l.mem, dataDir+"/"+inheritedPurgesName)), "0\n1\na 0 2\n"; got != want {
+	if got, want := string(fileContent(t, l.mem, dataDir+"/"+inheritedPurgesName)), "0\n2\na 0 2\n@crc32c 0 212607287\n"; got != want {
 		t.Errorf("the file holds %q, want %q", got, want)
 	}
 

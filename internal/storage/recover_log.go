@@ -39,6 +39,7 @@ type recovery struct {
 	snapshots []int64
 	above     []int64 // the snapshots above the recovery point
 	hasEpochs bool
+	marked    bool // the directory has the file incompleteName
 	dropped   bool // dropBelow has been called
 	how       string
 	scanned   int64
@@ -68,6 +69,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 		return true, err
 	}
 	if r.how == recoveredScanned {
+		_ = l.active().release() // the next roll or shutdown retries
 		if err := l.checkpoint(); vfs.OutOfSpace(err) {
 			l.dir.checkpoints.enqueue(l) // it is written when there is space
 		} else if err != nil {
@@ -93,10 +95,18 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 		r.entry = checkpointEntry{}
 		r.log.beginAt(0)
 	}
+	if r.entry.cleaned {
+		r.log.cleaning.point.CompareAndSwap(-1, 0) // in case cleaner-offset-checkpoint was lost
+	}
 	if r.replayErr != nil {
 		return true, fmt.Errorf("replay the write-ahead log: %w", r.replayErr)
 	}
 	r.flushed = max(r.flushed, r.log.dir.flushed.found(r.log))
+	if r.marked {
+		if err := checkComplete(r.log.dir.fs, r.log.dirPath()); err != nil {
+			return true, err
+		}
+	}
 	if clean && r.known && r.matches() {
 		r.how = recoveredClean
 		return true, r.openClean()
@@ -179,6 +189,7 @@ func (r *recovery) list() (there bool, err error) {
 			r.aborts.files = append(r.aborts.files, base)
 		}
 		r.aborts.described = r.aborts.described || name == txnCheckpointName
+		r.marked = r.marked || name == incompleteName
 		r.hasEpochs = r.hasEpochs || name == epochsName
 	}
 	slices.SortFunc(r.files, func(a, b segmentFiles) int { return cmp.Compare(a.base, b.base) })
@@ -244,6 +255,9 @@ func (r *recovery) identify() (bool, error) {
 	}
 	if err == nil {
 		l.id.TopicID, err = decodePartitionMetadata(p)
+	}
+	if err == nil && corruptCopy(l.id.TopicID, r.entry.id.TopicID) {
+		err = fmt.Errorf("%w: %s: wrong topic id", ErrCorrupt, partitionName)
 	}
 	if err == nil {
 		r.known = r.known && r.entry.id.TopicID == l.id.TopicID
@@ -389,7 +403,11 @@ func (r *recovery) savedEpochs() ([]Epoch, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodeEpochs(p)
+	all, err := decodeEpochs(p)
+	if e := &r.entry; err == nil && e.epochs != 0 && e.epochs != sumEpochs(all, e.start, e.point.offset) {
+		return nil, fmt.Errorf("%w: leader epochs: checksum mismatch", ErrCorrupt)
+	}
+	return all, err
 }
 
 func (r *recovery) noteEpoch(b record.Batch) {

@@ -874,8 +874,7 @@ func TestLogsOpenOnAFullDisk(t *testing.T) {
 	}
 }
 
-// Space that was reserved for a segment is given back when the segment ends, or the node stops, also if another process has reserved it and was killed. That
-// is no write to the segment.
+// Recovery releases the space that a killed process had preallocated. That does not count as a write to the segment.
 func TestSpaceThatAKilledProcessHasReserved(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -891,6 +890,7 @@ func TestSpaceThatAKilledProcessHasReserved(t *testing.T) {
 			d.checkpoints.pass(context.Background())
 			return nil
 		}},
+		{"the node starts", func(*Directory, *Log) error { return nil }},
 		{"the node stops", func(d *Directory, _ *Log) error { return d.Close(context.Background()) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -908,8 +908,8 @@ func TestSpaceThatAKilledProcessHasReserved(t *testing.T) {
 				time.Sleep(time.Hour)
 
 				fsys := vfs.NewFaults(mem)
-				d = memDirectory(t, fsys)
 				given := fsys.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "*.log"})
+				d = memDirectory(t, fsys)
 				if err := c.end(d, d.Log("orders", 0)); err != nil {
 					t.Fatal(err)
 				}

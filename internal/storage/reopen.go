@@ -3,6 +3,7 @@ package storage
 import "path/filepath"
 
 // Reopen recovers a log that has failed in use, as a start would: what a failed flush has left in memory only is written again, and read back from the disk.
+// An incomplete log is truncated at its first missing record, so another replica must lead.
 // It returns the Log that is there now, with the reason as its Err if that cannot be used either, and nil if there is none.
 func (d *Directory) Reopen(old *Log) *Log {
 	old.maint.Lock()
@@ -21,7 +22,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	if unsaved && d.checkpoints.save(true) != nil {
 		return old
 	}
-	if d.replayLog(old) != nil || d.forgetWAL(old.id) != nil {
+	if d.replayLog(old) != nil || d.forgetWAL(old.id) != nil || d.abandonTail(old) != nil {
 		return old
 	}
 	old.shut()

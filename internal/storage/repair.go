@@ -46,7 +46,9 @@ func FindDamage(fsys vfs.FS, dir string) ([]*Damage, error) {
 	entries := map[string]checkpointEntry{}
 	if points != nil {
 		maps.Copy(entries, points.entries)
-		maps.DeleteFunc(entries, func(_ string, e checkpointEntry) bool { return !e.corrupt })
+		maps.DeleteFunc(entries, func(name string, e checkpointEntry) bool {
+			return !e.corrupt && checkComplete(fsys, filepath.Join(dir, name)) == nil
+		})
 	} else if err := allLogs(fsys, dir, entries); err != nil {
 		return nil, err
 	}
@@ -66,7 +68,7 @@ func FindDamage(fsys vfs.FS, dir string) ([]*Damage, error) {
 	var found []*Damage
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[name]
-		e.id.identify(fsys, dir)
+		e.id = points.identify(fsys, dir, e.id)
 		d := &Damage{ID: e.id, Start: e.start, Lost: max(e.point.offset, flushed.previous[e.id.flushedKey()].offset), holes: e.point}
 		if _, d.leaps = cleaned[name]; d.leaps && points == nil {
 			d.holes.base = math.MaxInt64
@@ -74,7 +76,7 @@ func FindDamage(fsys vfs.FS, dir string) ([]*Damage, error) {
 		if err := d.scan(fsys, filepath.Join(dir, name), points != nil); err != nil {
 			return nil, fmt.Errorf("read log %s: %w", name, err)
 		}
-		if d.Reason != nil {
+		if d.Reason = cmp.Or(checkComplete(fsys, filepath.Join(dir, name)), d.Reason); d.Reason != nil {
 			found = append(found, d)
 		}
 	}
@@ -95,16 +97,6 @@ func allLogs(fsys vfs.FS, dir string, entries map[string]checkpointEntry) error 
 		entries[info.Name] = checkpointEntry{id: LogID{Topic: topic, Partition: partition}}
 	}
 	return nil
-}
-
-// identify reads the topic id of a log that nothing else tells.
-func (id *LogID) identify(fsys vfs.FS, dir string) {
-	if id.Known() {
-		return
-	}
-	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, id.String(), partitionName)); err == nil {
-		id.TopicID, _ = decodePartitionMetadata(p)
-	}
 }
 
 // scan reads the log up to the first damaged place, and counts the intact records behind it. known says that the start of the
@@ -229,6 +221,9 @@ func (d *Damage) Repair(fsys vfs.FS, dir string) error {
 		return err
 	}
 	if err := d.forgetFlushed(fsys, dir); err != nil {
+		return err
+	}
+	if err := clearIncomplete(fsys, at); err != nil {
 		return err
 	}
 	points, err := loadCheckpoint(fsys, dir)

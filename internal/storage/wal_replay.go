@@ -18,10 +18,11 @@ import (
 // replay writes WAL entries into their segment files. It restores bytes only: the recovery of each log then
 // rebuilds the indexes, leader epochs, producer state and transactions from them, as after any crash.
 type replay struct {
-	fs   vfs.FS
-	dir  string
-	room func(write func() error) error // see datadir.Reserve.Room
-	logs map[wal.Key]*replayedLog
+	fs     vfs.FS
+	dir    string
+	room   func(write func() error) error // see datadir.Reserve.Room
+	logs   map[wal.Key]*replayedLog
+	points *checkpoint // of the last run; may be nil
 }
 
 // replayedLog is one log's part in a replay.
@@ -34,19 +35,21 @@ type replayedLog struct {
 }
 
 func (d *Directory) newReplay() *replay {
-	return &replay{fs: d.fs, dir: d.path, room: d.reserve.Room, logs: map[wal.Key]*replayedLog{}}
+	return &replay{fs: d.fs, dir: d.path, room: d.reserve.Room, points: d.loaded, logs: map[wal.Key]*replayedLog{}}
 }
 
 // apply is a wal.Visitor.
 func (r *replay) apply(_ int64, e *wal.Entry) {
 	l := r.logs[e.Key]
 	if l == nil {
-		l = &replayedLog{id: LogID{Topic: e.Topic, Partition: e.Partition}}
-		l.id.identify(r.fs, r.dir)
+		l = &replayedLog{id: r.points.identify(r.fs, r.dir, LogID{Topic: e.Topic, Partition: e.Partition})}
 		r.logs[e.Key] = l
 	}
 	if l.id.Known() && l.id.TopicID != e.TopicID {
-		return // the operator has replaced the directory
+		if r.points.line(LogID{Topic: e.Topic, Partition: e.Partition, TopicID: e.TopicID}).id.Known() {
+			l.err = fmt.Errorf("%s has a different topic id than in the last run; remove that file to restore the id", partitionName)
+		}
+		return
 	}
 	l.end = e.End
 	if l.segment != e.Segment {
@@ -109,11 +112,10 @@ func (d *Directory) recoverWAL(removed map[string]bool) (map[wal.Key]*replayedLo
 	err := d.wal.Recover(r.apply)
 	r.sync(d.recoveryThreads)
 	if errors.Is(err, wal.ErrCorrupt) {
-		return nil, fmt.Errorf("%w; any partition may lack its last records: replace this node's data if other replicas "+
-			"have them, or run 'chronik-server repair-log DATA-DIR' to accept the loss", err)
+		err = d.salvageWAL()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the write-ahead log: %w", err)
+		return nil, fmt.Errorf("recover the write-ahead log: %w", err)
 	}
 	for key, l := range r.logs {
 		if l.err == nil && d.expects(l.id, removed) {
@@ -145,6 +147,7 @@ func (d *Directory) expects(id LogID, removed map[string]bool) bool {
 // replayLog makes the WAL entries of a failed or closed log durable in its segments.
 func (d *Directory) replayLog(l *Log) error {
 	r := d.newReplay()
+	r.logs[l.id.walKey()] = &replayedLog{id: l.id}
 	err := d.wal.Replay(l.id.walKey(), r.apply)
 	return errors.Join(err, r.finish())
 }
@@ -155,14 +158,15 @@ func (d *Directory) forgetWAL(id LogID) error {
 	return d.wal.Revoke(id.walKey())
 }
 
-// ReplayWAL writes the WAL of a data directory that no process uses into the segments, and removes it. If the WAL
-// is corrupt, it writes the intact entries and abandons the others.
+// ReplayWAL writes the WAL of a data directory that no process uses into the segments, and removes it. For a corrupt
+// WAL, see PlanWALSalvage.
 func ReplayWAL(fsys vfs.FS, dir string) error {
-	r := (&Directory{fs: fsys, path: dir}).newReplay()
-	err := wal.Scan(fsys, dir, r.apply)
-	if errors.Is(err, wal.ErrCorrupt) {
-		err = nil
+	points, err := loadCheckpoint(fsys, dir)
+	if err != nil && !errors.Is(err, ErrCorrupt) {
+		return err
 	}
+	r := (&Directory{fs: fsys, path: dir, loaded: points}).newReplay()
+	err = wal.Scan(fsys, dir, r.apply)
 	if err := errors.Join(err, r.finish()); err != nil {
 		return err
 	}

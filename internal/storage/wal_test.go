@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -108,16 +107,6 @@ func wantWAL(t *testing.T, fsys vfs.FS, want bool) {
 	if got, err := vfs.Exists(fsys, walPath); err != nil || got != want {
 		t.Fatalf("the WAL exists: %t, want %t; error %v", got, want, err)
 	}
-}
-
-func tryRecover(fsys vfs.FS) (*Directory, error) {
-	o := DirectoryOptions{FS: fsys, Path: dataDir}
-	withWAL(&o)
-	d, err := OpenDirectory(o)
-	if err != nil {
-		return nil, err
-	}
-	return d, d.Recover(context.Background())
 }
 
 func TestWALReplacesTheSyncsOfSmallAppends(t *testing.T) {
@@ -306,31 +295,6 @@ func TestWALIsKeptUntilItsReplaySucceeds(t *testing.T) {
 	memDirectory(t, mem)
 	w.must(mem.Rename("unmounted", w.dirPath()))
 	w.wantSame(memDirectory(t, mem.Kill()))
-}
-
-func TestWALCorruptionStopsRecovery(t *testing.T) {
-	w := newWALFixture(t)
-	w.dir.checkpoints.pass(t.Context())
-	w.must(w.dir.flushed.sync())
-	w.must(w.active().open.Truncate(w.active().synced)) // as after a power loss
-	w.must(w.active().open.Datasync())
-	corrupt := func(at int) *vfs.Mem {
-		mem := w.crashed(0)
-		p := fileContent(t, mem, walPath)
-		p[at] ^= 1
-		w.must(vfs.ReplaceFileDurable(mem, walPath, p))
-		return mem
-	}
-	first, last := corrupt(100), corrupt(4096+100)
-	if _, err := tryRecover(first); !errors.Is(err, wal.ErrCorrupt) {
-		t.Fatalf("recovery returned %v, want a corrupt WAL", err)
-	}
-	w.must(ReplayWAL(first, dataDir))
-	for _, mem := range []*vfs.Mem{first, last} {
-		if err := memDirectory(t, mem).Log("a", 0).Err(); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("a log that lost flushed records has the error %v", err)
-		}
-	}
 }
 
 func TestWALRestoresProducersEpochsAndTransactions(t *testing.T) {

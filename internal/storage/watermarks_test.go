@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,14 +15,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
-// storedWatermarks returns the content of the file, "" without one.
+// storedWatermarks returns the file up to its checksum, "" without one.
 func storedWatermarks(t *testing.T, fsys vfs.FS) string {
 	t.Helper()
 	p, err := vfs.ReadFile(fsys, dataDir+"/"+watermarksName)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)
 	}
-	return string(p)
+	text, _, _ := strings.Cut(string(p), checksumLine)
+	return text
 }
 
 // High watermarks are stored a few seconds after they have moved, and at a stop. The file is made for logs that have replicas elsewhere.
@@ -43,7 +45,7 @@ func TestWatermarksAreStored(t *testing.T) {
 		}
 		orders.SetReplicated(true)
 		time.Sleep(watermarksEvery + time.Second)
-		if got := storedWatermarks(t, fsys); got != "0\n1\norders 0 5\n" {
+		if got := storedWatermarks(t, fsys); got != "0\n2\norders 0 5\n" {
 			t.Errorf("stored %q", got)
 		}
 		orders.SetRetentionBound(7)
@@ -62,7 +64,7 @@ func TestWatermarksAreStored(t *testing.T) {
 		if err := d.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := storedWatermarks(t, fsys); got != "0\n1\norders 0 8\n" {
+		if got := storedWatermarks(t, fsys); got != "0\n2\norders 0 8\n" {
 			t.Errorf("stored at the stop %q", got)
 		}
 	})
@@ -137,7 +139,7 @@ func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fsys, d, l := write(t)
 			fsys = lose(fsys, d, l)
-			if got := storedWatermarks(t, fsys); got != "0\n1\norders 0 4\n" && got != "0\n0\n" {
+			if got := storedWatermarks(t, fsys); got != "0\n2\norders 0 4\n" && got != "0\n1\n" {
 				t.Errorf("stored %q", got)
 			}
 		})
@@ -161,7 +163,7 @@ func TestDamagedWatermarks(t *testing.T) {
 	if l = memDirectory(t, fsys).Log("orders", 0); l.Err() != nil || l.End() != 9 || l.RetentionBound() != 0 {
 		t.Errorf("the log ends at %d, %v, its watermark is %d", l.End(), l.Err(), l.RetentionBound())
 	}
-	if got := storedWatermarks(t, fsys); got != "0\n0\n" {
+	if got := storedWatermarks(t, fsys); got != "0\n1\n" {
 		t.Errorf("stored %q", got)
 	}
 }

@@ -24,11 +24,11 @@ var walMutants = []mutant{
 	{
 		Name:  "wal-corruption-as-torn",
 		Bug:   "a corrupt frame in the middle of the WAL goes unnoticed",
-		Tests: tests{"internal/storage": "TestWALCorruptionStopsRecovery"},
+		Tests: tests{"internal/storage": "TestWALSalvage"},
 		Edits: []edit{{
 			File: "internal/storage/wal/read.go",
-			Old:  `(pos != end ||`,
-			New:  `(pos != end && !MUTATED ||`,
+			Old:  `if pos > end {`,
+			New:  `if pos > end && !MUTATED {`,
 		}},
 	},
 	{

@@ -25,7 +25,7 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 			"With --accept it truncates each log so that the next start can open it, and saves the removed data in *.cut\n" +
 			"files, which you may delete. New records reuse the removed offsets, so reset the groups that had consumed them.\n\n" +
 			"If the node left a write-ahead log, --accept first writes it into the segments. If that log is corrupt, --accept\n" +
-			"without partition names keeps its intact entries and discards the rest.",
+			"without partition names restores its intact entries, and keeps the file as shared.wal.N.corrupt.",
 		Example: "  chronik-server repair-log chronik-data/node-1\n" +
 			"  chronik-server repair-log chronik-data/node-1 orders-0 --accept",
 		Args: command.RangeArgs(1, 0, "a data directory"),
@@ -89,7 +89,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	case shown == 0:
 		_, err = fmt.Fprintf(d.out, "no log of %s is known to be corrupt\n", dir)
 	case !accept && len(found) == 0:
-		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept keeps the intact entries of the write-ahead log and discards the rest")
+		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept restores the intact entries of the write-ahead log and abandons the lost offsets")
 	case !accept:
 		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept truncates each log at intactUpTo and saves the removed data in *.cut files")
 	}

@@ -2,7 +2,6 @@ package offline
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -14,11 +13,8 @@ import (
 // wal prints the entries of a data directory's write-ahead log that end above an offset.
 func (d *dump) wal(dir string, from int64) error {
 	path := filepath.Join(dir, wal.FileName)
-	if _, err := d.fs.Stat(filepath.Join(dir, wal.CheckpointName)); err != nil {
-		return fmt.Errorf("cannot read %s without its checkpoint file: %w", path, err)
-	}
 	stopped := d.show(item{kind: "wal", fields: []field{{"file", path}}})
-	err := wal.Scan(d.fs, dir, func(frame int64, e *wal.Entry) {
+	err := wal.Salvage(d.fs, dir, func(frame int64, e *wal.Entry) {
 		if stopped = cmp.Or(stopped, d.interrupted()); stopped != nil || e.End <= from {
 			return
 		}
@@ -52,25 +48,34 @@ func (d *dump) pendingInWAL(path string) error {
 	return nil
 }
 
-// repairWAL reports a corrupt write-ahead log, and returns the number of lines shown. With accept it replays the WAL,
-// which would otherwise undo repairs. A corrupt WAL concerns every partition, so its loss must be accepted for all.
+// repairWAL reports a corrupt write-ahead log and its effect on each partition, and returns the number of lines
+// shown. With accept it replays or salvages the WAL, which would otherwise undo repairs.
 func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool) (shown int, err error) {
-	corrupt := wal.Scan(fsys, dir, func(int64, *wal.Entry) {})
-	if corrupt != nil && !errors.Is(corrupt, wal.ErrCorrupt) {
-		return 0, corrupt
+	salvage, err := storage.PlanWALSalvage(fsys, dir)
+	if err == nil && salvage == nil && accept {
+		err = storage.ReplayWAL(fsys, dir)
 	}
-	if corrupt != nil && !all {
-		return 0, fmt.Errorf("%w; run repair-log without partition names first", corrupt)
-	}
-	kind := "damaged"
-	if accept {
-		kind = "repaired"
-		if err := storage.ReplayWAL(fsys, dir); err != nil {
-			return 0, fmt.Errorf("cannot replay the write-ahead log: %w", err)
-		}
-	}
-	if corrupt == nil {
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("cannot recover the write-ahead log: %w", err)
+	case salvage == nil:
 		return 0, nil
+	case !all:
+		return 0, fmt.Errorf("%w; run repair-log without partition names first", salvage.Cause)
 	}
-	return 1, d.show(item{kind: kind, name: wal.FileName, fields: []field{{"file", wal.FileName}, {"reason", corrupt.Error()}}})
+	file := item{kind: "damaged", name: wal.FileName, fields: []field{{"file", wal.FileName}, {"reason", salvage.Cause.Error()}}}
+	if accept {
+		keptAs, err := salvage.Apply(fsys, dir)
+		if err != nil {
+			return 0, fmt.Errorf("cannot recover the write-ahead log: %w", err)
+		}
+		file.kind, file.fields = "repaired", append(file.fields, field{"keptAs", keptAs})
+	}
+	err = d.show(file)
+	for _, l := range salvage.Logs {
+		err = cmp.Or(err, d.show(item{kind: "salvage", name: l.ID.String(), indent: "  ", fields: []field{
+			{"partition", l.ID.String()}, {"restoredRecords", l.Restored}, {"endOffset", l.End}, {"lost", cmp.Or(l.Loss(), "none")},
+		}}))
+	}
+	return 1 + len(salvage.Logs), err
 }

@@ -57,13 +57,14 @@ func TestRepairACorruptWAL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p[50] ^= 1
+	clear(p[:512])
 	if err := os.WriteFile(wal.FileName, p, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	wantOutput(t, 1, "the committed frame at byte 0 is invalid", "dump-log", wal.FileName)
 	wantOutput(t, 1, "without partition names", "repair-log", ".", "orders-0", "--accept")
 	wantOutput(t, 0, "damaged file=shared.wal", "repair-log", ".")
+	wantOutput(t, 0, `partition=orders-0 restoredRecords=2 endOffset=6 lost="offsets 2 to 3"`, "repair-log", ".")
 	wantOutput(t, 0, "repaired file=shared.wal", "repair-log", ".", "--accept")
 	if _, err := orders(t, ".", 1); err != nil {
 		t.Error(err)

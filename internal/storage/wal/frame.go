@@ -16,7 +16,7 @@ const (
 	entryHeaderSize = 16 + 4 + 8 + 4 + 8 + 4 + 2
 )
 
-// ErrCorrupt means that committed entries cannot be read.
+// ErrCorrupt means that a file of the WAL is corrupt or missing. See CorruptError.
 var ErrCorrupt = errors.New("corrupt write-ahead log")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -71,6 +71,17 @@ func decodeEntry(p []byte) (e Entry, ok bool) {
 		End:      int64(binary.BigEndian.Uint64(p[32:])),
 		Data:     body[name:][:data],
 	}, true
+}
+
+// eachEntry reports whether all entries of a frame can be decoded and satisfy f. It stops at the first that does not.
+func eachEntry(frame []byte, f func(*Entry) bool) (ok bool) {
+	var e Entry
+	for p := frame[frameHeaderSize:]; len(p) > 0; p = p[e.size():] {
+		if e, ok = decodeEntry(p); !ok || !f(&e) {
+			return false
+		}
+	}
+	return true
 }
 
 // finishFrame fills in the header of a frame and pads it.

@@ -88,6 +88,9 @@ func (w *Log) Prepare() (err error) {
 	}
 	w.allocated = 0
 	if w.file, err = w.o.FS.Create(filepath.Join(w.o.Dir, FileName)); err == nil {
+		err = w.grow(0)
+	}
+	if err == nil {
 		err = w.save()
 	}
 	return w.sealOn(err)
@@ -118,28 +121,40 @@ func (w *Log) Commit() error {
 	frame := finishFrame(w.frame, r.salt, pos)
 	w.frame = frame[:frameHeaderSize]
 	end := pos + int64(len(frame))
+	if err := w.grow(end); err != nil {
+		return w.sealOn(err)
+	}
 	if err := wrap(w.file.WriteAt, frame, pos, r.size); err != nil {
 		return w.sealOn(err)
 	}
-	var ahead int64
-	if end > w.allocated && end < r.size {
-		ahead = min(end, growStep, r.size-end)
-		if _, err := w.file.WriteAt(zeros[:ahead], end); err != nil {
-			return w.sealOn(err)
-		}
-		w.allocated = end + ahead
-	}
 	if err := w.file.Datasync(); err != nil {
 		return w.sealOn(err)
-	}
-	if ahead > 0 {
-		_ = vfs.DropCache(w.file, end, ahead) // else a small frame could dirty a large folio of the page cache
 	}
 	w.committed += end - pos
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.end = end
 	return nil
+}
+
+// grow durably extends the file beyond position end before a frame is written there. A file that ends with or inside
+// a frame has therefore been truncated, unless it has the size of the ring.
+func (w *Log) grow(end int64) error {
+	if w.allocated >= min(end+blockSize, w.o.Size) {
+		return nil
+	}
+	from, to := w.allocated, min(end+min(max(end, minSize), growStep), w.o.Size)
+	for at := from; at < to; at += growStep {
+		if _, err := w.file.WriteAt(zeros[:min(growStep, to-at)], at); err != nil {
+			return err
+		}
+	}
+	err := w.file.Datasync()
+	if err == nil {
+		w.allocated = to
+		_ = vfs.DropCache(w.file, from, to-from) // else a small frame could dirty a large folio of the page cache
+	}
+	return err
 }
 
 // sealOn seals the WAL if err is not nil, and returns err.
@@ -179,14 +194,23 @@ func (w *Log) Close() error {
 
 // Remove durably removes the WAL in dir. Its entries must have been replayed.
 func Remove(fsys vfs.FS, dir string) error {
-	for _, name := range []string{CheckpointName, FileName} {
-		// Each step relies on the previous changes of the directory; for the first step, see Release.
-		if err := fsys.SyncDir(dir); err != nil {
-			return err
-		}
-		if err := fsys.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if err := fsys.SyncDir(dir); err != nil { // see Release
+		return err
 	}
+	if err := fsys.Rename(filepath.Join(dir, CheckpointName), filepath.Join(dir, retiredName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
+	removeLeftovers(fsys, dir)
 	return nil
+}
+
+// removeLeftovers removes the files of a WAL that is retired or was never used. The next start repeats what fails.
+func removeLeftovers(fsys vfs.FS, dir string) {
+	err := fsys.Remove(filepath.Join(dir, FileName))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && fsys.SyncDir(dir) == nil {
+		_ = fsys.Remove(filepath.Join(dir, retiredName))
+	}
 }

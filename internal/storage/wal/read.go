@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -15,7 +14,7 @@ import (
 type Visitor func(pos int64, e *Entry)
 
 // Scan visits the unrevoked entries of the WAL in dir, if there is one, oldest first. It changes nothing. If it
-// returns ErrCorrupt, it has still visited the entries of all intact frames.
+// returns a CorruptError, it has still visited the intact frames, unless the checkpoint file is at fault.
 func Scan(fsys vfs.FS, dir string, visit Visitor) error {
 	c, err := loadCheckpoint(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,36 +33,56 @@ func Scan(fsys vfs.FS, dir string, visit Visitor) error {
 func (c *checkpoint) scan(fsys vfs.FS, dir string, limit int64, visit Visitor) (end int64, err error) {
 	f, err := fsys.Open(filepath.Join(dir, FileName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("%w: %s is missing", ErrCorrupt, FileName)
+		return 0, &CorruptError{Reason: FileName + " is missing", LostBelow: lostTail}
 	}
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	var frame []byte
-	var corrupt error
+	length, err := f.Size()
+	if err != nil {
+		return 0, err
+	}
+	if c.start < c.size && length < c.size { // the file grows during the first lap
+		limit = min(limit, length)
+	}
+	var frame, invalid []byte // invalid is the frame at end, if it has a header
+	var corrupt CorruptError
 	end = c.start
-	for pos := end; pos < limit; {
-		if frame, err = c.readFrame(f, pos, frame); errors.Is(err, io.EOF) && c.start < c.size {
-			break // the file grows during the first lap
-		} else if err != nil && !errors.Is(err, io.EOF) {
+	for pos := end; pos < limit; pos += max(blockSize, padded(len(frame))) {
+		if frame, err = c.readFrame(f, pos, frame); err != nil && !errors.Is(err, io.EOF) {
 			return end, err
 		}
+		if len(frame) == 0 && pos == end {
+			var corrected bool
+			if invalid, corrected, err = c.readInvalid(f, pos); err != nil {
+				return end, err
+			} else if corrected {
+				frame = invalid
+				corrupt.addFrame(0, pos%c.size)
+			}
+		}
 		if len(frame) == 0 {
-			pos += blockSize
 			continue
 		}
-		if decoded := c.visitFrame(frame, pos, visit); corrupt == nil && (pos != end || !decoded) {
-			corrupt = invalidFrame(end % c.size)
+		if pos > end {
+			corrupt.addFrame(pos, end%c.size)
+			c.visitRemains(invalid, end, visit)
 		}
-		pos += padded(len(frame))
-		end = pos
+		invalid, end = nil, pos+padded(len(frame))
+		if !c.visitFrame(frame, pos, visit) {
+			corrupt.addFrame(end, pos%c.size)
+		}
 	}
-	return end, corrupt
-}
-
-func invalidFrame(at int64) error {
-	return fmt.Errorf("%w: %s: the committed frame at byte %d is invalid", ErrCorrupt, FileName, at)
+	if c.end != unknownEnd && length < min(end+padded(len(invalid))+blockSize, c.size) {
+		corrupt.add(lostTail, "%s is truncated to %d bytes", FileName, length)
+	} else if end < c.end {
+		corrupt.addFrame(lostTail, end%c.size)
+	}
+	if corrupt.LostBelow == lostTail {
+		c.visitRemains(invalid, end, visit)
+	}
+	return end, corrupt.orNil()
 }
 
 // readFrame reads the frame at pos into buf. The result is empty if no valid frame starts there, and the error is
@@ -88,26 +107,37 @@ func (r ring) readFrame(f io.ReaderAt, pos int64, buf []byte) ([]byte, error) {
 }
 
 // visitFrame reports whether all entries of the frame could be decoded.
-func (c *checkpoint) visitFrame(frame []byte, pos int64, visit Visitor) (ok bool) {
-	var e Entry
-	for p := frame[frameHeaderSize:]; len(p) > 0; p = p[e.size():] {
-		if e, ok = decodeEntry(p); !ok {
-			return false
-		}
+func (c *checkpoint) visitFrame(frame []byte, pos int64, visit Visitor) bool {
+	return eachEntry(frame, func(e *Entry) bool {
 		if pos >= c.revoked[e.Key] {
-			visit(pos, &e)
+			visit(pos, e)
 		}
+		return true
+	})
+}
+
+// visitRemains visits the entries of an invalid frame whose batches are intact. No checksum covers their other fields.
+func (c *checkpoint) visitRemains(frame []byte, pos int64, visit Visitor) {
+	if frame == nil || !c.salvage {
+		return
 	}
-	return true
+	c.visitFrame(frame, pos, func(pos int64, e *Entry) {
+		if e.whole() {
+			visit(pos, e)
+		}
+	})
 }
 
 // Recover is Scan for the process that owns the directory, and must precede all other calls. The visited entries
-// are held.
+// are held. If the WAL is corrupt, Recover visits nothing, and the caller must use Salvage and SetAside.
 func (w *Log) Recover(visit Visitor) error {
 	c, err := loadCheckpoint(w.o.FS, w.o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		_ = w.o.FS.Remove(filepath.Join(w.o.Dir, FileName)) // left by a crash during creation or removal
+		removeLeftovers(w.o.FS, w.o.Dir)
 		return nil
+	}
+	if err == nil {
+		_, err = c.scan(w.o.FS, w.o.Dir, c.start+c.size, func(int64, *Entry) {})
 	}
 	if err != nil {
 		return err
@@ -138,7 +168,7 @@ func (w *Log) Replay(key Key, visit Visitor) error {
 		w.mu.Unlock()
 		return nil
 	}
-	c, limit := checkpoint{ring: w.ring}, min(p.added, w.end)
+	c, limit := checkpoint{ring: w.ring, end: unknownEnd}, min(p.added, w.end)
 	c.start = p.first
 	w.mu.Unlock()
 	end, err := c.scan(w.o.FS, w.o.Dir, limit, func(pos int64, e *Entry) {
@@ -147,7 +177,9 @@ func (w *Log) Replay(key Key, visit Visitor) error {
 		}
 	})
 	if err == nil && end < limit {
-		return invalidFrame(end % c.size)
+		corrupt := new(CorruptError)
+		corrupt.addFrame(lostTail, end%c.size)
+		return corrupt
 	}
 	return err
 }

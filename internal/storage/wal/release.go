@@ -168,7 +168,10 @@ func (w *Log) save() error {
 func (w *Log) nextCheckpoint() (c checkpoint, exists bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	c = checkpoint{ring: w.ring, revoked: map[Key]int64{}}
+	c = checkpoint{ring: w.ring, revoked: map[Key]int64{}, end: w.end}
+	if w.state != active { // an earlier release may have written the file
+		c.end = unknownEnd
+	}
 	c.start = w.oldestLocked()
 	for key, p := range w.partitions {
 		if p.released > c.start {

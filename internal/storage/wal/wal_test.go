@@ -63,8 +63,8 @@ func TestFormat(t *testing.T) {
 	if got := hex.EncodeToString(bytes.TrimRight(frame[4:], "\x00")); got != want || len(frame) != 4096 {
 		t.Errorf("a frame of %d bytes:\n%s, want\n%s", len(frame), got, want)
 	}
-	c := checkpoint{ring{salt: 0x5a17, size: 64 << 20, start: 8192}, map[Key]int64{orders: 12289}}
-	if got := string(c.encode()); got != "chronik wal 1 salt 5a17 size 67108864 start 8192\norders 7 12289\ncrc32c c78eb9fb\n" {
+	c := checkpoint{ring: ring{salt: 0x5a17, size: 64 << 20, start: 8192}, revoked: map[Key]int64{orders: 12289}, end: 16384}
+	if got := string(c.encode()); got != "chronik wal 1 salt 5a17 size 67108864 start 8192\n@end 0 16384\norders 7 12289\ncrc32c 4a27b477\n" {
 		t.Errorf("checkpoint file:\n%s", got)
 	}
 }
