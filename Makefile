@@ -102,7 +102,7 @@ fuzz: ## 10 min | - | run every fuzz target in FUZZDIRS for FUZZTIME (10s)
 	      -test.fuzzcachedir "$$cache/$$dir") 2>&1 | tee bin/fuzz.log; \
 	    ! grep -q 'Failing input' bin/fuzz.log && grep -qxE 'PASS|    context deadline exceeded' bin/fuzz.log || exit 1; done; done
 
-upgrade: build ## 2 min | git history | run rolling upgrades from 0.1.0 and 0.2.0 under load
+upgrade: build ## 3 min | git history | run rolling upgrades from every release under load
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS|TestPropertiesOfTheEarlierVersion' -v ./test/upgrade
 
 grow: build ## 4 min | - | under load, grow one node to three and replace a disk, then three to six and back; TEST_MIB (1024)

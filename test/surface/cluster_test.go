@@ -60,6 +60,12 @@ cluster disk
 cluster disk --partitions --topic orders
 cluster upgrade --dry-run
 cluster unregister 2
+cluster balance --dry-run
+node list
+node remove 3 --dry-run
+txn list
+txn describe missing
+txn find-hanging
 topic list
 topic describe orders --all-configs
 topic describe missing
@@ -132,7 +138,7 @@ func (s surface) addCluster(t *testing.T, bin string) {
 		r.asJSON(strings.TrimSpace(line))
 	}
 	r.inBothFormats(queries)
-	for _, endpoint := range []string{"/livez", "/readyz", "/healthz"} {
+	for _, endpoint := range []string{"/livez", "/readyz", "/healthz", "/safe-to-stop", "/caught-up"} {
 		r.jsonPaths("JSON of "+endpoint, r.get(endpoint+"?format=json"))
 	}
 	for _, n := range cluster.Nodes {
@@ -252,7 +258,7 @@ func (r *run) metrics(text string) {
 var (
 	electionLine = regexp.MustCompile(`^(Raft gRPC server started on|became (candidate|leader) at term|(sent|received) RequestVote(Response)?|Elected as Raft leader)\b`)
 	number       = regexp.MustCompile(`\b\d+\b`)
-	transient    = regexp.MustCompile(`\.tmp$|^spare-|^chronik-bench|/committed$`) // deleted, or written on a timer
+	transient    = regexp.MustCompile(`\.tmp$|^spare-|^chronik-bench|/committed$|^shared\.wal`) // deleted, or written on a timer or under load
 )
 
 // logLines adds the level and fields of audit lines and of the lines of a Raft election.

@@ -45,6 +45,8 @@ type fixture struct {
 	secured  bool // it has users and ACLs
 }
 
+func (d fixture) hasWorkInFlight() bool { return d.release != v010 && d.release != v020 }
+
 // TestEarlierData opens data directories of earlier releases and checks that clients see what they saw then. The
 // cluster then takes writes, gets the newest features and, with three nodes, three replicas, and each node dies once.
 func TestEarlierData(t *testing.T) {
@@ -53,6 +55,8 @@ func TestEarlierData(t *testing.T) {
 		{v010, "three-stopped", 3, 1, false},
 		{v020, "one-killed", 1, 1, false},
 		{v020, "three-replicated", 3, 3, true},
+		{v030, "one-power-cut", 1, 1, false},
+		{v030, "three-replicated", 3, 3, true},
 	} {
 		t.Run(d.version+"/"+d.name, func(t *testing.T) {
 			base := filepath.Join("testdata", d.version, d.name)
@@ -126,6 +130,11 @@ func openEarlierData(t *testing.T, d fixture, dir string, saw []string) {
 	awaitInSync(ctx, t, adm, int(d.replicas))
 	if d.secured {
 		checkAccess(ctx, t, func(opts ...kgo.Opt) *kgo.Client { return c.Client("client", opts...) })
+	}
+	if d.hasWorkInFlight() {
+		f := newInFlight(ctx, t, new)
+		defer f.k.Close()
+		f.finish()
 	}
 	checkSequences(ctx, t, k)
 	for topic, partitions := range map[string]int32{orders: 3, prices: 1} {
@@ -297,6 +306,9 @@ func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 	if d.secured {
 		args = append(args, "-o", "authorizer.class.name="+config.StandardAuthorizer, "-o", "super.users=User:ANONYMOUS")
 	}
+	if d.hasWorkInFlight() {
+		args = append(args, "-o", "transaction.state.log.num.partitions=3", "-o", "share.coordinator.state.topic.num.partitions=3")
+	}
 	dir := t.TempDir()
 	cl := proctest.Run(t, proctest.Config{Bin: d.binary(t), Dir: dir, Nodes: d.nodes, Args: args})
 	new := func(opts ...kgo.Opt) *kgo.Client {
@@ -308,6 +320,15 @@ func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 	}
 	member := fill(ctx, t, new, d)
 	defer member.Close()
+	cutPower := func() {}
+	if d.hasWorkInFlight() {
+		f := newInFlight(ctx, t, new)
+		defer f.k.Close()
+		f.start(d.replicas)
+		if d.nodes == 1 {
+			cutPower = f.writeAhead(cl.Nodes[0].DataDir)
+		}
+	}
 	lines, err := view(ctx, new)
 	if err != nil {
 		t.Fatal(err)
@@ -315,6 +336,7 @@ func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 	lines = slices.Insert(lines, 0, timeMark+time.Now().UTC().Format(time.RFC3339))
 	if d.nodes == 1 {
 		cl.Kill()
+		cutPower()
 	} else {
 		for _, n := range cl.Nodes {
 			n.Signal(syscall.SIGTERM)

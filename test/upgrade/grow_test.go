@@ -22,7 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
-// TestASingleNodeGrows does under load what docs/OPERATIONS.md says: a single node with TEST_MIB of records and with groups becomes the first of three, its
+// TestASingleNodeGrows does under load what docs/operations/nodes.md says: a single node with TEST_MIB of records and with groups becomes the first of three, its
 // topics get three replicas, and a node whose data directory was deleted is filled again. No client sees an error, and nothing that was acknowledged is lost,
 // doubled or reordered.
 func TestASingleNodeGrows(t *testing.T) {

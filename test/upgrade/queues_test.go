@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -71,15 +70,7 @@ func (r *rolling) setGroup(group, name, value string) {
 	r.t.Helper()
 	k := r.client(nil)
 	defer k.Close()
-	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-	}}}
-	resp, err := req.RequestWith(r.ctx, k)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
-	}
-	if err != nil {
+	if err := setGroupConfig(r.ctx, k, group, name, value); err != nil {
 		r.t.Fatal(err)
 	}
 }

@@ -152,7 +152,7 @@ func (v *viewer) records(ctx context.Context, new clients) error {
 		from[end.Topic][end.Partition] = kgo.NewOffset().At(start.Offset)
 		left++
 	})
-	k := new(kgo.ConsumePartitions(from))
+	k := new(kgo.ConsumePartitions(from), kgo.KeepControlRecords())
 	defer k.Close()
 	for left > 0 {
 		fetches := k.PollFetches(ctx)

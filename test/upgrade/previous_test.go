@@ -1,0 +1,46 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/test/history"
+)
+
+// TestRollingUpgradeFrom030 upgrades a cluster under transactions and offset commits. Unless the test is short, each
+// node also dies while the versions are mixed, and the whole cluster is rolled back after crashes.
+func TestRollingUpgradeFrom030(t *testing.T) {
+	kind := history.Kind{Replicas: 3}
+	underLoad(t, v030, kind, func(r *rolling) {
+		w := &history.Workload{Run: "txn", Pace: 20 * time.Millisecond, TopicPace: time.Minute, Kinds: []history.Kind{kind}, Transactions: true}
+		settle := func() {
+			r.done("cluster", "status", "--exit-when-healthy", "--timeout", "1m")
+			r.awaitCommit(w)
+		}
+		r.load(w, func() {
+			settle()
+			if !testing.Short() {
+				for _, n := range r.Nodes {
+					r.restart(n, r.latest)
+					settle()
+					r.killInTurn()
+				}
+				for _, n := range r.Nodes {
+					n.Kill9()
+					n.Use(r.earlier)
+					r.start(n)
+					settle()
+				}
+			}
+			for _, n := range r.Nodes {
+				r.restart(n, r.latest)
+				settle()
+			}
+			r.done("cluster", "upgrade")
+			r.killInTurn()
+			settle()
+		})
+	})
+}
