@@ -123,7 +123,7 @@ func (p *Property) ChangeableAt(clusterDefault bool) error {
 	case p.Change == ReadOnly && p.Instead != "":
 		return &Error{Name: p.Name, Why: "is read-only and derived from other properties", Hint: p.Instead}
 	case p.Change == ReadOnly:
-		return &Error{Name: p.Name, Why: "is read at startup and cannot be changed at runtime", Hint: "set it with a flag, the environment or the configuration file, and restart the node"}
+		return &Error{Name: p.Name, Why: "this property cannot be updated dynamically", Hint: "set it with a flag, the environment or the configuration file, and restart the node"}
 	case p.Change == PerBroker && clusterDefault:
 		return &Error{Name: p.Name, Why: "cannot be set as a cluster-wide default", Hint: "set it for each broker"}
 	default:

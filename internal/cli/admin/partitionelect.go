@@ -192,7 +192,7 @@ func electedResult(list []election, dryRun bool) command.Result {
 		lost := slices.ContainsFunc(list, func(e election) bool { return len(e.MayLose) > 0 })
 		head := []string{"TOPIC", "PARTITION", "LED BY", "NEW LEADER"}
 		if lost {
-			head = append(head, "GIVES UP WHAT ONLY THESE HAVE")
+			head = append(head, "MAY LOSE RECORDS ON")
 		}
 		t.Head(head...)
 		for _, e := range list {
