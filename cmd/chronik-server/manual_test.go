@@ -36,8 +36,9 @@ func TestHeadlineFiguresMatchTheBenchmarks(t *testing.T) {
 // The terms that Kafka operators search for lead to a section about them.
 func TestManualHasHeadingsForKafkaTerms(t *testing.T) {
 	for term, page := range map[string]string{
-		"CA": "SECURITY.md", "mTLS": "SECURITY.md", "ISR": "GUARANTEES.md", "tombstones": "OPERATIONS.md", "decommission": "OPERATIONS.md",
-		"rolling upgrade": "OPERATIONS.md", "backup": "OPERATIONS.md", "quorum loss": "OPERATIONS.md", "consumer lag": "OPERATIONS.md",
+		"CA": "SECURITY.md", "mTLS": "SECURITY.md", "ISR": "GUARANTEES.md", "tombstones": "operations/partitions.md",
+		"decommission": "operations/nodes.md", "rolling upgrade": "operations/upgrades.md", "backup": "operations/backup.md",
+		"quorum loss": "operations/recovery.md", "consumer lag": "operations/monitoring.md",
 	} {
 		if !regexp.MustCompile(`(?im)^##.*\b` + term + `\b`).MatchString(readText(t, filepath.Join(top, "docs", page))) {
 			t.Errorf("docs/%s has no heading with %q", page, term)

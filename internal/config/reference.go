@@ -244,7 +244,7 @@ const referenceGained = `
 ## Ignored by earlier versions
 
 Version 0.1.0 accepted these properties and ignored them. They now take effect as described on this page. See
-[OPERATIONS.md](../OPERATIONS.md#upgrade-from-010) before you upgrade.
+[the upgrade steps](../operations/upgrades.md#upgrade-from-010) before you upgrade.
 
 | Resource | Properties |
 |---|---|

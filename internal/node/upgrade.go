@@ -22,7 +22,7 @@ func (n *Node) warnOfGainedEffects() {
 	}
 	if len(list) > 0 {
 		n.log.Warn("some configured properties were ignored by earlier versions and now take effect", "properties", strings.Join(list, ", "),
-			"advice", "see docs/OPERATIONS.md")
+			"advice", "see docs/operations/upgrades.md")
 	}
 }
 
