@@ -3,6 +3,8 @@ export CGO_ENABLED ?= 0
 GO       ?= go
 # invariant: costly checks. synctests: kgo's mutexes are channels, so that its groups run in fake time.
 TAGS     := invariant,synctests
+# The tags of tests that only their own targets run.
+OPTIONAL := chaos,deploy,eos,power,upgrade
 BIN      := bin/chronik-server
 # VERSION=... overrides the release number in cmd/chronik-server/main.go.
 LDFLAGS  := -s -w $(if $(VERSION),-X main.version=$(VERSION))
@@ -18,7 +20,7 @@ OTHERS   := linux/arm64 darwin/arm64 windows/amd64
 help: ## 0 s | - | print this list
 	@awk -F ' *\\| *' '/^##@/ { printf "%s%-17s %-8s %-14s\n", gap, substr($$0, 5), "TAKES", "NEEDS"; gap = "\n" } \
 	  /^[a-z-]+:.*## / { name = $$1; sub(/:.*/, "", name); sub(/.*## /, "", $$1); printf "  %-15s %-8s %-14s %s\n", name, $$1, $$2, $$3 }' $(MAKEFILE_LIST)
-	@printf '\nDurations are estimates for 2 idle cores with a warm build cache. Benchmarks rewrite their table in docs/BENCHMARKS.md.\n'
+	@printf '\nDurations are estimates for 2 idle cores with a warm build cache. Benchmarks rewrite their table in docs/.\n'
 
 build: ## 5 s | - | build bin/chronik-server
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik-server
@@ -38,13 +40,13 @@ demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster und
 
 lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compilation
 	@out=$$($(TOOL) gofumpt -l chroniktest cmd internal test tools); if [ -n "$$out" ]; then echo "gofumpt: $$out"; exit 1; fi
-	$(GO) vet -tags $(TAGS),eos,deploy ./...
+	$(GO) vet -tags $(TAGS),$(OPTIONAL) ./...
 	cd test/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
 	cd test/suites && $(GO) vet ./...
 	cd test/bench && $(GO) vet ./...
 	cd test/console && $(GO) vet ./...
 	cd test/embedded && $(GO) vet -tags $(TAGS) ./...
-	$(TOOL) staticcheck -tags $(TAGS),eos,deploy ./...
+	$(TOOL) staticcheck -tags $(TAGS),$(OPTIONAL) ./...
 	cd tools && $(GO) vet ./... && $(GO) build -o ../bin/typecheck ./typecheck
 	bin/typecheck -tags $(TAGS) $(OTHERS)
 
@@ -145,45 +147,45 @@ microbench: ## 5 min | - | run the Go benchmarks in internal/
 	$(GO) test -run '^$$' -bench . -benchmem ./internal/...
 
 bench: build ## 20 min | - | measure throughput and latency against a minimal broker and kfake, or against BASELINE=binary
-	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/reference/MEASUREMENTS.md
 
 bench-cluster: build ## 10 min | - | measure the cost of replication
-	cd test/bench && $(GO) run ./cluster -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./cluster -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 bench-txn: build java ## 7 min | JDK, Maven | measure transactions beside Apache Kafka, on three nodes
-	cd test/bench && $(GO) run ./txn -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./txn -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 bench-keyed: build java ## 12 min | JDK, Maven | measure keyed records on many partitions beside Apache Kafka; BASELINE=binary of 0.2.0
 	cd test/bench && $(GO) run ./keyed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
 
-bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounted ext4 with a journal
-	cd test/bench && $(GO) run ./keyed -journal -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
+bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounted ext4 with a journal; only prints its table
+	cd test/bench && $(GO) run ./keyed -journal -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))'
 
 bench-console: build ## 2 min | - | measure the web console's lists and searches, for docs/CONSOLE.md
 	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) TEST_MEASURE=1 $(GO) test -count=1 -timeout 20m -run TestMeasure -v .
 
 .PHONY: bench-groups
 bench-groups: build java ## 4 min | JDK, Maven | measure a consumer group of 500 members beside Apache Kafka
-	cd test/bench && $(GO) run ./groups -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./groups -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 .PHONY: bench-share
 bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
-	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
-	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 accept: build ## 2 min | - | measure startup, failover and idle nodes, with and without TLS
-	cd test/bench && $(GO) run ./accept -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./accept -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 attack: build ## 2 min | - | measure latency and memory beside hostile clients
-	cd test/bench && $(GO) run ./attack -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./attack -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 versus: build java bench-keyed ## 42 min | JDK, Maven | compare with Apache Kafka, on one node and on three; includes bench-keyed
-	cd test/bench && $(GO) run ./versus -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./versus -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 endure: build java ## 80 min | JDK, strace | measure slow disks beside Apache Kafka, and 1,000 restarts on busy cores
-	cd test/bench && $(GO) run ./endure -bin ../../$(BIN) -write ../../docs/BENCHMARKS.md
+	cd test/bench && $(GO) run ./endure -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
 REPEATS ?= 5
 failover: build ## 12 min | root | measure how long writes pause when a leader fails; REPEATS (5)

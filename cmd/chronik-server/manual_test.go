@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -13,23 +14,27 @@ import (
 // The README's headline figures are copies of results in docs/BENCHMARKS.md.
 func TestHeadlineFiguresMatchTheBenchmarks(t *testing.T) {
 	benchmarks := readText(t, filepath.Join(top, "docs", "BENCHMARKS.md"))
-	want := "| Measurement | Result |\n|---|---|\n"
-	for _, f := range []struct{ source, row string }{
-		{`\| Single node ready, empty directory \| (\d+ ms)`, "Startup of an empty node | $1"},
-		{`\| Resident memory of an idle node, largest of three \| (\S+ MiB)`, "Memory of an idle node | $1"},
-		{`\| Produce 16 KiB batches, flushed, 8 partitions \| batches/s \| (\d+)`, "Flushed 16 KiB batches per second, one node | $1"},
-		{`\| 3 \| Produce 16 KiB batches, flushed[^|]*\| (\S+) / (\S+)`, "CPU seconds per flushed GB, three nodes | $1 (Kafka: $2)"},
-		{`\| Write pause after kill -9 of a partition leader[^|]*\| \S+ \((\d+) / (\d+) ms`, "Write pause after kill -9 of a leader | $1 ms (Kafka: $2 ms)"},
-	} {
-		source := regexp.MustCompile(f.source)
-		found := source.FindString(benchmarks)
-		if found == "" {
-			t.Fatalf("docs/BENCHMARKS.md has no row that matches %s", f.source)
+	row := func(start string) []string {
+		_, rest, found := strings.Cut(benchmarks, "\n| "+start+" | ")
+		if !found {
+			t.Fatalf("docs/BENCHMARKS.md has no row %q", start)
 		}
-		want += "| " + source.ReplaceAllString(found, f.row) + " |\n"
+		cells, _, _ := strings.Cut(rest, " |\n")
+		return strings.Split(cells, " | ")
 	}
-	if !strings.Contains(readText(t, filepath.Join(top, "README.md")), "\n\n"+want+"\n") {
-		t.Errorf("the figures in README.md are out of date; its table should be:\n%s", want)
+	const load = "100 partitions, full speed"
+	columns, ours, kafka := row("Load | Broker"), row(load+" | Chronik"), row(load+" | Kafka 4.4.0")
+	table := "|---|\n"
+	for _, column := range []string{"MB/s", "CPU-s/GB", "p99 ms", "Resident MB", "Disk writes"} {
+		i := slices.Index(columns, column)
+		table += "| " + column + " | " + ours[i] + " | " + kafka[i] + " |\n"
+	}
+	killed, _, _ := strings.Cut(row("kill -9")[0], " (")
+	silent, _, _ := strings.Cut(row("Network partition")[0], " (")
+	for _, want := range []string{table + "\n", "for " + killed + " after kill -9, and for " + silent + " if"} {
+		if !strings.Contains(readText(t, filepath.Join(top, "README.md")), want) {
+			t.Errorf("the figures in README.md are out of date; it should contain:\n%s", want)
+		}
 	}
 }
 

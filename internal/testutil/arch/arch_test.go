@@ -56,6 +56,8 @@ var levels = map[string]int{
 
 	"internal/ops/serde": 2,
 
+	"internal/problem": 0, "internal/testutil/wait": 0, "proto/admin/v1": 0,
+
 	"internal/console/series": 0, "internal/console/view": 3, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
 
 	"chroniktest": 7,
@@ -66,7 +68,7 @@ var levels = map[string]int{
 }
 
 // testOnly packages may be imported by test files and by each other alone.
-var testOnly = []string{"internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
+var testOnly = []string{"internal/testutil/wait", "internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
 
 // same lists the few imports within one level, each with its reason.
 var same = map[string]string{
@@ -103,7 +105,7 @@ var outside = []struct {
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text"}},
 	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/listener", "internal/rpc", "internal/cli"}},
-	{"testing", []string{"chroniktest", "internal/testutil/testcluster", "internal/security/certs/certstest"}},
+	{"testing", []string{"chroniktest", "internal/testutil/wait", "internal/testutil/testcluster", "internal/security/certs/certstest"}},
 }
 
 // osFiles are the calls of package os that touch files; they belong to vfs.

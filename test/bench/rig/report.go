@@ -1,10 +1,12 @@
 package rig
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"strconv"
@@ -91,7 +93,7 @@ func (r *Report) Finish(page string) error {
 	return nil
 }
 
-// origin names the command, the date and the machine of the run.
+// origin names the command, the version, the date and the machine of the run.
 func (r *Report) origin(flags *flag.FlagSet) string {
 	command := "`make " + r.target + "`"
 	var set []string
@@ -104,9 +106,20 @@ func (r *Report) origin(flags *flag.FlagSet) string {
 		command += " (`" + strings.Join(set, " ") + "`)"
 	}
 	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	return fmt.Sprintf("%s, %s: %d cores, Linux %s, %s, %s; load average %s before and %s after.\n", command,
+	return fmt.Sprintf("%s, Chronik %s, %s: %d cores, Linux %s, %s, %s; load average %s before and %s after.\n", command, measuredVersion(flags),
 		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), strings.TrimSpace(string(kernel)), runtime.GOARCH,
 		runtime.Version(), r.loadBefore, LoadAverage())
+}
+
+// measuredVersion returns the version of the binary that the flag -bin names.
+func measuredVersion(flags *flag.FlagSet) string {
+	if bin := flags.Lookup("bin"); bin != nil {
+		var v struct{ Version string }
+		if out, err := exec.Command(bin.Value.String(), "version", "--format", "json").Output(); err == nil && json.Unmarshal(out, &v) == nil {
+			return v.Version
+		}
+	}
+	return "(unknown version)"
 }
 
 // replaceSection replaces everything between the markers of a target, so that a section never mixes two runs.
