@@ -58,13 +58,17 @@ func fillAccess(ctx context.Context, t *testing.T, adm *kadm.Client) {
 }
 
 // checkAccess checks that the users and ACLs of fillAccess are enforced.
-func checkAccess(ctx context.Context, t *testing.T, new clients) {
+func checkAccess(ctx context.Context, t *testing.T, d fixture, new clients) {
 	t.Helper()
 	reader, former := new(asReader), new(asFormer)
 	defer reader.Close()
 	defer former.Close()
 	topics, err := kadm.NewClient(reader).ListTopics(ctx)
-	if want := []string{orders, single}; err != nil || !slices.Equal(topics.Names(), want) {
+	want := []string{orders, single}
+	if d.hasWorkInFlight() {
+		want = []string{events, jobs, ledger, orders, single}
+	}
+	if err != nil || !slices.Equal(topics.Names(), want) {
 		t.Errorf("reader sees the topics %v, %v; want %v", topics.Names(), err, want)
 	}
 	if err := former.Ping(ctx); !errors.Is(err, kerr.SaslAuthenticationFailed) {

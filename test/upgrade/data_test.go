@@ -129,7 +129,7 @@ func openEarlierData(t *testing.T, d fixture, dir string, saw []string) {
 	adm := kadm.NewClient(k)
 	awaitInSync(ctx, t, adm, int(d.replicas))
 	if d.secured {
-		checkAccess(ctx, t, func(opts ...kgo.Opt) *kgo.Client { return c.Client("client", opts...) })
+		checkAccess(ctx, t, d, func(opts ...kgo.Opt) *kgo.Client { return c.Client("client", opts...) })
 	}
 	if d.hasWorkInFlight() {
 		f := newInFlight(ctx, t, new)
