@@ -61,6 +61,7 @@ type box struct {
 	rights  *acl.Settings      // of the authorizer; nil: there is none
 	at      *listener.Endpoint // of boxPort; nil: plaintext
 	loggers *logging.Loggers
+	tails   int64 // the size of the tail cache
 
 	// Outside of a bubble: a real port, and files of the operating system in this directory.
 	tcp  net.Listener
@@ -174,6 +175,7 @@ func (b *box) start() {
 	b.must(err)
 	dir, err := storage.OpenDirectory(storage.DirectoryOptions{
 		FS: b.disk, Path: b.path, Clock: b.clock, Logger: log, Registerer: reg, OnFlush: replicas.OnFlush, OnFail: replicas.OnFail,
+		TailBytes: b.tails,
 	})
 	b.must(err)
 	b.must(dir.Recover(b.t.Context()))

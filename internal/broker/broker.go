@@ -18,7 +18,12 @@
 // the groups. The Broker owns the fetch sessions (guarded by their cache's mutex, which is held briefly), the
 // block of producer ids (guarded by a mutex that is never held during an allocation), the set of authenticated
 // connections, the cached all-topics responses, and its metrics. Each connection has a session object, owned by
-// the connection's reader. The package starts no goroutines.
+// the connection's reader.
+//
+// # Goroutines
+//
+// Timers expire waiting requests and unused fetch sessions. A short-lived goroutine completes a waiting fetch
+// that needs I/O, and another creates the internal topics of a streams group.
 package broker
 
 import (

@@ -103,7 +103,7 @@ func (r *reply) send(resp kmsg.Response) {
 	}
 	resp.SetVersion(r.version)
 	r.slot.Buf = encode(r.slot.Buf, r.row.key, r.version, r.correlationID, resp)
-	r.finish(timing, len(r.slot.Buf))
+	r.finish(timing, len(r.slot.Buf)).Flush()
 }
 
 // timing returns how the request has spent its time so far.
@@ -116,13 +116,13 @@ func (r *reply) timing() listener.Timing {
 	return listener.Timing{Key: r.row.key, Requests: 1, Read: r.start, Queue: r.queue, Local: local, Remote: served - local}
 }
 
-// finish completes the slot, which holds a response of the given size.
-func (r *reply) finish(timing listener.Timing, bytes int) {
+// finish completes the slot, which holds a response of the given size. The caller flushes the connection.
+func (r *reply) finish(timing listener.Timing, bytes int) *listener.Client {
 	timing.Bytes = bytes
 	r.slot.Time(timing)
 	c := r.slot.Client()
 	r.slot.Done()
-	c.Flush()
+	return c
 }
 
 // encode appends a response with its header.

@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -48,17 +45,13 @@ func (b *Broker) producersOf(topic string, index int32) kmsg.DescribeProducersRe
 	if err != nil {
 		return noProducers(index, err)
 	}
-	log, err := p.Log()
-	// kafka-transactions find-hanging --broker-id also asks about the partitions that the broker follows.
-	if follower := p.Replica(); errors.Is(err, replica.ErrNotLeader) && follower != nil && follower.Err() == nil {
-		log, err = follower, nil
-	}
+	active, err := p.Producers()
 	if err != nil {
 		return noProducers(index, err)
 	}
 	r := kmsg.NewDescribeProducersResponseTopicPartition()
 	r.Partition = index
-	for _, s := range log.Producers() {
+	for _, s := range active {
 		a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 		a.ProducerID, a.ProducerEpoch = s.ProducerID, int32(s.Epoch)
 		a.LastSequence, a.LastTimestamp = s.LastSequence, s.LastTimestamp

@@ -33,7 +33,7 @@ import (
 // records. For read_uncommitted that list is null.
 //
 // Records are ranges of segment files that the listener sends; only small ranges are copied. A fetch that must wait is
-// completed by the goroutine that moves a high watermark (fetch_wait.go).
+// completed by the goroutine that moves a high watermark, unless that needs I/O (fetch_wait.go).
 
 const (
 	fetchKey = 1
@@ -61,6 +61,7 @@ type fetchPart struct {
 	records storage.Slice
 	bytes   int  // of records
 	more    bool // more records follow them
+	pending bool // reading or sending them needs I/O, which the goroutine must not wait for
 
 	forbidden bool         // the client may not read the partition,
 	decided   *acl.Edition // as this authorizer has decided; nil: none has
@@ -92,7 +93,8 @@ type fetchCall struct {
 	sessionID     int32
 	memoryTaken   int64 // bytes of the account that are given back with the response
 	quota         *quota.Client
-	throttled     int32 // milliseconds
+	throttled     int32  // milliseconds
+	runner        runner // of the current attempt to respond
 }
 
 // fetch answers one request, or lets it wait for records.
@@ -184,17 +186,20 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 		Index: f.index, HighWatermark: -1, LastStable: -1, LogStart: -1,
 		NullAborted: !fc.committed, Preferred: -1, Leader: wire.NoLeaderHint, DivergingEpoch: -1, DivergingEnd: -1,
 	}
-	f.more = false
+	f.more, f.pending = false, false
 	err := f.err
 	if f.forbidden {
 		err = errForbidden
 	}
 	if err == nil {
 		var r replica.ReadResult
+		noWait := fc.runner == sharedRunner
 		r, err = f.readRecords(b, fc, replica.ReadRequest{
 			Offset: f.want.Offset, LeaderEpoch: f.want.CurrentLeaderEpoch, LastFetchedEpoch: f.want.LastFetchedEpoch,
 			MaxBytes: min(max(int(f.want.MaxBytes), 0), max(maxBytes, 0)), MinOne: minOne, Committed: fc.committed,
+			NoWait: noWait,
 		})
+		f.pending = r.Pending || noWait && r.Records.Len >= copyBelow
 		f.records, f.more, f.result.Aborted = r.Records, r.More, r.Aborted
 		f.result.HighWatermark, f.result.LastStable, f.result.LogStart = r.HighWatermark, r.LastStable, r.LogStart
 		f.result.DivergingEpoch, f.result.DivergingEnd = r.DivergingEpoch, r.DivergingEnd
@@ -246,7 +251,7 @@ func (f *fetchPart) refuse(b *Broker, fc *fetchCall, err error) {
 	f.result.HighWatermark, f.result.LastStable, f.result.LogStart, f.result.Preferred = -1, -1, -1, -1
 	f.result.NullAborted = f.result.NullAborted && !f.unknown()
 	if fc.rack != "" && f.result.Code == codeOffsetOutOfRange && f.partition.CheckLeader(-1) != nil {
-		f.result.LogStart = f.partition.Replica().Start() // if the offset is lower, franz-go goes back to the leader at once
+		f.result.LogStart = f.partition.LogStart() // if the offset is lower, franz-go goes back to the leader at once
 	}
 	if fc.rack != "" && f.partition != nil && (f.result.Code == codeNotLeaderOrFollower || f.result.Code == codeKafkaStorageError) {
 		// Java, sarama and librdkafka 2.1+ leave a follower on these errors. franz-go and older librdkafka stay
@@ -307,7 +312,7 @@ func encodeFetch(b *Broker, slot *listener.Slot, fc *fetchCall, parts []*fetchPa
 				endpoints = b.addEndpoint(endpoints, f.result.Leader.Node, fc.at.Name)
 			}
 			slot.Buf = dst
-			beyond += f.encode(slot, fc.version)
+			beyond += f.encode(slot, fc)
 			dst = wire.AppendFetchPartitionEnd(slot.Buf, fc.version, &f.result)
 		}
 		dst = wire.AppendFetchTopicEnd(dst, fc.version)
@@ -340,10 +345,17 @@ func (fc *fetchCall) localTime() time.Duration {
 
 // encode appends a partition with its records. It returns how many bytes of them are sent from the file, and so are not in
 // the slot's buffer.
-func (f *fetchPart) encode(slot *listener.Slot, version int16) (beyond int) {
-	n := f.records.Len
-	if n > 0 && n < copyBelow && len(slot.Buf) < copyMost {
-		at := len(slot.Buf)
+func (f *fetchPart) encode(slot *listener.Slot, fc *fetchCall) (beyond int) {
+	n, at, version := f.records.Len, len(slot.Buf), fc.version
+	switch small := n > 0 && n < copyBelow && at < copyMost; {
+	case small && fc.runner == sharedRunner:
+		if buf, ok := f.records.AppendCached(wire.AppendFetchPartition(slot.Buf, version, &f.result, n)); ok {
+			f.release()
+			slot.Buf = buf
+			return 0
+		}
+		// The cache has just evicted the records. The listener sends them from another goroutine.
+	case small:
 		buf, err := f.records.ReadBytes(wire.AppendFetchPartition(slot.Buf, version, &f.result, n))
 		f.release()
 		if err == nil {

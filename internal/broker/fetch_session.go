@@ -219,7 +219,7 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	if set.byID != (q.Version >= 13) {
 		return nil, codeFetchSessionTopicIDError
 	}
-	set.force() // if a request still waits on the set, the client has given it up
+	set.force(dedicatedRunner) // if a request still waits on the set, the client has given it up
 	if !set.claim() {
 		return nil, codeInvalidFetchSessionEpoch
 	}
@@ -357,7 +357,7 @@ func (set *fetchSet) end() {
 	set.mu.Lock()
 	set.removed = true
 	set.mu.Unlock()
-	set.force()
+	set.force(sharedRunner) // the caller may be another client, which has evicted the session
 	if set.claim() {
 		set.idle()
 	}

@@ -565,8 +565,7 @@ func TestTrap39_OffsetsOutOfRange(t *testing.T) {
 		}
 		p, err := b.broker.o.Replicas.ByID(topic.id, 0)
 		b.must(err)
-		log, err := p.Log()
-		b.must(err)
+		log := p.Replica()
 		b.must(log.TrimBefore(2))
 		for offset, code := range map[int64]int16{-1: codeOffsetOutOfRange, 0: codeOffsetOutOfRange, 1: codeOffsetOutOfRange, 2: 0, 3: 0, 4: codeOffsetOutOfRange} {
 			r := one(t, fetchFrom(c, 11, fetchOf(topic, offset)))

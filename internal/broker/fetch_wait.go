@@ -36,6 +36,8 @@ type fetchSet struct {
 	timer   *time.Timer                     // of the request that waits; made with the first
 	scratch []*fetchPart
 
+	background func() // kept, so that answerInBackground does not allocate
+
 	mu         sync.Mutex
 	busy       bool
 	marks      []*fetchPart // parts that have moved since they were read
@@ -82,6 +84,19 @@ type fetchWait struct {
 	woken bool  // a goroutine is about to try; guarded by the set's mu
 }
 
+// runner is the kind of goroutine that tries to respond to a fetch.
+type runner int8
+
+const (
+	// readerRunner is the connection's reader while it serves the request. It flushes the connection afterward.
+	readerRunner runner = iota
+	// dedicatedRunner works only for this client, so it may block.
+	dedicatedRunner
+	// sharedRunner also works for other clients, as the committer does. It responds only from memory. If a read
+	// is pending, it passes the busy set to a new goroutine.
+	sharedRunner
+)
+
 // serve answers a request, or lets it wait until there are enough records. Only the reader of the slot's connection calls it,
 // after it has made the set busy.
 func (set *fetchSet) serve(s *session, slot *listener.Slot, fc fetchCall, wait time.Duration) {
@@ -90,7 +105,7 @@ func (set *fetchSet) serve(s *session, slot *listener.Slot, fc fetchCall, wait t
 	set.wait = &set.w
 	set.forced = wait <= 0 || fc.minBytes <= 0
 	set.mu.Unlock()
-	set.answer(&set.w, false) // the reader flushes the connection next
+	set.answer(readerRunner)
 }
 
 // Moved implements replica.Reader.
@@ -118,14 +133,14 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 }
 
 // Wake implements replica.Reader.
-func (set *fetchSet) Wake() { set.tryAnswer(true) }
+func (set *fetchSet) Wake() { set.tryAnswer(sharedRunner) }
 
 // force answers the request that waits, if any, with the records that there are.
-func (set *fetchSet) force() {
+func (set *fetchSet) force(r runner) {
 	set.mu.Lock()
 	set.forced = true
 	set.mu.Unlock()
-	set.tryAnswer(true)
+	set.tryAnswer(r)
 }
 
 // expire is force for the timer of a request. If the timer could not be stopped in time, the next request may be on the set,
@@ -136,25 +151,26 @@ func (set *fetchSet) expire() {
 	set.forced = set.forced || up
 	set.mu.Unlock()
 	if up {
-		set.tryAnswer(true)
+		set.tryAnswer(dedicatedRunner)
 	}
 }
 
 // tryAnswer answers the request that waits on the set if there are enough records. It does nothing if the set is busy.
-func (set *fetchSet) tryAnswer(flush bool) {
+func (set *fetchSet) tryAnswer(r runner) {
 	set.mu.Lock()
-	w := set.wait
-	if w == nil || set.busy {
+	if set.wait == nil || set.busy {
 		set.mu.Unlock()
 		return
 	}
 	set.busy = true
 	set.mu.Unlock()
-	set.answer(w, flush)
+	set.answer(r)
 }
 
 // answer answers the request or lets it wait. The caller has made the set busy.
-func (set *fetchSet) answer(w *fetchWait, flush bool) {
+func (set *fetchSet) answer(r runner) {
+	w := &set.w
+	w.runner = r
 	for {
 		set.mu.Lock()
 		marks, forced := set.marks, set.forced
@@ -164,9 +180,13 @@ func (set *fetchSet) answer(w *fetchWait, flush bool) {
 		set.marks, w.woken = nil, false
 		set.mu.Unlock()
 		set.listMarked(marks)
-		total, enough := set.readParts(w)
+		total, enough, pending := set.readParts(w)
+		if pending {
+			set.answerInBackground()
+			return
+		}
 		if enough || forced {
-			set.respond(w, flush)
+			set.respond(w)
 			return
 		}
 		again := set.beginWait(w)
@@ -181,16 +201,24 @@ func (set *fetchSet) answer(w *fetchWait, flush bool) {
 	}
 }
 
+// answerInBackground continues answer on a new goroutine, which exits when the set is no longer busy.
+func (set *fetchSet) answerInBackground() {
+	if set.background == nil {
+		set.background = func() { set.answer(dedicatedRunner) }
+	}
+	go set.background()
+}
+
 // respond completes the response with the parts that readParts has chosen. The set is idle before the client can read the
 // response, so that its next request finds the set idle.
-func (set *fetchSet) respond(w *fetchWait, flush bool) {
+func (set *fetchSet) respond(w *fetchWait) {
 	if w.s.loginEnded() || set.throttle(w) {
 		set.respondEmpty(w)
 	} else {
 		encodeFetch(set.b, w.slot, &w.fetchCall, set.chosen)
 		set.settleSession()
 	}
-	slot, client := w.slot, w.s.client
+	slot, client, r := w.slot, w.s.client, w.runner
 	if w.timed {
 		set.timer.Stop()
 		w.s.endWait(set)
@@ -207,7 +235,11 @@ func (set *fetchSet) respond(w *fetchWait, flush bool) {
 	set.idle()
 	slot.Done()
 	set.b.o.Memory.Give(took)
-	if flush {
+	switch r {
+	case readerRunner:
+	case dedicatedRunner:
+		client.FlushFiles()
+	case sharedRunner:
 		client.Flush()
 	}
 }
@@ -229,7 +261,8 @@ func (set *fetchSet) idle() {
 // readParts reads records for the request and chooses the parts of its response. enough tells that the request need not wait:
 // there are enough bytes, or the client must learn of an error. A partition with more records than one response may have of it
 // is enough too, whatever minimum the client has set: a wait would bring no more of it.
-func (set *fetchSet) readParts(w *fetchWait) (total int, enough bool) {
+// If a part is pending, readParts stops there, and must be repeated.
+func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 	unknown := false
 	set.chosen = set.chosen[:0]
 	rights := set.b.authorizer()
@@ -254,6 +287,9 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough bool) {
 		}
 		before = f
 		n := f.read(set.b, &w.fetchCall, w.maxBytes-total, total == 0)
+		if f.pending {
+			return 0, false, true
+		}
 		total += n
 		switch {
 		case f.unknown(): // the response says so, but not at once: the client would ask again at once
@@ -265,7 +301,7 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough bool) {
 			set.chosen = append(set.chosen, f)
 		}
 	}
-	return total, enough || total >= w.minBytes || set.empty() || unknown && set.allUnknown()
+	return total, enough || total >= w.minBytes || set.empty() || unknown && set.allUnknown(), false
 }
 
 // allUnknown reports whether none of the partitions exists, so that there is nothing to wait for.

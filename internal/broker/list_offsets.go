@@ -169,7 +169,7 @@ func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *k
 
 // offsetFor finds the offset for a timestamp, special or not. Offset -1 says there is none.
 func offsetFor(p *replica.Partition, timestamp int64, committed bool, r *kmsg.ListOffsetsResponseTopicPartition) error {
-	log, err := p.Log()
+	offsets, err := p.Offsets()
 	if err != nil {
 		return err
 	}
@@ -183,12 +183,11 @@ func offsetFor(p *replica.Partition, timestamp int64, committed bool, r *kmsg.Li
 		r.LeaderEpoch = epoch
 		r.Offset, err = latest()
 		return err
-	case earliestTimestamp, earliestLocalTimestamp:
-		r.Offset = log.Start()
-		r.LeaderEpoch = log.EpochAt(r.Offset)
-		if r.LeaderEpoch < 0 {
-			r.LeaderEpoch = epoch
-		}
+	case earliestTimestamp:
+		r.Offset, r.LeaderEpoch = offsets.Start, p.EpochAt(offsets.Start)
+		return nil
+	case earliestLocalTimestamp:
+		r.Offset, r.LeaderEpoch = offsets.LocalStart, p.EpochAt(offsets.LocalStart)
 		return nil
 	case latestTieredTimestamp, earliestPendingTimestamp:
 		r.Offset, r.LeaderEpoch = -1, -1
@@ -196,9 +195,9 @@ func offsetFor(p *replica.Partition, timestamp int64, committed bool, r *kmsg.Li
 	}
 	var found storage.TimestampOffset
 	if timestamp == maxTimestamp {
-		found, err = log.MaxTimestampOffset()
+		found, err = p.MaxTimestampOffset()
 	} else {
-		found, err = log.OffsetForTime(timestamp)
+		found, err = p.OffsetForTime(timestamp)
 	}
 	if err != nil {
 		return err

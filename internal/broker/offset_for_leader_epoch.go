@@ -3,7 +3,6 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -50,19 +49,5 @@ func (b *Broker) epochEnd(topic string, q *kmsg.OffsetForLeaderEpochRequestTopic
 	if err != nil {
 		return -1, -1, err
 	}
-	if err := p.CheckLeader(q.CurrentLeaderEpoch); err != nil {
-		return -1, -1, err
-	}
-	log, err := p.Log()
-	if err != nil {
-		return -1, -1, err
-	}
-	if _, current := p.LeaderEpoch(); q.LeaderEpoch > current {
-		if p.Superseded() { // with -1 clients would begin anew
-			return -1, -1, replica.ErrUnknownLeaderEpoch
-		}
-		return -1, -1, nil // the topic was deleted and created again
-	}
-	epoch, end = log.EpochEnd(q.LeaderEpoch)
-	return epoch, end, nil
+	return p.EpochEnd(q.CurrentLeaderEpoch, q.LeaderEpoch)
 }

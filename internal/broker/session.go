@@ -353,7 +353,7 @@ func (s *session) Close() {
 	sets := slices.Collect(maps.Keys(s.waiting))
 	s.mu.Unlock()
 	for _, set := range sets {
-		set.force()
+		set.force(dedicatedRunner)
 	}
 }
 

@@ -80,7 +80,7 @@ func (b *Broker) shareFetchLimits(c *call, req *kmsg.ShareFetchRequest) (*fetch.
 	return f, nil
 }
 
-// sendShareFetch is send for a response whose records are file ranges.
+// sendShareFetch is send for a response whose records are file ranges. It may block on the disk.
 func (r *reply) sendShareFetch(result fetch.Response) {
 	if result.Err != nil {
 		r.send(&kmsg.ShareFetchResponse{ErrorCode: code(result.Err), ErrorMessage: message(result.Err)})
@@ -106,7 +106,7 @@ func (r *reply) sendShareFetch(result fetch.Response) {
 	}
 	slot.Buf = wire.AppendShareFetchEnd(slot.Buf, endpoints)
 	wire.EndResponse(slot.Buf, 0, inFiles)
-	r.finish(timing, len(slot.Buf)+inFiles)
+	r.finish(timing, len(slot.Buf)+inFiles).FlushFiles()
 }
 
 // shareError counts a partition's error, and returns its code and message.

@@ -15,8 +15,8 @@
 // Flush once for the connection. There is no dedicated writer goroutine. A goroutine that finds the head of the
 // queue complete, with no write in progress, takes the writer role. It writes without blocking, and checks the
 // queue again before it releases the role. A goroutine that waits for the client starts only when the socket is
-// full, so a slow client never delays the committer or a producer. If a Conn cannot write without blocking,
-// that goroutine always starts, unless the reader itself is writing.
+// full or Flush meets a file range, so neither a slow client nor a slow read delays the committer or a producer.
+// If a Conn cannot write without blocking, that goroutine always starts, unless the reader itself is writing.
 //
 // # Ports
 //

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/platform/memory"
@@ -76,6 +77,11 @@ func (s *Slot) free() {
 
 // AddFile puts a file range behind what is in Buf now.
 func (s *Slot) AddFile(f FileRange) { s.files = append(s.files, placedFile{len(s.Buf), f}) }
+
+// onDisk reports whether sending the slot may block on the disk.
+func (s *Slot) onDisk() bool {
+	return slices.ContainsFunc(s.files, func(f placedFile) bool { return !f.InMemory })
+}
 
 // Client returns the connection that the slot belongs to.
 func (s *Slot) Client() *Client { return s.c }

@@ -9,11 +9,25 @@ import (
 // shortGrace takes the place of frameGrace for large responses while memory is short.
 const shortGrace = time.Second
 
-// Flush writes the complete responses at the head of the queue as far as that does not block. If the client does not keep
-// up, a goroutine writes the rest. Flush may be called from any goroutine and never blocks.
-func (c *Client) Flush() {
+// patience is what a goroutine that writes responses may wait for. A separate goroutine does the other waiting.
+type patience int8
+
+const (
+	waitForNothing patience = iota
+	waitForDisk
+	waitForClient // and for the disk
+)
+
+// Flush writes the complete responses at the head of the queue. If the client does not keep up, or a response
+// must be read from a file, a goroutine writes the rest. Flush may be called from any goroutine and never blocks.
+func (c *Client) Flush() { c.flush(waitForNothing) }
+
+// FlushFiles is Flush for a caller that may block on the disk. It sends file ranges itself.
+func (c *Client) FlushFiles() { c.flush(waitForDisk) }
+
+func (c *Client) flush(p patience) {
 	c.mu.Lock()
-	c.writeReadyLocked(false)
+	c.writeReadyLocked(p)
 	c.mu.Unlock()
 }
 
@@ -22,7 +36,7 @@ func (c *Client) Flush() {
 func (c *Client) flushRun() {
 	c.mu.Lock()
 	c.queueRunLocked()
-	c.writeReadyLocked(true)
+	c.writeReadyLocked(waitForClient)
 	c.mu.Unlock()
 }
 
@@ -41,16 +55,16 @@ type sending struct {
 // queue is not complete. A goroutine that completes a slot meanwhile finds the role taken; the holder finds that slot,
 // because it looks at the queue again, under mu, before it gives the role up. The slots count as in flight until they are
 // written. mu is released during a write.
-func (c *Client) writeReadyLocked(reader bool) {
+func (c *Client) writeReadyLocked(p patience) {
 	if c.writing {
 		return
 	}
 	c.writing = true
 	for c.takeDoneLocked() {
 		c.mu.Unlock()
-		whole, err := c.writeChain(false)
+		whole, err := c.writeChain(min(p, waitForDisk))
 		if !whole && err == nil {
-			if !reader {
+			if p != waitForClient {
 				c.writerRuns.Store(true)
 				c.l.wg.Go(c.writer)
 				c.mu.Lock()
@@ -160,7 +174,7 @@ func (c *Client) freeDoneLocked() {
 func (c *Client) writeRest() error {
 	began, taken := time.Now(), c.conn.Taken()
 	for {
-		whole, err := c.writeChain(true)
+		whole, err := c.writeChain(waitForClient)
 		if err != nil {
 			return err
 		}
@@ -171,12 +185,15 @@ func (c *Client) writeRest() error {
 	}
 }
 
-// writeChain writes the chain as far as that does not block, or with wait all of it. whole reports that nothing is left.
-func (c *Client) writeChain(wait bool) (whole bool, err error) {
+// writeChain writes the chain as far as p allows. whole reports that nothing is left.
+func (c *Client) writeChain(p patience) (whole bool, err error) {
 	s := &c.sending
 	for s.head != nil {
 		s.merge()
-		whole, err := c.writeSlot(s.head, wait)
+		if p == waitForNothing && s.head.onDisk() {
+			return false, nil
+		}
+		whole, err := c.writeSlot(s.head, p == waitForClient)
 		if !whole || err != nil {
 			return false, err
 		}

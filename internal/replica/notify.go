@@ -21,7 +21,7 @@ type Reader interface {
 	// to be woken.
 	Moved(s *Subscription, bytes int64) (wake bool)
 	// Wake is called with no lock held after a Moved that asked for it, once for all partitions that moved together. It may
-	// complete a response and write it, but must not block.
+	// complete a response and write it, but must not block: it reads only with ReadRequest.NoWait.
 	Wake()
 }
 

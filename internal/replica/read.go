@@ -15,6 +15,7 @@ type ReadRequest struct {
 	MaxBytes         int
 	MinOne           bool // give one batch even if it is larger than MaxBytes
 	Committed        bool // read_committed: read below the last stable offset
+	NoWait           bool // do no I/O: return a Pending result instead
 }
 
 // ReadResult answers a ReadRequest. Records must be released.
@@ -27,6 +28,8 @@ type ReadResult struct {
 	Aborted []record.AbortedTxn
 	// More tells that more readable records follow: these were cut to MaxBytes, or end with their segment.
 	More bool
+	// Pending reports that a NoWait read needs I/O. The caller repeats it on a goroutine that may block.
+	Pending bool
 	// DivergingEpoch, if it is not -1, tells that the reader's log differs from this one. The reader truncates its log to
 	// DivergingEnd, or to the end of its own records of DivergingEpoch if that is lower. There are no records then.
 	DivergingEpoch int32
@@ -67,6 +70,23 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	return res, err
 }
 
+// Read returns the leader's batches like storage.Log.Read, even above the high watermark. It is for the broker's
+// own readers, and may block.
+func (p *Partition) Read(from, below int64, maxBytes int, minOne bool) (storage.Slice, error) {
+	v := p.view.Load()
+	if err := v.check(-1); err != nil {
+		return storage.Slice{}, err
+	}
+	return v.log.Read(from, below, maxBytes, minOne)
+}
+
+// Suspect schedules a check of the batch at an offset, which a reader has found corrupt.
+func (p *Partition) Suspect(offset int64) {
+	if log := p.Replica(); log != nil {
+		log.Suspect(offset)
+	}
+}
+
 // read adds the records below the high watermark or the last stable offset.
 func (r *ReadResult) read(log *storage.Log, q *ReadRequest) (err error) {
 	below := r.HighWatermark
@@ -77,9 +97,13 @@ func (r *ReadResult) read(log *storage.Log, q *ReadRequest) (err error) {
 		r.More = q.Offset < below // the response is full: the files of thousands of partitions need not be opened for that
 		return nil
 	}
-	if q.Committed {
+	switch {
+	case q.NoWait:
+		records, ok := log.ReadCached(q.Offset, below, q.MaxBytes, q.MinOne, q.Committed)
+		r.Records, r.Pending = records, !ok
+	case q.Committed:
 		r.Records, r.Aborted, err = log.ReadCommitted(q.Offset, below, q.MaxBytes, q.MinOne)
-	} else {
+	default:
 		r.Records, err = log.ReadRecords(q.Offset, below, q.MaxBytes, q.MinOne)
 	}
 	if errors.Is(err, storage.ErrClosed) {

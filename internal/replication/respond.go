@@ -94,7 +94,7 @@ func (s *stream) listWatermarks() {
 		if p.partition == nil || p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil {
 			continue // the follower will fetch again, and is looked at then
 		}
-		if log, err := p.partition.Log(); err == nil && (p.partition.HighWatermark() != p.watermark || log.Start() != p.start) {
+		if offsets, err := p.partition.Offsets(); err == nil && (p.partition.HighWatermark() != p.watermark || offsets.Start != p.start) {
 			p.tell = true
 			s.listLocked(p)
 		}
@@ -111,7 +111,7 @@ func (s *stream) lookAtStarts() {
 		if p.partition == nil {
 			continue
 		}
-		if log, err := p.partition.Log(); err == nil && log.Start() != p.start {
+		if offsets, err := p.partition.Offsets(); err == nil && offsets.Start != p.start {
 			s.roseLocked(p)
 		}
 	}
@@ -211,12 +211,17 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 		a.Diverges, a.Epoch, a.EpochEnd = change.Diverges, change.Epoch, change.EpochEnd
 		return a, storage.Slice{}, false
 	}
-	log, err := partition.Log()
+	offsets, err := partition.Offsets()
 	if err == nil {
-		a.Start, a.End, a.Watermark = log.Start(), log.End(), partition.HighWatermark()
+		a.Start, a.End, a.Watermark = offsets.Start, offsets.End, partition.HighWatermark()
 		records, err = partition.ReadFollower(s.broker, epoch, end, maxBytes, minOne)
 	}
+	var purged int64
+	if err == nil {
+		purged, err = partition.PurgeOffset() // after the read, so that it covers the records
+	}
 	if err != nil {
+		records.Release()
 		a.Refusal = refusal(err)
 		return a, storage.Slice{}, false
 	}
@@ -233,7 +238,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 		return nil, records, false
 	}
 	a.Bytes, a.Position = uint32(records.Len), records.Off
-	if purged := log.PurgeOffset(); purged > end {
+	if purged > end {
 		a.PurgeOffset = purged
 	}
 	p.watermark, p.start = a.Watermark, a.Start

@@ -227,15 +227,10 @@ func (s *logSegment) read(from, below int64, maxBytes int, minOne bool) (Slice, 
 	}
 	end := mark{offset: s.end, pos: s.size}
 	view := s.index.view()
-	if i := s.tail.holding(from); i >= 0 {
-		first := s.tail.at(i)
-		last := s.tail.cut(i, end, below, first.pos+int64(maxBytes))
-		if last.pos == first.pos && minOne {
-			last = s.tail.after(i, end)
-		}
+	if first, last, ok := s.tailRangeLocked(from, below, maxBytes, minOne); ok {
 		cached := s.tail.cached
 		s.mu.Unlock()
-		slice, found, err := s.slice(first.pos, last, below)
+		slice, found, err := s.slice(first, last, below)
 		if slice.Len > 0 {
 			slice.cached = cached
 		}

@@ -136,9 +136,9 @@ func (e *Exporter) offsets(t *metadata.Topic, index int32) (start, end int64, ok
 	if err != nil {
 		return 0, 0, false
 	}
-	log, err := p.Log()
+	offsets, err := p.Offsets()
 	if leader, _ := p.LeaderEpoch(); err != nil || leader != e.o.NodeID {
 		return 0, 0, false
 	}
-	return log.Start(), p.HighWatermark(), true
+	return offsets.Start, p.HighWatermark(), true
 }

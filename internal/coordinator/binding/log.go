@@ -32,12 +32,12 @@ const (
 
 // Load implements coordinator.Log.
 func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordinator.Record) error, committed func(error)) error {
-	p, log, err := l.leaderLog(ctx, epoch)
+	p, offsets, err := l.awaitLeader(ctx, epoch)
 	if err != nil {
 		return logError(err)
 	}
-	end := log.End()
-	if err := replay(ctx, log, p.HighWatermark(), end, apply); err != nil {
+	end := offsets.End
+	if err := replay(ctx, p, offsets.Start, p.HighWatermark(), end, apply); err != nil {
 		return err
 	}
 	w := make(flushed, 1)
@@ -71,25 +71,31 @@ func (l *partitionLog) Commits() bool {
 	return p.InSync() && !(p.Shared() && l.cutOff())
 }
 
-// leaderLog waits until the partition is open, and returns it with its log if this broker leads it in epoch.
-func (l *partitionLog) leaderLog(ctx context.Context, epoch int32) (*replica.Partition, *storage.Log, error) {
+// awaitLeader waits until the partition is open, and returns it with its offsets if this broker leads it in epoch.
+func (l *partitionLog) awaitLeader(ctx context.Context, epoch int32) (*replica.Partition, replica.Offsets, error) {
 	p, err := l.replicas.ByID(l.topic, l.index)
 	if err != nil {
-		return nil, nil, err
+		return nil, replica.Offsets{}, err
 	}
 	if err := p.WaitOpen(ctx); err != nil {
-		return nil, nil, err
+		return nil, replica.Offsets{}, err
 	}
 	if err := p.CheckLeader(epoch); err != nil {
-		return nil, nil, err
+		return nil, replica.Offsets{}, err
 	}
-	log, err := p.Log()
-	return p, log, err
+	offsets, err := p.Offsets()
+	return p, offsets, err
 }
 
-// replay calls apply with the records of the log below end, except for some that latestByKey leaves out. Records from
+// batchSource is the part of a replica.Partition that replay uses.
+type batchSource interface {
+	Read(from, below int64, maxBytes int, minOne bool) (storage.Slice, error)
+	Suspect(offset int64)
+}
+
+// replay calls apply with the records from start to end, except for some that latestByKey leaves out. Records from
 // highWatermark on have the position coordinator.Inherited.
-func replay(ctx context.Context, log *storage.Log, highWatermark, end int64, apply func(coordinator.Record) error) error {
+func replay(ctx context.Context, log batchSource, start, highWatermark, end int64, apply func(coordinator.Record) error) error {
 	var buf []byte
 	position := coordinator.Committed
 	last := newLatestByKey(latestKeys, func(r coordinator.Record) error {
@@ -105,7 +111,6 @@ func replay(ctx context.Context, log *storage.Log, highWatermark, end int64, app
 		}
 		return last.add(offset, r)
 	}
-	start := log.Start()
 	for offset := start; offset < end; {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -63,7 +63,7 @@ func TestOffsetsTopicStaysSmall(t *testing.T) {
 	records := 0
 	m := group.New(group.Options{})
 	began := time.Now()
-	err = replay(t.Context(), l, l.End(), l.End(), func(r coordinator.Record) error { records++; return m.Apply(r) })
+	err = replay(t.Context(), l, l.Start(), l.End(), l.End(), func(r coordinator.Record) error { records++; return m.Apply(r) })
 	took := time.Since(began)
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func BenchmarkOffsetsTopicLoads(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				m := group.New(group.Options{})
-				if err := replay(b.Context(), l, l.End(), l.End(), m.Apply); err != nil {
+				if err := replay(b.Context(), l, l.Start(), l.End(), l.End(), m.Apply); err != nil {
 					b.Fatal(err)
 				}
 			}

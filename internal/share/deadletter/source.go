@@ -64,12 +64,12 @@ func (s *source) load(offset int64) error {
 
 // batchAt returns the first batch that ends at or after an offset, or nil if the log has none or starts later.
 func (s *source) batchAt(offset int64) (record.Batch, error) {
-	log, err := s.partition.Log()
+	offsets, err := s.partition.Offsets()
 	if err != nil {
 		return nil, err
 	}
 	// A new leader's high watermark may still be below the record, which was committed when it was delivered.
-	slice, err := log.Read(offset, log.End(), 1, true)
+	slice, err := s.partition.Read(offset, offsets.End, 1, true)
 	if _, gone := errors.AsType[*storage.OutOfRangeError](err); gone {
 		return nil, nil
 	}
@@ -86,7 +86,7 @@ func (s *source) batchAt(offset int64) (record.Batch, error) {
 		err = b.Check()
 	}
 	if err != nil {
-		log.Suspect(offset) // another replica may have an intact copy
+		s.partition.Suspect(offset) // another replica may have an intact copy
 	}
 	return b, err
 }

@@ -100,9 +100,7 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	defer layouts.Put(l)
 	if err := l.scan(&r, w); err != nil {
 		r.Records.Release()
-		if log := p.source.Replica(); log != nil {
-			log.Suspect(w.first)
-		}
+		p.source.Suspect(w.first)
 		return acquired{}, err
 	}
 	a := p.lock(s, d.Demand, l.extents)

@@ -147,7 +147,7 @@ func (p *partition) refreshLocked() bool {
 	}
 	p.settings.refresh(&p.m.o, p.key.Group)
 	p.state.Rules = p.settings.rules
-	if log, err := p.source.Log(); err == nil && p.state.Trim(log.Start()) {
+	if offsets, err := p.source.Offsets(); err == nil && p.state.Trim(offsets.Start) {
 		p.changedLocked()
 	}
 	return true

@@ -123,9 +123,9 @@ func (p *partition) readState() error {
 		}
 		return err
 	}
-	if log, err := p.source.Log(); err == nil && !loaded && snapshot.StartOffset > log.End() {
+	if offsets, err := p.source.Offsets(); err == nil && !loaded && snapshot.StartOffset > offsets.End {
 		p.warn("share group will skip new records; reset its offsets",
-			fmt.Errorf("the start offset %d is beyond the log end offset %d", snapshot.StartOffset, log.End()))
+			fmt.Errorf("the start offset %d is beyond the log end offset %d", snapshot.StartOffset, offsets.End))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,18 +153,18 @@ func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (deli
 }
 
 func (p *partition) resolve(reset config.OffsetReset) (int64, error) {
-	log, err := p.source.Log()
+	offsets, err := p.source.Offsets()
 	if err != nil {
 		return 0, err
 	}
 	if reset.Earliest {
-		return log.Start(), nil
+		return offsets.Start, nil
 	}
 	latest, err := p.source.Latest()
 	if err != nil || !reset.ByDuration {
 		return latest, err
 	}
-	found, err := log.OffsetForTime(max(0, p.m.o.Clock.NowMillis()-reset.Duration.Milliseconds()))
+	found, err := p.source.OffsetForTime(max(0, p.m.o.Clock.NowMillis()-reset.Duration.Milliseconds()))
 	if err != nil || found.Offset < 0 {
 		return latest, err
 	}

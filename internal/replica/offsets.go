@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"errors"
+
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+)
+
+// Offsets are the bounds of a replica's log.
+type Offsets struct {
+	// Start is the log start offset: the first offset that consumers can read.
+	Start int64
+	// LocalStart is the first offset on this broker's disk. It equals Start, because all segments are local.
+	LocalStart int64
+	// End is the offset of the next record.
+	End int64
+}
+
+func offsetsOf(log *storage.Log) Offsets {
+	start := log.Start()
+	return Offsets{Start: start, LocalStart: start, End: log.End()}
+}
+
+// Offsets returns the bounds of the log. This broker must lead the partition.
+func (p *Partition) Offsets() (Offsets, error) {
+	log, err := p.Log()
+	if err != nil {
+		return Offsets{}, err
+	}
+	return offsetsOf(log), nil
+}
+
+// LogStart returns the log start offset of a leader or a follower, or -1 if the log is not open.
+func (p *Partition) LogStart() int64 {
+	if log := p.Replica(); log != nil {
+		return offsetsOf(log).Start
+	}
+	return -1
+}
+
+// PurgeOffset returns the storage.Log.PurgeOffset of the leader's log.
+func (p *Partition) PurgeOffset() (int64, error) {
+	log, err := p.Log()
+	if err != nil {
+		return 0, err
+	}
+	return log.PurgeOffset(), nil
+}
+
+// EpochAt returns the leader epoch in which an offset was written, or the current epoch if the log has none for it.
+func (p *Partition) EpochAt(offset int64) int32 {
+	v := p.view.Load()
+	if v.log != nil {
+		if epoch := v.log.EpochAt(offset); epoch >= 0 {
+			return epoch
+		}
+	}
+	return v.epoch
+}
+
+// EpochEnd returns the greatest leader epoch at or below the requested one, and its end offset. Both are -1 if
+// the epoch is unknown. current is the leader epoch that the client knows, or -1.
+func (p *Partition) EpochEnd(current, requested int32) (epoch int32, end int64, err error) {
+	v := p.view.Load()
+	if err := v.check(current); err != nil {
+		return -1, -1, err
+	}
+	if requested > v.epoch {
+		if p.Superseded() { // -1 would make clients reset their offsets
+			return -1, -1, ErrUnknownLeaderEpoch
+		}
+		return -1, -1, nil // the topic was deleted and created again
+	}
+	epoch, end = v.log.EpochEnd(requested)
+	return epoch, end, nil
+}
+
+// OffsetForTime returns the leader's first record with this timestamp or a later one. The offset is -1 if there
+// is none, and may be above the high watermark. The lookup may block.
+func (p *Partition) OffsetForTime(timestamp int64) (storage.TimestampOffset, error) {
+	log, err := p.Log()
+	if err != nil {
+		return storage.TimestampOffset{}, err
+	}
+	return log.OffsetForTime(timestamp)
+}
+
+// MaxTimestampOffset is OffsetForTime for the record with the greatest timestamp.
+func (p *Partition) MaxTimestampOffset() (storage.TimestampOffset, error) {
+	log, err := p.Log()
+	if err != nil {
+		return storage.TimestampOffset{}, err
+	}
+	return log.MaxTimestampOffset()
+}
+
+// Producers returns the active producers. Followers report them too, because
+// "kafka-transactions find-hanging --broker-id" requests all partitions of a broker.
+func (p *Partition) Producers() ([]producers.Producer, error) {
+	log, err := p.Log()
+	if follower := p.Replica(); errors.Is(err, ErrNotLeader) && follower != nil && follower.Err() == nil {
+		log, err = follower, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return log.Producers(), nil
+}
