@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
@@ -25,10 +26,34 @@ const (
 // inPod is the command line after "kubectl exec chronik-0".
 var inPod = podman.with("exec", "chronik-0", "chronik-server")
 
-// release installs or upgrades the chart, and waits until the given number of pods is up to date and ready.
+// upgrade installs or upgrades a chart. The pods keep running meanwhile, because Helm waits for its hooks.
+func (r *podRunner) upgrade(chart string, values ...string) error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := helm.try("upgrade", "--install", "--reuse-values", "-n", r.namespace, "chronik", chart, imageValues, "--set="+strings.Join(values, ","))
+		done <- err
+	}()
+	for {
+		select {
+		case err := <-done:
+			r.refreshConfigMaps()
+			return err
+		case <-time.After(time.Second):
+			_, _ = r.sync() // pods need not be ready yet
+		}
+	}
+}
+
+// release upgrades to the current chart, and waits for the given number of pods.
 func (r *podRunner) release(pods int, values ...string) {
 	r.t.Helper()
-	helm.run(r.t, "upgrade", "--install", "--reuse-values", "-n", r.namespace, "chronik", chart, imageValues, "--set="+strings.Join(values, ","))
+	must(r.t, r.upgrade(chart, values...))
+	r.awaitRollout(pods)
+}
+
+// awaitRollout waits until the given number of pods is up to date and ready.
+func (r *podRunner) awaitRollout(pods int) {
+	r.t.Helper()
 	eventually(r.t, func() error {
 		got, err := r.sync()
 		if err != nil {
@@ -72,17 +97,19 @@ func awaitRacks(t *testing.T, nodes int) (racks []string) {
 func TestChart(t *testing.T) {
 	startControlPlane(t)
 	t.Run("secured", testSecuredRelease)
+	t.Run("operations", testOperations)
 	t.Run("single node grows", func(t *testing.T) {
 		r := newPodRunner(t, "plain")
 		var records ledger
 		r.release(1, "replicas=1")
 		records.exchange(t, inPod)
-		r.release(3, "replicas=3")
+		r.release(3, "replicas=3", "scaleDownCheck=always")
 		awaitRacks(t, 3)
 		records.exchange(t, inPod)
 	})
 	t.Run("load balancers", func(t *testing.T) {
 		helm.run(t, "install", "events", chart, imageValues, "--values=testdata/load-balancers.yaml")
+		helm.run(t, "upgrade", "events", chart, "--reuse-values", "--set=replicas=0")
 		contains(t, kubectl.run(t, "get", "service", "events-chronik-2-external", "-o=yaml"), "kafka-2.example.com", "192.0.2.0/24")
 		contains(t, kubectl.run(t, "get", "configmap", "events-chronik", "-o=yaml"), "log.retention.bytes: 107374182400\n", "replace.disk.auto: false")
 	})
@@ -134,7 +161,9 @@ func testSecuredRelease(t *testing.T) {
 	awaitRacks(t, 4)
 	records.exchange(t, outside)
 
-	t.Log("it leaves as the notes describe")
+	t.Log("it leaves only as the notes describe")
+	contains(t, fmt.Sprint(r.upgrade(chart, "replicas=3")), "pre-upgrade hooks failed")
+	contains(t, r.jobOutput, "first run: chronik-server node remove 3")
 	inPod.run(t, "node", "remove", "3", "--yes")
 	podman.run(t, "wait", "chronik-3")
 	r.release(3, "replicas=3")
@@ -156,8 +185,8 @@ func testSecuredRelease(t *testing.T) {
 
 func signInToConsole(t *testing.T, r *podRunner) {
 	t.Helper()
-	uid := r.kubectl.run(t, "get", "pods", "-l=app.kubernetes.io/name=chronik-console", "-o=jsonpath={.items[0].metadata.uid}")
-	console := "http://" + r.addresses[uid] + ":8080"
+	name := r.kubectl.run(t, "get", "pods", "-l=app.kubernetes.io/name=chronik-console", "-o=jsonpath={.items[0].metadata.name}")
+	console := "http://" + r.pods[name].address + ":8080"
 	jar, err := cookiejar.New(nil)
 	must(t, err)
 	browser := &http.Client{Jar: jar}
@@ -182,7 +211,8 @@ func TestChartValues(t *testing.T) {
 	for values, message := range map[string]string{
 		"replica=3":                    "'replica' not allowed",
 		"console.enabled=true":         "console.allowAnonymous",
-		"replicas=0":                   "minimum",
+		"maintenanceNodes={3}":         "does not exist",
+		"replicas=-1":                  "minimum",
 		"tls.enabled=true":             "'enabled' not allowed",
 		"tls.clientAuth=required":      "requires tls.secretName",
 		"tls.secretName=s,replicas=33": "raise maxReplicas",

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
@@ -54,23 +55,35 @@ func startControlPlane(t *testing.T) {
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/24",
 		"--tls-cert-file="+dir+"/tls.crt", "--tls-private-key-file="+dir+"/tls.key", "--token-auth-file="+dir+"/tokens",
 		"--service-account-issuer=test", "--service-account-key-file="+dir+"/tls.crt", "--service-account-signing-key-file="+dir+"/tls.key",
-		"--disable-admission-plugins=TaintNodesByCondition", "--feature-gates=PodTopologyLabelsAdmission=true")
+		"--disable-admission-plugins=TaintNodesByCondition", "--feature-gates=PodTopologyLabelsAdmission=true,MaxUnavailableStatefulSet=true")
 	kubectl.await(t, "get", "--raw=/readyz")
 	shared := []string{"--kubeconfig=" + dir + "/kubeconfig", "--leader-elect=false", "--secure-port=0"}
 	command{"kube-scheduler"}.start(t, shared...)
 	command{
 		"kube-controller-manager", "--flex-volume-plugin-dir=" + dir,
-		"--controllers=statefulset,deployment,replicaset,disruption,serviceaccount,persistentvolume-binder,pvc-protection",
+		"--controllers=statefulset,deployment,replicaset,job,garbagecollector,disruption,serviceaccount,persistentvolume-binder,pvc-protection",
 	}.start(t, shared...)
 
 	// Most machines are in one zone, so that only the chart's constraint spreads the pods.
-	for i, zone := range "aaaaaabc" {
-		apply(t, machine, i, zone)
+	objects := []string{storageClass}
+	for i, zone := range "aaaaaaaaaaaaaabc" {
+		objects = append(objects, fmt.Sprintf(machine, i, zone))
 	}
+	apply(t, "%s", strings.Join(objects, "---"))
 	apply(t, operatorResource, "ServiceMonitor", "servicemonitors")
 	apply(t, operatorResource, "PrometheusRule", "prometheusrules")
 	kubectl.await(t, "get", "servicemonitors,prometheusrules")
 }
+
+const storageClass = `
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: standard
+  annotations: {storageclass.kubernetes.io/is-default-class: "true"}
+provisioner: kubernetes.io/no-provisioner
+allowVolumeExpansion: true
+`
 
 const machine = `
 apiVersion: v1
@@ -85,7 +98,8 @@ apiVersion: v1
 kind: PersistentVolume
 metadata: {name: disk-%[1]d}
 spec:
-  capacity: {storage: 20Gi}
+  storageClassName: standard
+  capacity: {storage: 30Gi}
   accessModes: [ReadWriteOnce]
   hostPath: {path: /unused}
 `

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -15,15 +16,16 @@ import (
 
 type pod struct {
 	Metadata struct {
-		Name, UID, DeletionTimestamp string
-		Labels                       map[string]string
+		Name, DeletionTimestamp string
+		Labels                  map[string]string
 	}
 	Spec struct {
-		NodeName, Subdomain           string
-		TerminationGracePeriodSeconds int
-		SecurityContext               struct{ RunAsUser, FSGroup int }
-		Containers                    [1]container
-		Volumes                       []volume
+		NodeName, Subdomain, RestartPolicy string
+		TerminationGracePeriodSeconds      int
+		SecurityContext                    struct{ RunAsUser, FSGroup int }
+		InitContainers                     []container
+		Containers                         [1]container
+		Volumes                            []volume
 	}
 }
 
@@ -68,15 +70,42 @@ func (c container) port(name string) int {
 	return 0
 }
 
-// podRunner runs the scheduled pods of a namespace as Podman containers, and reports their readiness. It covers what
-// the chart needs of a kubelet, the cluster DNS and node ports.
+// environ returns the variables of a container, given the labels of its pod.
+func (c container) environ(labels map[string]string) (environ []string) {
+	fields := map[string]string{"status.hostIP": "127.0.0.1"}
+	for label, value := range labels {
+		fields["metadata.labels['"+label+"']"] = value
+	}
+	var references []string
+	for _, e := range c.Env {
+		value := strings.NewReplacer(references...).Replace(e.Value) + fields[e.ValueFrom.FieldRef.FieldPath]
+		references = append(references, "$("+e.Name+")", value)
+		environ = append(environ, e.Name+"="+value)
+	}
+	return environ
+}
+
+// podRunner runs the scheduled pods of a namespace as Podman containers, and reports their status. It covers what
+// the chart needs of a kubelet, the cluster DNS and node ports. It does not restart a container that exits.
 type podRunner struct {
-	t         *testing.T
-	namespace string
-	kubectl   command
-	addresses map[string]string // of the started pods, by UID
-	ready     map[string]bool   // by UID
-	stopped   func(pod string)  // called between the exit of a pod and the start of its successor
+	t          *testing.T
+	namespace  string
+	kubectl    command
+	pods       map[string]*startedPod // by name
+	configMaps map[string]string      // the directories of the mounted ones, by name
+	stopped    func(pod string)       // called between the exit of a pod and the start of its successor
+	jobOutput  string                 // of the last pod that ran to completion
+}
+
+// startedPod is the state of a pod. Its current container has the pod's name.
+type startedPod struct {
+	flags        []string          // for "podman run"
+	volumes      map[string]string // by name
+	initializing bool
+	address      string
+	status       string     // the last one reported
+	deleted      time.Time  // when the termination began
+	preStop      chan error // receives the result of the hook
 }
 
 func newPodRunner(t *testing.T, namespace string) *podRunner {
@@ -85,82 +114,129 @@ func newPodRunner(t *testing.T, namespace string) *podRunner {
 	podman.run(t, "network", "create", namespace)
 	kubectl.run(t, "create", "namespace", namespace)
 	kubectl.run(t, "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
-	return &podRunner{t, namespace, kubectl.with("-n", namespace), map[string]string{}, map[string]bool{}, func(string) {}}
+	return &podRunner{
+		t: t, namespace: namespace, kubectl: kubectl.with("-n", namespace),
+		pods: map[string]*startedPod{}, configMaps: map[string]string{}, stopped: func(string) {},
+	}
 }
 
-// sync starts, probes and stops pods. It returns why any of them is not ready.
+// sync starts, probes and stops pods. It returns why any of them is not ready. Completed pods do not count.
 func (r *podRunner) sync() (pods int, err error) {
 	var list struct{ Items []pod }
-	r.kubectl.decode(r.t, &list, "get", "pods", "-o=json")
+	r.kubectl.decode(r.t, &list, "get", "pods", "-o=json", "--field-selector=status.phase!=Succeeded,status.phase!=Failed")
 	for _, p := range list.Items {
 		state := fmt.Errorf("%s is not running", p.Metadata.Name)
-		switch {
+		switch s := r.pods[p.Metadata.Name]; {
 		case p.Spec.NodeName == "":
 		case p.Metadata.DeletionTimestamp != "":
-			r.stop(p)
-		case r.addresses[p.Metadata.UID] == "":
+			r.terminate(p, s)
+		case p.Spec.RestartPolicy == "Never":
+			r.complete(p)
+		case s == nil:
 			r.start(p)
+		case s.initializing:
+			r.finishInit(p, s)
 		default:
-			state = r.probe(p)
-			r.report(p, state == nil)
+			state = s.probe(p)
+			r.report(p, s, "Running", state == nil)
 		}
 		err = errors.Join(err, state)
 	}
 	return len(list.Items), err
 }
 
-func (r *podRunner) start(p pod) {
-	c, name, owner := p.Spec.Containers[0], p.Metadata.Name, p.Spec.SecurityContext
-	run := podman.with("run", "--detach", "--name="+name, "--hostname="+name, "--network="+r.namespace, "--entrypoint=", "--no-healthcheck",
+func (r *podRunner) prepare(p pod) *startedPod {
+	name, owner := p.Metadata.Name, p.Spec.SecurityContext
+	s := &startedPod{volumes: map[string]string{}}
+	s.flags = append(r.serviceFlags(p), "--replace", "--name="+name, "--hostname="+name, "--network="+r.namespace, "--entrypoint=", "--no-healthcheck",
 		fmt.Sprintf("--user=%d:%d", owner.RunAsUser, owner.FSGroup), "--read-only", "--read-only-tmpfs=false", "--cap-drop=all")
-
-	fields := map[string]string{"status.hostIP": "127.0.0.1"}
-	for label, value := range p.Metadata.Labels {
-		fields["metadata.labels['"+label+"']"] = value
-	}
-	var references []string
-	for _, e := range c.Env {
-		value := strings.NewReplacer(references...).Replace(e.Value) + fields[e.ValueFrom.FieldRef.FieldPath]
-		references = append(references, "$("+e.Name+")", value)
-		run = run.with("--env", e.Name+"="+value)
-	}
-
-	dirs := map[string]string{}
 	for _, v := range p.Spec.Volumes {
-		dirs[v.Name] = r.volume(v)
+		s.volumes[v.Name] = r.volume(v)
+	}
+	return s
+}
+
+// command returns the command line that runs a container of the pod.
+func (s *startedPod) command(p pod, c container, mode string) command {
+	run := podman.with("run", mode).with(s.flags...)
+	for _, variable := range c.environ(p.Metadata.Labels) {
+		run = run.with("--env", variable)
 	}
 	for _, m := range c.VolumeMounts {
-		run = run.with("--volume", dirs[m.Name]+":"+m.MountPath)
+		run = run.with("--volume", s.volumes[m.Name]+":"+m.MountPath)
 	}
-	run.with(r.serviceFlags(p)...).with(c.Image).run(r.t, c.Command...)
-	r.addresses[p.Metadata.UID] = podman.run(r.t, "inspect", "--format={{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", name)
+	return run.with(c.Image).with(c.Command...)
+}
+
+// complete runs the pod of a Job to its end.
+func (r *podRunner) complete(p pod) {
+	s, phase := r.prepare(p), "Succeeded"
+	run := s.command(p, p.Spec.Containers[0], "--rm")
+	out, err := exec.Command(run[0], run[1:]...).CombinedOutput()
+	if err != nil {
+		phase = "Failed"
+	}
+	r.jobOutput = string(out)
+	r.report(p, s, phase, false)
+}
+
+func (r *podRunner) start(p pod) {
+	s := r.prepare(p)
+	r.pods[p.Metadata.Name] = s
+	if s.initializing = len(p.Spec.InitContainers) > 0; s.initializing {
+		s.command(p, p.Spec.InitContainers[0], "--detach").run(r.t)
+	}
+	r.finishInit(p, s)
+}
+
+// finishInit starts the main container if the init container has succeeded.
+func (r *podRunner) finishInit(p pod, s *startedPod) {
+	inspect := podman.with("inspect", p.Metadata.Name, "--format")
+	if s.initializing && inspect.run(r.t, "{{.State.Running}} {{.State.ExitCode}}") != "false 0" {
+		return
+	}
+	s.command(p, p.Spec.Containers[0], "--detach").run(r.t)
+	s.initializing, s.address = false, inspect.run(r.t, "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}")
 }
 
 // volume returns the directory or Podman volume for a volume of a pod.
 func (r *podRunner) volume(v volume) string {
-	files := map[string][]byte{}
+	var dir string
 	switch {
 	case v.ConfigMap != nil:
-		var object struct{ Data map[string]string }
-		r.kubectl.decode(r.t, &object, "get", "configmap", v.ConfigMap.Name, "-o=json")
-		for name, text := range object.Data {
-			files[name] = []byte(text)
+		if r.configMaps[v.ConfigMap.Name] == "" {
+			r.configMaps[v.ConfigMap.Name] = r.t.TempDir()
 		}
+		r.refreshConfigMaps()
+		dir = r.configMaps[v.ConfigMap.Name]
 	case v.Secret != nil:
 		var object struct{ Data map[string][]byte }
 		r.kubectl.decode(r.t, &object, "get", "secret", v.Secret.SecretName, "-o=json")
+		files := map[string][]byte{}
 		if len(v.Secret.Items) == 0 {
 			files = object.Data
 		}
 		for _, item := range v.Secret.Items {
 			files[item.Path] = object.Data[item.Key]
 		}
+		dir = writeFiles(r.t, files)
 	default:
 		return r.kubectl.run(r.t, "get", "pvc", v.PersistentVolumeClaim.ClaimName, "-o=jsonpath={.spec.volumeName}")
 	}
-	dir := writeFiles(r.t, files)
 	must(r.t, os.Chmod(dir, 0o755))
 	return dir
+}
+
+// refreshConfigMaps replaces the mounted files atomically, also in running pods.
+func (r *podRunner) refreshConfigMaps() {
+	for configMap, dir := range r.configMaps {
+		var object struct{ Data map[string]string }
+		r.kubectl.decode(r.t, &object, "get", "configmap", configMap, "-o=json")
+		for name, text := range object.Data {
+			must(r.t, os.WriteFile(dir+"/next", []byte(text), 0o644))
+			must(r.t, os.Rename(dir+"/next", dir+"/"+name))
+		}
+	}
 }
 
 // serviceFlags returns the DNS names and node ports of the Services that select a pod.
@@ -203,36 +279,50 @@ services:
 // prober verifies no certificates, like a kubelet.
 var prober = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 
-func (r *podRunner) probe(p pod) error {
+func (s *startedPod) probe(p pod) error {
 	c := p.Spec.Containers[0]
 	for _, probe := range []*probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe} {
 		if probe == nil {
 			continue
 		}
 		h := probe.HTTPGet
-		if _, err := get(prober, fmt.Sprintf("%s://%s:%d%s", h.Scheme, r.addresses[p.Metadata.UID], c.port(h.Port), h.Path)); err != nil {
+		if _, err := get(prober, fmt.Sprintf("%s://%s:%d%s", h.Scheme, s.address, c.port(h.Port), h.Path)); err != nil {
 			return fmt.Errorf("%s: %w", p.Metadata.Name, err)
 		}
 	}
 	return nil
 }
 
-func (r *podRunner) report(p pod, ready bool) {
-	if r.ready[p.Metadata.UID] == ready {
+func (r *podRunner) report(p pod, s *startedPod, phase string, ready bool) {
+	if s.status == fmt.Sprint(phase, ready) {
 		return
 	}
-	r.ready[p.Metadata.UID] = ready
-	status := fmt.Sprintf(`{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`,
-		map[bool]string{true: "True", false: "False"}[ready], time.Now().Format(time.RFC3339))
+	s.status = fmt.Sprint(phase, ready)
+	status := fmt.Sprintf(`{"status": {"phase": %q, "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`,
+		phase, map[bool]string{true: "True", false: "False"}[ready], time.Now().Format(time.RFC3339))
 	r.kubectl.run(r.t, "patch", "pod", p.Metadata.Name, "--subresource=status", "--patch", status)
 }
 
-func (r *podRunner) stop(p pod) {
+// terminate starts the preStop hook of a pod, and removes the pod when the hook or the grace period has ended.
+func (r *podRunner) terminate(p pod, s *startedPod) {
 	name, hook := p.Metadata.Name, p.Spec.Containers[0].Lifecycle.PreStop.Exec.Command
-	if hook != nil && podman.run(r.t, "inspect", "--format={{.State.Running}}", name) == "true" {
-		podman.with("exec", name).run(r.t, hook...)
+	if s != nil && !s.initializing && hook != nil {
+		if s.preStop == nil {
+			r.refreshConfigMaps()
+			s.deleted, s.preStop = time.Now(), make(chan error, 1)
+			go func() { s.preStop <- exec.Command("podman", append([]string{"exec", name}, hook...)...).Run() }()
+		}
+		select {
+		case err := <-s.preStop:
+			r.t.Logf("the preStop hook of %s returned %v", name, err)
+		default:
+			if time.Since(s.deleted).Seconds() < float64(p.Spec.TerminationGracePeriodSeconds) {
+				return
+			}
+		}
 	}
-	podman.run(r.t, "rm", "--force", fmt.Sprint("--time=", p.Spec.TerminationGracePeriodSeconds), name)
+	podman.run(r.t, "rm", "--force", "--ignore", "--time=90", name)
+	delete(r.pods, name)
 	r.stopped(name)
 	r.kubectl.run(r.t, "delete", "pod", name, "--force", "--grace-period=0", "--wait=false")
 }

@@ -1,5 +1,9 @@
 # The number of nodes. Raise it to add nodes. Before you lower it, remove the nodes; see "helm get notes".
+# 0 stops the cluster and keeps its data.
 replicas: 3
+# When a Job checks that "replicas" leaves a pod for every member of the cluster: "auto" before a scale-down, "always"
+# or "never". Argo CD needs "always", because the chart cannot see the installed release there.
+scaleDownCheck: auto
 # With TLS, only this many node IDs may join. Changing it restarts the nodes, so raise it before you raise replicas.
 maxReplicas: 32
 
@@ -11,7 +15,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Broker properties, such as "num.partitions: 6". They override the chart's own.
+# Broker properties, such as "num.partitions: 6". They override the chart's own. Quote numbers of 16 or more digits.
 config:
   log.format: json
 
@@ -37,8 +41,18 @@ rack:
 # "required" never places two nodes on one machine. "preferred" also works on a single machine.
 antiAffinity: preferred
 
-# How long a terminating pod waits until the cluster can spare it.
+# How long a terminating pod keeps running while the quorum or a min ISR depends on it. The default is a week.
+holdSeconds: 604800
+# How long it waits in other cases, such as when all pods are terminating or the quorum is already lost.
+# 0 disables both waits.
 safeToStopSeconds: 60
+
+# RollingUpdate, or OnDelete to replace only the pods that you delete.
+updateStrategy: RollingUpdate
+
+# The IDs of nodes whose next pod waits in the container "maintenance", for offline commands such as repair-log.
+# Changing the list restarts no pod.
+maintenanceNodes: []
 
 podDisruptionBudget:
   enabled: true

@@ -32,23 +32,36 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
+{{/* The number of nodes of the installed release, even if it is stopped. 0 if that is unknown. */}}
+{{- define "chronik.installedNodes" -}}
+{{- $name := include "chronik.name" . -}}
+{{- $recorded := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" "chronik/nodes" 0 -}}
+{{- lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | max $recorded -}}
+{{- end -}}
+
+{{/* The number of nodes. "replicas: 0" keeps it, and with it the configuration and the load balancers. */}}
+{{- define "chronik.nodes" -}}
+{{- or (int .Values.replicas) (include "chronik.installedNodes" .) -}}
+{{- end -}}
+
 {{/* The chart's properties. From three nodes up they do not depend on replicas, so scaling restarts no pod. */}}
 {{- define "chronik.properties" -}}
 {{- $name := include "chronik.name" . -}}
 {{- $domain := include "chronik.domain" . -}}
 {{- $protocol := include "chronik.protocol" . -}}
+{{- $external := or .Values.external.enabled (list .Values.config .Values.extraEnv | toJson | upper | contains "EXTERNAL://") -}}
 data.dir: /var/lib/kafka/data/chronik
 admin.addr: ":9644"
 raft.addr: ":5001"
 peers:
-{{- range until (ge (int .Values.replicas) 3 | ternary 3 1) }}
+{{- range until (ge (include "chronik.nodes" . | int) 3 | ternary 3 1) }}
   - {{ . }}@{{ $name }}-{{ . }}.{{ $domain }}:5001
 {{- end }}
 join: {{ $domain }}:5001
 replace.disk.auto: true
 listeners: INTERNAL://:9092{{ if .Values.external.enabled }},EXTERNAL://:9094{{ end }}
 inter.broker.listener.name: INTERNAL
-listener.security.protocol.map: INTERNAL:{{ $protocol }},EXTERNAL:{{ $protocol }}{{ if .Values.tls.secretName }},RAFT:SSL,ADMIN:SSL{{ end }}
+listener.security.protocol.map: INTERNAL:{{ $protocol }}{{ if $external }},EXTERNAL:{{ $protocol }}{{ end }}{{ if .Values.tls.secretName }},RAFT:SSL,ADMIN:SSL{{ end }}
 {{- if .Values.tls.secretName }}
 ssl.keystore.location: /etc/chronik/tls
 ssl.truststore.location: /etc/chronik/tls/ca.crt
@@ -71,14 +84,20 @@ super.users: {{ prepend .Values.sasl.superUsers (print "User:" $user) | join ";"
 {{- end }}
 {{- end -}}
 
+{{/*
+Helm reads numbers as float64, which has rounded those from 2^53 up before a template sees them. The largest long,
+Kafka's usual "unlimited", arrives as 2^63 and is restored.
+*/}}
 {{- define "chronik.config" -}}
-{{ mergeOverwrite (include "chronik.properties" . | fromYaml) .Values.config | toYaml }}
+{{- $config := mergeOverwrite (include "chronik.properties" . | fromYaml) .Values.config -}}
+{{- range $property, $value := .Values.config -}}
+{{- if not (kindIs "float64" $value) -}}
+{{- else if eq $value 0x1p63 -}}
+{{- $_ := set $config $property 9223372036854775807 -}}
+{{- else if eq $value 1.7976931348623157e308 -}}{{/* the largest double is exact */}}
+{{- else if or (ge $value 0x1p53) (le $value -0x1p53) -}}
+{{- fail (printf "Helm rounds numbers as large as that of %s under config; put it in quotes, or use --set-string" $property) -}}
 {{- end -}}
-
-{{/* The client settings with which commands in a pod connect over TLS. */}}
-{{- define "chronik.clientTLS" -}}
-- {name: CHRONIK_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/chronik/tls/ca.crt}
-{{- if eq .Values.tls.clientAuth "required" }}
-- {name: CHRONIK_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/chronik/tls}
-{{- end }}
+{{- end -}}
+{{ toYaml $config }}
 {{- end -}}

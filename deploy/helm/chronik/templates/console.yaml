@@ -16,16 +16,10 @@ spec:
     metadata:
       labels: {{ toJson $selector }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {{ toJson .Values.podSecurityContext }}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      {{- include "chronik.podSettings" . | nindent 6 }}
       containers:
         - name: console
-          image: {{ include "chronik.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "chronik.containerSettings" . | nindent 10 }}
           command:
             - chronik-server
             - console
@@ -42,7 +36,6 @@ spec:
           readinessProbe:
             httpGet: {path: /healthz, port: http}
           resources: {{ toJson .Values.console.resources }}
-          securityContext: {{ toJson .Values.securityContext }}
       {{- if .Values.tls.secretName }}
           env: {{- include "chronik.clientTLS" . | nindent 12 }}
           volumeMounts:

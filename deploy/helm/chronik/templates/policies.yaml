@@ -24,7 +24,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 9092}, {port: 9094}, {port: 9644}]
-    - ports: [{port: 5001}]
+    - ports: [{port: 5001}, {port: 9645}]
       from:
         - podSelector:
             matchLabels: {{- include "chronik.selector" . | nindent 14 }}

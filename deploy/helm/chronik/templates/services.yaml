@@ -28,7 +28,7 @@ spec:
     - {name: raft, port: 5001, targetPort: raft}
     - {name: admin, port: 9644, targetPort: admin}
 {{- if .Values.external.enabled }}
-{{- range $id := until (int .Values.replicas) }}
+{{- range $id := until (include "chronik.nodes" . | int) }}
 {{- with $.Values.external }}
 ---
 apiVersion: v1

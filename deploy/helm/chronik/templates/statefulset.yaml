@@ -1,31 +1,40 @@
 {{- $name := include "chronik.name" . }}
 {{- $scheme := empty .Values.tls.secretName | ternary "HTTP" "HTTPS" }}
+{{- $wait := int .Values.safeToStopSeconds }}
+{{- /* With --reuse-values, Helm omits the defaults of values that the previous chart did not have. */}}
+{{- $hold := hasKey .Values "holdSeconds" | ternary .Values.holdSeconds 604800 | int }}
+{{- $redundant := ge (include "chronik.nodes" . | int) 3 }}
+{{- if not (and $redundant $wait) }}{{ $hold = 0 }}{{ end }}
+{{- $grace := add $wait 90 }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
+  annotations:
+    chronik/storage-size: {{ quote .Values.storage.size }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
   # No node becomes ready without a quorum, so the pods start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  {{- if eq (toString .Values.updateStrategy) "OnDelete" }}
+  updateStrategy: {type: OnDelete}
+  {{- else }}
+  # Without a partition, a broken pod that is deleted during an update would return with the old template.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- end }}
   selector:
     matchLabels: {{- include "chronik.selector" . | nindent 6 }}
   template:
     metadata:
       labels: {{- merge (include "chronik.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      annotations: {{- merge (dict "checksum/config" (include "chronik.config" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+      {{- $annotations := dict "checksum/config" (include "chronik.config" . | sha256sum) "chronik/hold-seconds" (toString $hold) }}
+      annotations: {{- merge $annotations .Values.podAnnotations (dict "kubectl.kubernetes.io/default-container" "chronik") | toYaml | nindent 8 }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add .Values.safeToStopSeconds 90 }}
-      securityContext: {{ toJson .Values.podSecurityContext }}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      {{- include "chronik.podSettings" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add $hold $grace }}
       priorityClassName: {{ quote .Values.priorityClassName }}
       {{- $pods := dict "matchLabels" (include "chronik.selector" . | fromYaml) }}
       {{- $machine := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods }}
@@ -46,10 +55,26 @@ spec:
           whenUnsatisfiable: {{ eq .Values.rack.spread "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
           labelSelector: {{ toJson $pods }}
       {{- end }}
+      initContainers:
+        - name: maintenance
+          {{- include "chronik.containerSettings" . | nindent 10 }}
+          command:
+            - bash
+            - -c
+            - | {{- include "chronik.script" (list . "maintenance") | nindent 14 }}
+          env:
+            - name: CHRONIK_NODE_ID
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
+            - {name: config, mountPath: /etc/chronik/config, readOnly: true}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       containers:
         - name: chronik
-          image: {{ include "chronik.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "chronik.containerSettings" . | nindent 10 }}
           {{- if .Values.external.enabled }}
           command:
             - bash
@@ -87,13 +112,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
               {{- end }}
             {{- end }}
-            {{- if .Values.tls.secretName }}
-            {{- include "chronik.clientTLS" . | nindent 12 }}
-            {{- end }}
-            {{- if .Values.sasl.secretName }}
-            - {name: CHRONIK_CLIENT_SASL_USERNAME_FILE, value: /etc/chronik/sasl/username}
-            - {name: CHRONIK_CLIENT_SASL_PASSWORD_FILE, value: /etc/chronik/sasl/password}
-            {{- end }}
+            {{- include "chronik.clientCredentials" . | trim | nindent 12 }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -109,54 +128,43 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
+            terminationGracePeriodSeconds: {{ $grace }}
           livenessProbe:
             httpGet: {path: /livez, port: admin, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ $grace }}
           # Rolling updates and evictions wait for readiness, so a pod is ready only when its replicas are in sync.
           readinessProbe:
             httpGet: {path: /caught-up, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
-          {{- if ge (int .Values.replicas) 3 }}
+          {{- if $redundant }}
           lifecycle:
             preStop:
               exec:
                 command:
                   - bash
                   - -c
-                  - |
-                    until chronik-server health safe-to-stop --exclude replication-factor; do
-                      ((SECONDS < {{ .Values.safeToStopSeconds }})) || exit 1
-                      sleep 1
-                    done
+                  - | {{- include "chronik.script" (list . "pre-stop") | nindent 20 }}
+                  - pre-stop
+                  - {{ include "chronik.domain" . }}
+                  - {{ quote $wait }}
+                  - {{ quote $hold }}
           {{- end }}
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.resources }}
-          securityContext: {{ toJson .Values.securityContext }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: config, mountPath: /etc/chronik/config, readOnly: true}
-            {{- if .Values.tls.secretName }}
-            - {name: tls, mountPath: /etc/chronik/tls, readOnly: true}
-            {{- end }}
-            {{- if .Values.sasl.secretName }}
-            - {name: sasl, mountPath: /etc/chronik/sasl, readOnly: true}
-            {{- end }}
+            {{- include "chronik.secretMounts" . | trim | nindent 12 }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
-        {{- with .Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ quote . }}, defaultMode: 0440}
-        {{- end }}
-        {{- with .Values.sasl.secretName }}
-        - name: sasl
-          secret: {secretName: {{ quote . }}, defaultMode: 0440}
-        {{- end }}
+        {{- include "chronik.secretVolumes" . | trim | nindent 8 }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

@@ -21,10 +21,9 @@
 {{- if and .monitoring.serviceMonitor .sasl.secretName (not (and .tls.secretName .monitoring.secretName)) }}
 {{- fail "with SASL, Prometheus must send a password over TLS; set monitoring.secretName and tls.secretName" }}
 {{- end }}
+{{- range .maintenanceNodes }}
+{{- if and $.Values.replicas (ge (int .) (int $.Values.replicas)) }}
+{{- fail (printf "maintenanceNodes lists node %d, which does not exist; a node's ID is the ordinal of its pod" (int .)) }}
 {{- end }}
-{{- /* A rolling update cannot switch the Raft port to TLS, and only the bootstrap creates the first user. */}}
-{{- $protocol := include "chronik.protocol" . }}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "chronik.name" .) | dig "metadata" "annotations" "chronik/protocol" $protocol }}
-{{- if ne $installed $protocol }}
-{{- fail (printf "the cluster uses %s, and an upgrade cannot switch it to %s; keep tls.secretName and sasl.secretName, or install a new release" $installed $protocol) }}
+{{- end }}
 {{- end }}

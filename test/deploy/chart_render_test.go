@@ -1,0 +1,156 @@
+//go:build deploy && linux
+
+package deploy
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+)
+
+// switches lists the alternatives for each switch of the chart.
+var switches = [][]string{
+	{"replicas=0", "replicas=1", "replicas=2", "replicas=3", "replicas=5"},
+	{"tls.secretName=", "tls.secretName=s", "tls.secretName=s,tls.clientAuth=requested", mutualTLS},
+	{"sasl.secretName=,console.allowAnonymous=true", "sasl.secretName=s", "sasl.secretName=s,sasl.superUsers={User:ops}"},
+	{"external.enabled=false", "external.enabled=true", `external.enabled=true,external.type=LoadBalancer,external.host=k-{id}.example.com`},
+	{"rack.enabled=false", "rack.spread=preferred", "rack.spread=required"},
+	{"console.enabled=false", "console.enabled=true"},
+	{"monitoring.serviceMonitor=false", scraped},
+	{"monitoring.alerts=false", "monitoring.alerts=true"},
+	{"networkPolicy.enabled=false", "networkPolicy.enabled=true"},
+	{"podDisruptionBudget.enabled=false", "podDisruptionBudget.enabled=true"},
+	{"antiAffinity=preferred", "antiAffinity=required"},
+	{"updateStrategy=RollingUpdate", "updateStrategy=OnDelete"},
+	{"scaleDownCheck=auto", "scaleDownCheck=always", "scaleDownCheck=never"},
+	{"maintenanceNodes=null", "maintenanceNodes={0}"},
+}
+
+const (
+	mutualTLS = "tls.secretName=s,tls.clientAuth=required"
+	scraped   = "monitoring.serviceMonitor=true,monitoring.secretName=s"
+)
+
+// rejected reports whether the chart rejects a combination by design.
+func rejected(row []string) bool {
+	has := func(value string) bool { return slices.Contains(row, value) }
+	return has(mutualTLS) && has("console.enabled=true") ||
+		has(scraped) && has("tls.secretName=") && strings.Contains(strings.Join(row, ","), "sasl.secretName=s")
+}
+
+// pairwise returns a few combinations of the switches that together contain every permitted pair of alternatives.
+func pairwise() (rows [][]string) {
+	missing := map[[2]string]bool{}
+	for i, alternatives := range switches {
+		for _, a := range alternatives {
+			for _, b := range slices.Concat(switches[i+1:]...) {
+				if !rejected([]string{a, b}) {
+					missing[[2]string{a, b}] = true
+				}
+			}
+		}
+	}
+	newPairs := func(row []string) (pairs [][2]string) {
+		for i, a := range row {
+			for _, b := range row[i+1:] {
+				if pair := [2]string{a, b}; missing[pair] {
+					pairs = append(pairs, pair)
+				}
+			}
+		}
+		return pairs
+	}
+	for random := rand.New(rand.NewPCG(1, 1)); len(missing) > 0; {
+		candidates := make([][]string, 200)
+		for i := range candidates {
+			for _, alternatives := range switches {
+				candidates[i] = append(candidates[i], alternatives[random.IntN(len(alternatives))])
+			}
+		}
+		best := slices.MaxFunc(slices.DeleteFunc(candidates, rejected), func(a, b []string) int {
+			return cmp.Compare(len(newPairs(a)), len(newPairs(b)))
+		})
+		for _, pair := range newPairs(best) {
+			delete(missing, pair)
+		}
+		rows = append(rows, best)
+	}
+	return rows
+}
+
+// renderNode returns the configuration file and the container of a node.
+func renderNode(t *testing.T, flags ...string) (config string, node container) {
+	t.Helper()
+	documents := yaml.NewDecoder(strings.NewReader(helm.with("template", "chronik", chart, imageValues).run(t, flags...)))
+	for {
+		var object struct {
+			Kind string
+			Data map[string]string
+			Spec struct{ Template any }
+		}
+		err := documents.Decode(&object)
+		if errors.Is(err, io.EOF) {
+			return config, node
+		}
+		must(t, err)
+		switch object.Kind {
+		case "ConfigMap":
+			config = object.Data["chronik.yaml"]
+		case "StatefulSet":
+			var p pod
+			template, err := json.Marshal(object.Spec.Template)
+			must(t, errors.Join(err, json.Unmarshal(template, &p)))
+			node = p.Spec.Containers[0]
+		}
+	}
+}
+
+func TestChartCombinations(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	ca := certstest.New(t, "chronik")
+	issued := ca.Issue(&x509.Certificate{
+		DNSNames:    []string{"*.chronik-nodes.default.svc.cluster.local"},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	})
+	onHost := strings.NewReplacer(
+		"/etc/chronik/tls", writeFiles(t, map[string][]byte{"ca.crt": ca.PEM, "tls.crt": issued.Cert, "tls.key": issued.Key}),
+		"/etc/chronik/sasl", writeFiles(t, map[string][]byte{"username": []byte("admin"), "password": []byte(password)}),
+		"/etc/chronik/config", ".",
+		"/var/lib/kafka", t.TempDir(),
+		"chronik-server raft-cluster", unpackArchive(t)[0]+" config validate")
+	labels := map[string]string{"apps.kubernetes.io/pod-index": "0", "topology.kubernetes.io/zone": "a"}
+
+	for _, row := range pairwise() {
+		config, node := renderNode(t, "--set="+strings.Join(row, ","))
+		shell := command{"env", "-C", writeFiles(t, map[string][]byte{"chronik.yaml": []byte(onHost.Replace(config))})}
+		for _, variable := range node.environ(labels) {
+			shell = shell.with(onHost.Replace(variable))
+		}
+		script := strings.TrimPrefix(strings.Join(node.Command, " "), "bash -c ")
+		if _, err := shell.try("bash", "-c", onHost.Replace(script)); err != nil {
+			t.Errorf("%v: %v", row, err)
+		}
+	}
+}
+
+func TestChartLargeNumbers(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	values := func(number string) string {
+		return "--values=" + writeFiles(t, map[string][]byte{"v.yaml": []byte("config: {log.retention.ms: " + number + "}")}) + "/v.yaml"
+	}
+	for _, number := range []string{"-1", "9007199254740991", `"9007199254740993"`, "9223372036854775807"} {
+		config, _ := renderNode(t, values(number))
+		contains(t, config, "log.retention.ms: "+number+"\n")
+	}
+	helm.fails(t, "put it in quotes", "template", chart, imageValues, values("9007199254740993"))
+}
