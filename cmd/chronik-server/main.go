@@ -19,8 +19,8 @@ import (
 var version = "0.3.0"
 
 func main() {
-	p := cli.Process(version, func(ctx context.Context, cfg *config.Config, logger *slog.Logger, ready func()) error {
-		return node.Run(ctx, cfg, node.Env{Logger: logger, Version: version, Ready: func(*node.Node) { ready() }})
+	p := cli.Process(version, func(ctx context.Context, cfg *config.Config, logger *slog.Logger, on cli.Events) error {
+		return node.Run(ctx, cfg, node.Env{Logger: logger, Version: version, Ready: func(*node.Node) { on.Ready() }, NoQuorum: on.NoQuorum})
 	})
 	os.Exit(p.MainAs(context.Background(), os.Args[0], os.Args[1:]))
 }

@@ -46,8 +46,14 @@ type Program struct {
 	log atomic.Pointer[slog.Logger] // of a node that runs and logs JSON; else nil
 }
 
-// Serve runs a node until ctx ends, and calls ready once, when the node can serve for the first time.
-type Serve func(ctx context.Context, cfg *config.Config, logger *slog.Logger, ready func()) error
+// Serve runs a node until ctx ends.
+type Serve func(ctx context.Context, cfg *config.Config, logger *slog.Logger, on Events) error
+
+// Events reports the progress of a node's start. Each function is called at most once.
+type Events struct {
+	Ready    func() // the node serves clients
+	NoQuorum func() // the start waits for other nodes
+}
 
 // Main runs one command line, without the program's name, and returns the exit code.
 func (p *Program) Main(ctx context.Context, args []string) int {

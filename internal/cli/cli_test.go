@@ -45,7 +45,7 @@ func (m leakChecked) Run() int {
 
 // fakeServe stands for a node: it says what it was given, dials READY_ADDR to say that it runs,
 // and does so until it is stopped; or fails where its data directory is called "broken".
-func fakeServe(ctx context.Context, cfg *config.Config, logger *slog.Logger, ready func()) error {
+func fakeServe(ctx context.Context, cfg *config.Config, logger *slog.Logger, on Events) error {
 	if cfg.DataDir == "broken" {
 		return errors.Join(errors.New("data directory broken: cannot be written; give --data-dir another place"), errors.New("it is not closed"))
 	}
@@ -56,7 +56,7 @@ func fakeServe(ctx context.Context, cfg *config.Config, logger *slog.Logger, rea
 		return err
 	}
 	conn.Close()
-	ready()
+	on.Ready()
 	<-ctx.Done()
 	return nil
 }

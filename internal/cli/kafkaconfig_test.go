@@ -27,7 +27,7 @@ func withNode(t *testing.T, environ, args []string, use func(addr string)) (code
 	var out bytes.Buffer
 	ready, exited := make(chan string, 1), make(chan int, 1)
 	p := &Program{Env: command.Env{Out: &out, Err: &out, Environ: environ}}
-	p.Serve = func(ctx context.Context, cfg *config.Config, logger *slog.Logger, _ func()) error {
+	p.Serve = func(ctx context.Context, cfg *config.Config, logger *slog.Logger, _ Events) error {
 		return node.Run(ctx, cfg, node.Env{Logger: logger, Registry: prometheus.NewRegistry(), Ready: func(n *node.Node) {
 			l := n.Image().Broker(cfg.NodeID).Listeners[0]
 			ready <- net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))

@@ -35,16 +35,19 @@ func TestNotify(t *testing.T) {
 	var log bytes.Buffer
 	p := &Program{
 		Env: command.Env{Out: &log, Err: &log, In: strings.NewReader(""), Environ: []string{"NOTIFY_SOCKET=" + socket}},
-		Serve: func(ctx context.Context, _ *config.Config, _ *slog.Logger, ready func()) error {
-			ready()
+		Serve: func(ctx context.Context, _ *config.Config, _ *slog.Logger, on Events) error {
+			on.NoQuorum()
+			on.Ready()
 			<-ctx.Done()
 			return nil
 		},
 	}
 	done := make(chan int)
 	go func() { done <- p.Main(ctx, nil) }()
-	if got := hear(); got != "READY=1" {
-		t.Errorf("systemd hears %q", got)
+	for _, want := range []string{"READY=1\nSTATUS=waiting for a quorum", "READY=1\nSTATUS="} {
+		if got := hear(); got != want {
+			t.Errorf("systemd hears %q, want %q", got, want)
+		}
 	}
 	cancel()
 	if got := hear(); got != "STOPPING=1" {

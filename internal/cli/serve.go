@@ -104,14 +104,20 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 		logger.Warn("ignoring Kafka broker variables", "variables", strings.Join(unread, ", "), "advice", "start with --kafka-env to apply them")
 	}
 	for _, n := range cfg.Notes() {
-		if n.Caution {
+		if n.Outcome == config.Overridden {
+			logger.Warn("setting is overridden", "setting", n.Name, "origin", n.Origin.String(), "overridden", n.Detail)
+		} else if n.Caution {
 			logger.Warn("setting works differently than in Kafka", "setting", n.Name, "advice", n.Detail)
 		}
 	}
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })
 	unwatch := context.AfterFunc(ctx, stopping)
-	err = g.program.Serve(ctx, cfg, logger, func() { g.program.notify(logger, "READY=1") })
+	err = g.program.Serve(ctx, cfg, logger, Events{
+		Ready: func() { g.program.notify(logger, "READY=1\nSTATUS=") },
+		// systemd does not finish a boot while a service is starting, and the other voters may be down for days.
+		NoQuorum: func() { g.program.notify(logger, "READY=1\nSTATUS=waiting for a quorum") },
+	})
 	// Serve may return after the end of ctx and before AfterFunc has begun. Then the notice is sent here; otherwise it is awaited.
 	if unwatch(); ctx.Err() != nil {
 		stopping()

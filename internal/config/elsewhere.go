@@ -118,9 +118,8 @@ func (l *loader) fromFile(p *Property, variable, path string) {
 		l.fail(&Error{Why: before.Origin.Place + " is also set", Hint: "remove one of them"}, variable)
 	case value == "":
 		l.fail(&Error{Why: path + " is empty", Hint: "write the value to the file, or remove the setting"}, variable)
-	case ok && before.Origin.Kind > o.Kind: // a flag
 	default:
-		l.found[p.Name] = Input{Text: value, Origin: o}
+		l.put(p.Name, Input{Text: value, Origin: o})
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,6 +47,9 @@ type Sources struct {
 	// Translator adds the settings that were written for Kafka. Without one, a properties file must use Chronik's names.
 	Translator Translator
 
+	// FileDataDirWins reverses the precedence of CHRONIK_DATA_DIR and data.dir in a YAML file.
+	FileDataDirWins bool
+
 	MemoryGranted int64 // the memory that the process may use, for the default of memory.limit; 0 if there is no bound
 }
 
@@ -55,8 +59,12 @@ func Load(src Sources) (*Config, error) {
 	if src.File != "" {
 		l.file(src.File)
 	}
+	environ := src.Environ
+	if l.found["data.dir"].Text != "" && src.FileDataDirWins {
+		environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool { return strings.HasPrefix(entry, "CHRONIK_DATA_DIR=") })
+	}
 	l.credentials()
-	l.environ(src.Environ)
+	l.environ(environ)
 	l.flags(src.Flags)
 	l.translate(src.Translator)
 	l.listenerVariables()
@@ -112,7 +120,7 @@ func (l *loader) fail(e *Error, place string) {
 	l.errs = append(l.errs, e)
 }
 
-// set keeps a value; sources are read in rising precedence, so the last one stands.
+// set resolves the references in a value and stores it.
 func (l *loader) set(name, text string, o Origin) {
 	p := Lookup(name)
 	if p == nil && isProvider(name, text) {
@@ -126,7 +134,7 @@ func (l *loader) set(name, text string, o Origin) {
 	if err != nil {
 		whole = text
 	}
-	l.found[p.Name] = Input{Text: whole, Origin: o, Missing: err}
+	l.put(p.Name, Input{Text: whole, Origin: o, Missing: err})
 }
 
 // value sets the property's value in the settings: the one that was found, or its default.
@@ -310,7 +318,17 @@ func unknownBroker(name string) *Error {
 // unknownVariable is unknownBroker for a CHRONIK_* variable.
 func unknownVariable(variable string) *Error {
 	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, envPrefix), "_", "."))
-	return unknown("property", variable, envNames(), replacement(name))
+	return unknown("property", variable, envNames(), cmp.Or(replacement(name), underscoreHint(variable)))
+}
+
+var repeatedUnderscores = regexp.MustCompile(`__+`)
+
+// underscoreHint returns the remedy for a variable with the escapes of Kafka's images, or "".
+func underscoreHint(variable string) string {
+	if !repeatedUnderscores.MatchString(variable) {
+		return ""
+	}
+	return "write one underscore for each dot, dash or underscore: " + repeatedUnderscores.ReplaceAllString(variable, "_")
 }
 
 // replacement returns what to use instead of a name that is not a broker property, or "".

@@ -89,12 +89,11 @@ func (l *loader) listenerVariables() {
 		}
 		if p == nil {
 			e := unknown("property", variable.Flag, nil, "the listeners are "+strings.Join(names[len(ownPorts):], ", "))
+			e.Hint = cmp.Or(underscoreHint(variable.Flag), e.Hint)
 			l.fail(e, "")
 			continue
 		}
-		if r := l.found[p.Name]; r.Origin.Kind != FromFlag {
-			l.set(p.Name, variable.Value, Origin{FromEnvironment, variable.Flag})
-		}
+		l.set(p.Name, variable.Value, Origin{FromEnvironment, variable.Flag})
 	}
 }
 

@@ -60,10 +60,10 @@ func (l *loader) translate(translator Translator) {
 		return
 	}
 	notes, errs := translator(l.found, l.foreign)
-	l.notes, l.errs = notes, append(l.errs, errs...)
+	l.notes, l.errs = append(l.notes, notes...), append(l.errs, errs...)
 }
 
-// Notes returns the outcome of each setting that was written for Kafka, ordered by outcome.
+// Notes returns the outcome of each setting that was written for Kafka or is overridden, ordered by outcome.
 func (c *Config) Notes() []Note {
 	notes := slices.Clone(c.notes)
 	for i := range notes {
@@ -83,7 +83,7 @@ func (c *Config) Notes() []Note {
 		}
 	}
 	slices.SortStableFunc(notes, func(a, b Note) int { return cmp.Compare(a.Outcome, b.Outcome) })
-	return notes
+	return slices.Compact(notes)
 }
 
 // valuesFrom lists the properties that were derived from one setting, as name=value.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -43,6 +44,9 @@ func unwritableHint(err error) string {
 	const hint = "specify a writable --data-dir"
 	if uid := os.Getuid(); uid >= 0 && errors.Is(err, os.ErrPermission) {
 		return fmt.Sprintf("this process runs as user %d: change the owner of the directory or volume (chown -R %[1]d), run as its owner, or %s", uid, hint)
+	}
+	if errors.Is(err, syscall.EROFS) {
+		return "under systemd, create the directory and add it to ReadWritePaths= with 'systemctl edit chronik'; otherwise " + hint
 	}
 	return hint
 }

@@ -27,6 +27,8 @@ type Env struct {
 
 	// Ready, if not nil, is called once, when /readyz turns 200 for the first time.
 	Ready func(*Node)
+	// NoQuorum, if not nil, is called at most once, when the start has waited a while for a Raft leader.
+	NoQuorum func()
 }
 
 func (e *Env) setDefaults() {

@@ -327,6 +327,7 @@ func (n *Node) start(parent context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
+	go n.watchQuorum(ctx)
 	err := n.startSteps(ctx)
 	switch {
 	case err == nil || parent.Err() != nil:

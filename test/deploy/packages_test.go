@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// bootDebian boots a disposable Debian system that shares the test's network, and returns a shell in it.
+// bootDebian boots a disposable Debian system that shares the test's network, and returns a shell in it. The options
+// must start systemd.
 func bootDebian(t *testing.T, options ...string) command {
 	t.Helper()
 	root := t.TempDir()
@@ -19,7 +20,7 @@ func bootDebian(t *testing.T, options ...string) command {
 	must(t, syscall.Mount("overlay", root, "overlay", 0, layers))
 	t.Cleanup(func() { must(t, syscall.Unmount(root, syscall.MNT_DETACH)) })
 
-	nspawn := command{"systemd-nspawn", "--boot", "--register=no", "--keep-unit", "--machine=chronik-test", "--directory=" + root}
+	nspawn := command{"systemd-nspawn", "--register=no", "--keep-unit", "--machine=chronik-test", "--directory=" + root}
 	pid := nspawn.start(t, options...)
 	var shell command
 	eventually(t, func() error {
@@ -35,7 +36,7 @@ func bootDebian(t *testing.T, options ...string) command {
 }
 
 func TestDeb(t *testing.T) {
-	shell := bootDebian(t, "--bind-ro="+artifact(t, "dist/*.deb")+":/first.deb", "--bind-ro="+artifact(t, "dist-next/*.deb")+":/next.deb")
+	shell := bootDebian(t, "--boot", "--bind-ro="+artifact(t, "dist/*.deb")+":/first.deb", "--bind-ro="+artifact(t, "dist-next/*.deb")+":/next.deb")
 	host := unpackArchive(t)
 	var records ledger
 
@@ -58,6 +59,21 @@ func TestDeb(t *testing.T) {
 	shell.run(t, "dpkg --purge chronik; test ! -e /etc/chronik; test ! -L /etc/systemd/system/multi-user.target.wants/chronik.service")
 	shell.run(t, "dpkg -i /next.deb; systemctl start chronik")
 	records.exchange(t, host)
+}
+
+func TestBootWithoutQuorum(t *testing.T) {
+	config := writeFiles(t, map[string][]byte{
+		"chronik.yaml": []byte("data.dir: /srv/chronik\nnode.id: 1\nadvertised.addr: localhost\npeers: 2@localhost:5002,3@localhost:5003\n"),
+		"chronik.env":  []byte("MODE=raft-cluster\n"),
+	})
+	const install = `dpkg -i /chronik.deb; cp /config/* /etc/chronik/; install -d -o chronik /srv/chronik
+		printf '[Service]\nReadWritePaths=/srv/chronik\n' | install -D -m 644 /dev/stdin /etc/systemd/system/chronik.service.d/data.conf
+		systemctl enable chronik; exec /lib/systemd/systemd`
+	shell := bootDebian(t, "--bind-ro="+artifact(t, "dist/*.deb")+":/chronik.deb", "--bind-ro="+config+":/config", "--kill-signal=SIGRTMIN+3",
+		"sh", "-ec", install)
+	shell.await(t, "systemctl is-system-running | grep -x -e running -e degraded")
+	contains(t, shell.run(t, "systemctl show -P StatusText chronik"), "waiting for a quorum")
+	shell.run(t, "test -e /srv/chronik/meta.properties; test ! -e /var/lib/chronik/meta.properties")
 }
 
 func TestRPM(t *testing.T) {

@@ -127,15 +127,16 @@ func (g *Globals) Sources(cmd *cobra.Command, mode config.Mode) (config.Sources,
 	if err != nil {
 		return config.Sources{}, err
 	}
-	host := kafkaconf.Host{Environ: g.Environ, FS: vfs.OS{}, Mode: mode}
+	host := kafkaconf.Host{Environ: g.Environ, FS: vfs.OS{}, Mode: mode, File: file}
 	host.Name, _ = os.Hostname() // without it, the node recognizes itself by its listeners only
 	translator := kafkaconf.Translator(host)
 	if kafkaEnv {
-		translator, file = kafkaenv.Translator(host), cmp.Or(file, kafkaenv.MountedFile(host.FS))
+		host.File = cmp.Or(file, kafkaenv.MountedFile(host.FS))
+		translator = kafkaenv.Translator(host)
 	}
 	settings, err := g.Settings(cmd)
 	return config.Sources{
-		Mode: mode, Flags: settings, Environ: g.Environ, File: file, Translator: translator,
+		Mode: mode, Flags: settings, Environ: g.Environ, File: host.File, Translator: translator, FileDataDirWins: g.dataDirIsUnitDefault(),
 		MemoryGranted: memory.Granted(func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) }),
 	}, err
 }

@@ -15,7 +15,9 @@ import (
 const JAASOption = "java.security.auth.login.config"
 
 // JVMVariables are the variables through which a broker receives Java system properties, in rising precedence.
-var JVMVariables = []string{"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_JMX_OPTS", "KAFKA_OPTS", "EXTRA_ARGS"}
+var JVMVariables = []string{
+	"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_JMX_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "_JAVA_OPTIONS",
+}
 
 // tlsOptions are the system properties that restrict TLS, with what to do instead.
 var tlsOptions = map[string]string{

@@ -22,6 +22,7 @@ type Host struct {
 	Environ []string
 	FS      vfs.FS
 	Mode    config.Mode // how the node is started
+	File    string      // the configuration file, if there is one
 }
 
 // Translator returns the translator for a server.properties file. Without such a file, it changes nothing.

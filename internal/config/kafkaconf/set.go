@@ -75,6 +75,9 @@ func (s *Set) Put(name string, in config.Input) {
 		winner, loser = loser, winner
 	}
 	s.inputs[name] = winner
+	if s.isOwn(loser) && loser.Text != winner.Text {
+		s.Note(config.Note{Name: name, Origin: loser.Origin})
+	}
 	s.mark(loser.Origin, config.Overridden, "by "+winner.Origin.String())
 }
 

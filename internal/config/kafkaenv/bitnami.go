@@ -72,7 +72,7 @@ func (r *reader) readBitnamiTLS() {
 // readSASL applies the JAAS file and Bitnami's users.
 func (r *reader) readSASL() {
 	if !r.isBitnami() {
-		r.ReadJVMOptions()
+		r.readJAASFiles()
 		return
 	}
 	r.Default(mechanisms, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
@@ -86,10 +86,7 @@ func (r *reader) readSASL() {
 			r.addPlainUsers(listener, clients)
 		}
 	}
-	r.ReadJVMOptions()
-	if file := find(r.fs, "kafka_jaas.conf", bitnamiConfigDirs); file != "" {
-		r.ReadJAAS(file, config.Origin{Kind: config.FromFile, Place: file})
-	}
+	r.readJAASFiles()
 	for _, listener := range r.SASLListeners() {
 		_, hasUsers := r.ForListener(listener, plainUsers)
 		if !hasUsers && !r.Has("initial.users") && !r.Has("initial.users.file") && r.enables(listener, "PLAIN") {
@@ -98,6 +95,13 @@ func (r *reader) readSASL() {
 				Hint: "set KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS",
 			})
 		}
+	}
+}
+
+func (r *reader) readJAASFiles() {
+	r.ReadJVMOptions()
+	if file := find(r.fs, "kafka_jaas.conf", bitnamiConfigDirs); file != "" {
+		r.ReadJAAS(file, config.Origin{Kind: config.FromFile, Place: file})
 	}
 }
 

@@ -10,9 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
+var mountedConfigDirs = append([]string{"/mnt/shared/config"}, bitnamiConfigDirs...)
+
 // MountedFile returns the server.properties that is mounted where one of the images expects it, or "".
 func MountedFile(fsys vfs.FS) string {
-	return find(fsys, "server.properties", append([]string{"/mnt/shared/config"}, bitnamiConfigDirs...))
+	return find(fsys, "server.properties", mountedConfigDirs)
 }
 
 // find returns the path of a file in the first directory that has it, or "". An inaccessible file counts as present, so
@@ -26,11 +28,16 @@ func find(fsys vfs.FS, name string, dirs []string) string {
 	return ""
 }
 
+// mountPoints returns a function that reports whether a path is a mount point.
+func mountPoints(fsys vfs.FS) func(string) bool {
+	mounts, _ := vfs.ReadFile(fsys, "/proc/self/mounts") // other systems have no containers
+	return func(path string) bool { return strings.Contains(string(mounts), " "+path+" ") }
+}
+
 // dataDir returns the default data directory. Each image has another one, and the variables do not reliably identify the
 // image, so the mounted volume decides.
 func dataDir(fsys vfs.FS) string {
-	mounts, _ := vfs.ReadFile(fsys, "/proc/self/mounts") // other systems have no containers
-	mounted := func(dir string) bool { return strings.Contains(string(mounts), " "+dir+" ") }
+	mounted := mountPoints(fsys)
 	if slices.ContainsFunc([]string{"/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"}, mounted) {
 		return "/bitnami/kafka/data"
 	}

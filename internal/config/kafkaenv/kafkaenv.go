@@ -30,7 +30,8 @@ var (
 		`(CLIENT|BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD)S?))(_FILE)?$`)
 
 	// runtimeVariable matches the variables that concern only the JVM or the image.
-	runtimeVariable = regexp.MustCompile(`^(JMX_PORT|ALLOW_PLAINTEXT_LISTENER|CONFLUENT_\w+|KAFKA_((\w+_)?OPTS|(JMX|LOG4J|TOOLS)_\w+|` +
+	runtimeVariable = regexp.MustCompile(`^(JMX_PORT|EXTRA_ARGS|JAVA_TOOL_OPTIONS|(JDK)?_JAVA_OPTIONS|LOG_DIR|BITNAMI_DEBUG|` +
+		`ALLOW_PLAINTEXT_LISTENER|CONFLUENT_\w+|KAFKA_((\w+_)?OPTS|(JMX|LOG4J|TOOLS)_\w+|` +
 		`VERSION|HOME|DEBUG|USER|LOG_LEVEL|DATA_DIRS?|DAEMON_\w+|ENABLE_KRAFT|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER_NAME|SASL_MECHANISM)))$`)
 )
 
@@ -54,6 +55,7 @@ func Translator(host kafkaconf.Host) config.Translator {
 			r.readBitnamiTLS()
 		}
 		r.readSASL()
+		r.noteUnread(host.File)
 		r.noteUnused()
 		notes, errs := r.Translate()
 		r.Default("data.dir", dataDir(r.fs))
@@ -85,7 +87,7 @@ func variables(environ []string) map[string]string {
 }
 
 func isScriptVariable(name string) bool {
-	return setupVariable.MatchString(name) || runtimeVariable.MatchString(name)
+	return setupVariable.MatchString(name) || runtimeVariable.MatchString(name) || isUnreadVariable(name)
 }
 
 func origin(variable string) config.Origin {
