@@ -99,6 +99,7 @@ type fetchCall struct {
 
 // fetch answers one request, or lets it wait for records.
 func (s *session) fetch(c *call, body []byte) (func(), error) {
+	s.noteIsolation()
 	q := &s.fetching
 	if err := q.Decode(body, c.version); err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ const (
 // creates the topic. While that leader is down the answer is COORDINATOR_NOT_AVAILABLE.
 //
 // If this broker is the coordinator and still reads its log, the response waits until it has, because some clients give up
-// at COORDINATOR_LOAD_IN_PROGRESS.
+// at COORDINATOR_LOAD_IN_PROGRESS. It does not name itself if it may have been replaced.
 //
 //   - 0: groups only.
 //   - 1: a kind of key, an error message and throttle time in the answer.
@@ -58,13 +58,12 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 	loading, cancel := context.WithTimeout(c.ctx, openWait)
 	defer cancel()
 	began := time.Now()
-	for _, one := range resp.Coordinators {
-		switch {
-		case one.NodeID != b.o.NodeID:
-		case req.CoordinatorType == coordinatorOfGroups:
-			b.o.Groups.AwaitLoaded(loading, one.Key)
-		default:
-			b.o.TxnCoordinator.AwaitLoaded(loading, one.Key)
+	for i := range resp.Coordinators {
+		if one := &resp.Coordinators[i]; one.NodeID == b.o.NodeID {
+			if err := b.awaitCoordinator(loading, req.CoordinatorType, one.Key); err != nil {
+				one.NodeID, one.Host, one.Port = -1, "", -1
+				one.ErrorCode, one.ErrorMessage = codeCoordinatorNotAvailable, message(err)
+			}
 		}
 	}
 	c.awaited(began)
@@ -73,6 +72,16 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 		resp.NodeID, resp.Host, resp.Port, resp.ErrorCode, resp.ErrorMessage = one.NodeID, one.Host, one.Port, one.ErrorCode, one.ErrorMessage
 	}
 	return resp
+}
+
+// awaitCoordinator waits until this broker has loaded the state of a key, and checks that it still coordinates it.
+func (b *Broker) awaitCoordinator(ctx context.Context, kind int8, key string) error {
+	if kind == coordinatorOfGroups {
+		b.o.Groups.AwaitLoaded(ctx, key)
+		return b.o.Groups.Coordinates(ctx, key)
+	}
+	b.o.TxnCoordinator.AwaitLoaded(ctx, key)
+	return b.o.TxnCoordinator.Coordinates(ctx, key)
 }
 
 func (b *Broker) coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {

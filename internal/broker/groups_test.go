@@ -600,6 +600,10 @@ func (stuckLog) Append(int32, []coordinator.Record, func(error)) error {
 	panic("a shard that loads does not append")
 }
 
+func (stuckLog) Leadership() coordinator.Leadership { return coordinator.Exclusive }
+
+func (stuckLog) Confirm(context.Context, int32) error { return nil }
+
 func (stuckLog) Commits() bool { return true }
 
 // TestWhileAGroupLoads: until the log is read, no response says that it is empty. Heartbeat and SyncGroup have responses of their own,

@@ -39,6 +39,8 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	answer := func(a group.ListAnswer) {
 		g.one(func() {
 			switch {
+			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // there may be no other broker that lists its groups
+				resp.ErrorCode = codeCoordinatorNotAvailable
 			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // another broker lists its groups, or none can
 			case a.Err != nil:
 				resp.ErrorCode = code(a.Err)

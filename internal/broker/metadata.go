@@ -47,7 +47,7 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
 		return b.allTopics(c, req)
 	}
-	if repeated && len(req.Topics) > 0 && b.o.Replicas.Deposed() {
+	if repeated && len(req.Topics) > 0 && c.session.mustMove() {
 		// The image names leaders that have been replaced, and clients keep asking a broker to which they are
 		// connected. A closed connection makes them ask another one. The first request is served: a new client needs
 		// the other addresses, and franz-go fails its records if a connection closes before its first response.

@@ -327,6 +327,7 @@ func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, 
 	res := &r.results[position]
 	res.Code = code(err)
 	s.b.m.error(produceKey, res.Code)
+	s.noteIsolation()
 	if res.Code != codeNotLeaderOrFollower && len(r.results) <= maxMessages {
 		res.Message = err.Error()
 		res.Records = recordErrors(err)

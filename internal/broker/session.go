@@ -38,6 +38,7 @@ type session struct {
 	wall     int64         // the wall clock for all requests that are settled together; 0 until it is needed
 
 	servedMetadata atomic.Bool
+	stranded       atomic.Bool // see noteIsolation
 
 	softwareName, softwareVersion string             // from ApiVersions
 	telemetry                     *telemetry.Session // nil until the first telemetry request

@@ -71,6 +71,7 @@ type Cluster struct {
 	began    time.Time
 	touched  atomic.Int64 // when after began this node was in touch with the others last; see touch.go
 	bypassed atomic.Int64 // when after began a peer last reported a Raft leader that this node does not hear
+	reads    quorumReads
 
 	callMetrics      *rpc.Metrics
 	transportMetrics *raftrpc.Metrics
@@ -94,6 +95,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		o: o, log: o.Logger, m: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
 		began: time.Now(), images: newImages(), leader: newLeaderView(), seq: newSequences(),
+		reads:     quorumReads{turn: make(chan struct{}, 1)},
 		relocated: make(chan struct{}, 1), admission: make(admission, 1), formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
 		transportMetrics: raftrpc.NewMetrics(o.Registerer), storeMetrics: raftstore.NewMetrics(o.Registerer),
 	}

@@ -158,6 +158,10 @@ func (snapshot) Release() {}
 // lastChange returns the index of the last entry that this node has and that changes the image, whether it is committed or not. Behind a snapshot that was just
 // installed, the log may still be the old one, which ends before it.
 func (m *member) lastChange(inst *instance) uint64 {
+	applied := inst.fsm.image.Load().Index()
+	if last, err := m.stores.Log.LastIndex(); err == nil && last <= applied {
+		return applied // the usual case, which must not read and decode a large entry
+	}
 	stored := uint64(0)
 	for l, err := range backwards(m.stores.Log) {
 		if err != nil {

@@ -51,7 +51,7 @@ func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRe
 	leader, term, _ := s.c.leader.get()
 	r := &clusterv1.CurrentIndexResponse{Term: term, CommitIndex: inst.raft.CommitIndex(), Leader: max(leader, 0), LeaderKnown: leader != NoNode}
 	if req.GetShown() == 0 {
-		r.LastChange = s.c.member.lastChange(inst)
+		r.LastChange, r.Voters = s.c.member.lastChange(inst), otherVoters(inst.configuration(), NoNode)
 	}
 	return r, nil
 }

@@ -17,6 +17,12 @@
 // then responds from its committed state. For that purpose every record carries a Position, the shard reports which
 // positions have committed, and the machine keeps a Journal of what the others overwrote.
 //
+// # Proof of leadership
+//
+// A broker may have been replaced without knowing it, so its state may be stale. The commit of an event's records
+// proves that it was still the leader. The replies of an event without records wait for Log.Confirm instead
+// (leadership.go). That includes rejections, because clients treat many of them as final.
+//
 // # Group commit
 //
 // A shard has one append in flight at a time. Records of events that arrive meanwhile form the next batch and share
@@ -107,6 +113,13 @@ type Log interface {
 
 	// Commits reports whether enough replicas are in sync for the high watermark to move.
 	Commits() bool
+
+	// Leadership does not block.
+	Leadership() Leadership
+
+	// Confirm returns nil if this broker still led the partition in epoch at some moment during the call. Otherwise
+	// the error wraps ErrNotCoordinator. It returns within a bounded time, and works below the min ISR.
+	Confirm(ctx context.Context, epoch int32) error
 }
 
 // Now is the time of an event. Machines get it as a value, so that they depend on no clock.
@@ -149,8 +162,11 @@ type Result struct {
 	// Reads marks an event without records that can also be served from committed state. If the log cannot commit,
 	// or does not within the write timeout, its replies get ErrUncommitted. They may then read the machine.
 	Reads bool
-	// NoWait marks an event whose replies depend on no uncommitted record. They are called immediately.
+	// NoWait marks an event whose replies depend on no uncommitted record.
 	NoWait bool
+	// Lease marks a periodic event for which Leased is proof enough, because a stale reply does no more harm than a
+	// delayed one.
+	Lease bool
 	// Jobs run in the background.
 	Jobs []Job
 	// Calls are jobs that wait for other nodes instead of computing. They do not count toward the limit of running jobs.

@@ -41,6 +41,10 @@ type memLog struct {
 	loaded   func(error)
 }
 
+func (*memLog) Leadership() Leadership { return Exclusive }
+
+func (*memLog) Confirm(context.Context, int32) error { return nil }
+
 func (l *memLog) Commits() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,6 +40,7 @@ type shard[M Machine] struct {
 	events      []Event[M]
 	timers      *timers
 	jobs        *jobs
+	proofs      proofs
 	// batches holds the batches that are not committed, in the order of the log. The first inFlight of them were
 	// appended. The last takes more records unless it is in flight.
 	batches  []*batch
@@ -240,6 +241,7 @@ func (s *shard[M]) serve(ctx context.Context) error {
 	defer s.timers.stop()
 	s.jobs = newJobs(ctx, s.r.jobs)
 	defer s.jobs.stop()
+	s.proofs.result = make(chan error, 1)
 	now := s.now()
 	if err := s.carryOut(now, s.machine.Loaded(now)); err != nil {
 		return err
@@ -249,7 +251,9 @@ func (s *shard[M]) serve(ctx context.Context) error {
 		if err := s.append(); err != nil {
 			return err
 		}
-		s.timers.arm(time.Now(), s.nextDeadline())
+		s.prove()
+		armed := time.Now()
+		s.timers.arm(armed, s.nextDeadline(armed))
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -270,6 +274,8 @@ func (s *shard[M]) serve(ctx context.Context) error {
 			if err := s.carryOut(now, step(now)); err != nil {
 				return err
 			}
+		case err := <-s.proofs.result:
+			s.proofs.finish(err)
 		case <-s.mail.ready:
 		case <-s.timers.next.C:
 		}
@@ -290,6 +296,9 @@ func (s *shard[M]) full() bool {
 // advance handles the timers that have fired and the events that wait.
 func (s *shard[M]) advance() error {
 	now := s.now()
+	if now.Stalled {
+		s.releaseIfIsolated()
+	}
 	s.expireReplies(now.Time)
 	for s.timers.due(now.Time) {
 		if !s.log.Commits() || s.full() { // events wait too, and may be what a timer waits for
@@ -357,6 +366,7 @@ func (s *shard[M]) record(now Now, res Result) error {
 			return err
 		}
 	}
+	res.Replies = s.withProof(res)
 	switch {
 	case b == nil || res.NoWait:
 		release(res.Replies, nil)
@@ -516,8 +526,8 @@ func (s *shard[M]) commit() {
 	b.release(nil)
 }
 
-// nextDeadline returns when the next reply times out, or refused records are appended again; zero if there are none.
-func (s *shard[M]) nextDeadline() time.Time {
+// nextDeadline returns when the shard must check its waiting replies, or append refused records again; zero if there are none.
+func (s *shard[M]) nextDeadline(now time.Time) time.Time {
 	var at time.Time
 	if s.inFlight == 0 && len(s.batches) > 0 {
 		at = s.refused.Add(refusedRetry)
@@ -526,6 +536,9 @@ func (s *shard[M]) nextDeadline() time.Time {
 		if len(b.replies) > 0 && (at.IsZero() || b.replies[0].deadline.Before(at)) {
 			at = b.replies[0].deadline
 		}
+	}
+	if check := now.Add(isolationCheck); at.After(check) {
+		return check
 	}
 	return at
 }
@@ -553,6 +566,7 @@ func (s *shard[M]) fail(err, closed error) {
 	for b := range s.uncommitted {
 		b.release(err)
 	}
+	s.proofs.fail(err)
 	s.batches, s.inFlight, s.lastBatch, s.keyless, s.tail, s.tailCommitted = nil, 0, nil, nil, nil, nil
 	if s.loaded {
 		release(s.machine.Unload(), err)

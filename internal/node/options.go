@@ -170,6 +170,7 @@ func (n *Node) replicaOptions() replica.Options {
 		Slow:        n.slow,
 		Lease:       func() bool { return n.cluster.Lease() },
 		Deposed:     func() bool { return n.cluster.Deposed() },
+		Isolated:    func() bool { return n.cluster.Isolated() },
 		MaxLag:      n.cfg.ReplicaLagTimeMax,
 		Logger:      n.loggers.Logger("replica"),
 		Registerer:  n.env.Registry,
@@ -212,7 +213,7 @@ func (n *Node) coordinatorOptions(logger string, topic binding.TopicSettings) bi
 		Clock:      n.env.Clock,
 		Logger:     n.loggers.Logger(logger),
 		Registerer: n.env.Registry,
-		CutOff:     n.cluster.CutOff,
+		Quorum:     n.cluster,
 		Topic:      topic,
 	}
 }

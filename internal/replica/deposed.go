@@ -1,33 +1,82 @@
 package replica
 
+import (
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
 // A broker whose link to the controller is down gets fenced and cannot learn of it: its image still names it
 // the leader, while the followers have moved on. Its clients would wait for their request timeouts, so the
 // broker sends them away while Options.Deposed reports that state.
+//
+// A broker that hears no other node cannot tell whether it was replaced or the others have failed. It still serves the
+// records that it has. Requests that would wait for a follower that it does not hear are sent away.
+
+// lostChecks is how many consecutive link checks must find no message for that: 1 to 1.5 seconds of silence.
+const lostChecks = 2
 
 // Deposed reports whether other brokers have taken over the replicated partitions that this one still leads
 // by its image.
 func (m *Manager) Deposed() bool { return m.deposed.Load() }
 
-// deposed reports whether clients must use another broker for the partition.
-func (p *Partition) deposed(v *view) bool { return v.shared && p.m.deposed.Load() }
+// Isolated reports whether this broker has lost contact with the quorum and with other brokers.
+func (m *Manager) Isolated() bool { return len(load(&m.links.lost)) > 0 }
 
-// checkDeposed updates Deposed. While it holds, each call releases the clients that wait. Coordinators are
-// left alone: they detect the state themselves, and after ErrNotLeader they would wait for a new leader epoch.
-func (m *Manager) checkDeposed() {
+// Isolated reports whether the high watermark is stalled by a follower that this broker neither hears nor can
+// remove from the ISR.
+func (p *Partition) Isolated() bool { return slices.ContainsFunc(load(&p.m.links.lost), p.InISR) }
+
+// deposed reports whether producers, and consumers that would wait, must use another broker for the partition.
+func (p *Partition) deposed(v *view) bool { return v.shared && (p.m.deposed.Load() || p.Isolated()) }
+
+// redirects reports whether a consumer at an offset must use another broker.
+func (p *Partition) redirects(v *view, q *ReadRequest) bool {
+	if !p.deposed(v) {
+		return false
+	}
+	end, stable := p.watermarks(v.log)
+	if q.Committed {
+		end = stable
+	}
+	return p.m.Deposed() || q.Offset >= end
+}
+
+// checkDeposed updates Deposed and Isolated. While either holds, each call releases the clients that wait.
+// Coordinators release their own clients: after ErrNotLeader they would reload their state.
+func (m *Manager) checkDeposed(img *metadata.Image) {
 	deposed := m.o.Deposed != nil && m.o.Deposed()
 	if was := m.deposed.Swap(deposed); deposed && !was {
 		m.o.Logger.Warn("controller is unreachable but other nodes reach it; redirecting clients to other brokers")
 	}
-	if !deposed {
+	lost := m.lostBrokers(img)
+	if len(lost) > 0 && !m.Isolated() && !deposed {
+		m.o.Logger.Warn("node is isolated; redirecting waiting clients to other brokers", "unreachable", lost)
+	}
+	m.links.lost.Store(&lost)
+	if !deposed && len(lost) == 0 {
 		return
 	}
 	n := new(Notifications)
 	for _, p := range m.all() {
-		p.mu.Lock()
-		if v := p.view.Load(); v.err == nil && v.shared && !v.log.Options().Internal {
+		if v := p.view.Load(); v.err == nil && p.deposed(v) && !v.log.Options().Internal {
+			p.mu.Lock()
 			p.endWaitsLocked(n, ErrNotLeader)
+			p.mu.Unlock()
 		}
-		p.mu.Unlock()
 	}
 	n.Send()
+}
+
+// lostBrokers returns the brokers that this one does not hear, if it is isolated.
+func (m *Manager) lostBrokers(img *metadata.Image) (lost []int32) {
+	if m.o.Isolated == nil || !m.o.Isolated() {
+		return nil
+	}
+	for _, b := range img.Brokers() {
+		if m.Link(b.ID).misses >= lostChecks {
+			lost = append(lost, b.ID)
+		}
+	}
+	return lost
 }

@@ -39,6 +39,7 @@ type links struct {
 	all    sync.Map                // broker id to *Link
 	silent atomic.Pointer[[]int32] // the active brokers that this one does not hear
 	broken atomic.Pointer[[]int32] // see BrokenLinks
+	lost   atomic.Pointer[[]int32] // while this node is isolated, the brokers that it does not hear; see deposed.go
 
 	slowDisk atomic.Bool // Options.Slow at the last check that found a silent broker
 }
@@ -74,9 +75,9 @@ func (m *Manager) watchLinks(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
-		m.checkDeposed()
 		img := m.img.Load()
 		silent := m.findSilent(img, time.Since(due) > linkCheckInterval/2)
+		m.checkDeposed(img)
 		before := load(&m.links.silent)
 		m.links.slowDisk.Store(len(silent) > 0 && m.o.Slow())
 		m.links.silent.Store(&silent)

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// Options are what a Manager needs. All fields but Kept and Deposed must be given.
+// Options are what a Manager needs. All fields but Kept, Deposed and Isolated must be given.
 type Options struct {
 	NodeID int32
 	// DirectoryID is the id of the data directory, from its meta.properties.
@@ -41,6 +41,8 @@ type Options struct {
 	Lease func() bool
 	// Deposed reports whether it is evident that other brokers lead in place of this one; see deposed.go.
 	Deposed func() bool
+	// Isolated reports whether this node has lost contact with a quorum that may be continuing without it.
+	Isolated func() bool
 	// MaxLag is how long a replica may lack records of its leader and stay in the in-sync set.
 	MaxLag time.Duration
 	// MaxTransactionTimeout is transaction.max.timeout.ms. See Partition.OverdueTransaction.

@@ -44,7 +44,7 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	if err := v.check(q.LeaderEpoch); err != nil {
 		return res, err
 	}
-	if p.deposed(v) {
+	if p.redirects(v, &q) {
 		return res, ErrNotLeader
 	}
 	// The watermark is read first. If it rises during the read, the records are still below it.

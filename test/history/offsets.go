@@ -2,9 +2,7 @@ package history
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"time"
 
@@ -12,20 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/group"
 )
 
 // offsetHistory checks that a committed offset never goes back. One client commits the offsets 1, 2, 3... of one
 // partition and never sends an offset twice. Other clients poll it.
 //
-// Two things look like an offset that goes back and are not. A commit without a response may be applied after later
-// ones. And a coordinator that is cut off does not know that it has a successor, so its responses can be stale.
+// A commit without a response may be applied after later ones. That does not count as going back.
 type offsetHistory struct {
 	mu       sync.Mutex
 	lastSent int64
-	highest  map[int32]int64 // that was returned or acknowledged, by the coordinator's leader epoch
+	highest  int64 // that any broker has returned or acknowledged
 	// unacknowledged maps offsets that were sent and not acknowledged to the value of lastSent when a poll first
 	// returned them, or to 0. They were applied before all later offsets.
 	unacknowledged map[int64]int64
@@ -33,11 +27,8 @@ type offsetHistory struct {
 	wrong          []string
 }
 
-// lastEpoch stands for a leader epoch that is unknown, and for the end of the run.
-const lastEpoch = math.MaxInt32
-
 func newOffsetHistory() *offsetHistory {
-	return &offsetHistory{highest: map[int32]int64{}, unacknowledged: map[int64]int64{}}
+	return &offsetHistory{highest: -1, unacknowledged: map[int64]int64{}}
 }
 
 // next returns the offset to commit next.
@@ -49,29 +40,23 @@ func (h *offsetHistory) next() int64 {
 	return h.lastSent
 }
 
-// acknowledged records a successful commit at a coordinator whose leader epoch was at most epoch.
-func (h *offsetHistory) acknowledged(epoch int32, offset int64) {
+// acknowledged records a successful commit.
+func (h *offsetHistory) acknowledged(offset int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.unacknowledged, offset)
-	h.highest[epoch] = max(h.highest[epoch], offset)
+	h.highest = max(h.highest, offset)
 }
 
-// floor returns the lowest offset that a coordinator of a leader epoch may return from now on.
-func (h *offsetHistory) floor(epoch int32) int64 {
+// floor returns the lowest offset that any broker may return to a request that is sent from now on.
+func (h *offsetHistory) floor() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	floor := int64(-1)
-	for e, offset := range h.highest {
-		if e <= epoch {
-			floor = max(floor, offset)
-		}
-	}
-	return floor
+	return h.highest
 }
 
-// polled records that a coordinator returned an offset. floor is the floor of its epoch before the request was sent.
-func (h *offsetHistory) polled(epoch int32, floor, offset int64) {
+// polled records a response. floor is the floor from before the request was sent.
+func (h *offsetHistory) polled(source string, floor, offset int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.polls++
@@ -79,18 +64,16 @@ func (h *offsetHistory) polled(epoch int32, floor, offset int64) {
 		h.unacknowledged[offset] = h.lastSent
 	}
 	if offset < floor && h.unacknowledged[offset] < floor && len(h.wrong) < wrongLimit {
-		h.wrong = append(h.wrong, fmt.Sprintf("the committed offset went back from %d to %d, in leader epoch %d at %s",
-			floor, offset, epoch, time.Now().Format("04:05.000")))
+		h.wrong = append(h.wrong, fmt.Sprintf("the committed offset went back from %d to %d on %s at %s",
+			floor, offset, source, time.Now().Format("04:05.000")))
 	}
-	if offset > 0 {
-		h.highest[epoch] = max(h.highest[epoch], offset)
-	}
+	h.highest = max(h.highest, offset)
 }
 
 // pollTimeout is longer than offsets.commit.timeout.ms, for which a coordinator may hold a request.
 const pollTimeout = 7 * time.Second
 
-// offsetClient talks to one broker, and only while that broker claims to be the group's coordinator.
+// offsetClient talks to one broker, whether or not it is the group's coordinator.
 type offsetClient struct {
 	broker       *kgo.Broker
 	node         int32
@@ -107,26 +90,6 @@ func findCoordinator(ctx context.Context, k *kgo.Client, group string) (int32, e
 		return 0, err
 	}
 	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
-}
-
-var errNotCoordinator = errors.New("the broker is not the coordinator")
-
-// epoch returns the leader epoch in which the broker leads the group's partition, by its own metadata.
-func (c *offsetClient) epoch(ctx context.Context) (int32, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(group.Topic)}}
-	resp, err := req.RequestWith(ctx, c.broker)
-	if err != nil {
-		return 0, err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.Partition == coordinator.PartitionFor(c.group, int32(len(t.Partitions))) && p.Leader == c.node {
-				return p.LeaderEpoch, nil
-			}
-		}
-	}
-	return 0, errNotCoordinator
 }
 
 func (c *offsetClient) commit(ctx context.Context, offset int64) error {
@@ -159,10 +122,11 @@ func (c *offsetClient) fetch(ctx context.Context) (int64, error) {
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (w *Workload) polledGroup() string { return "polled-" + w.Run }
+// PolledGroup returns the group whose offset PollOffsets commits and polls.
+func (w *Workload) PolledGroup() string { return "polled-" + w.Run }
 
 func (w *Workload) offsetClient(k *kgo.Client, node int32) *offsetClient {
-	c := &offsetClient{broker: k.Broker(int(node)), node: node, group: w.polledGroup(), topic: w.topics[0]}
+	c := &offsetClient{broker: k.Broker(int(node)), node: node, group: w.PolledGroup(), topic: w.topics[0]}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.topicID = w.created[c.topic]
@@ -179,7 +143,7 @@ func (w *Workload) commitAndPoll(ctx context.Context) {
 	defer pollers.Wait()
 	polled := map[int32]bool{}
 	for ; ctx.Err() == nil; w.pause(ctx, w.offsetPace()) {
-		leader, err := findCoordinator(ctx, k, w.polledGroup())
+		leader, err := findCoordinator(ctx, k, w.PolledGroup())
 		if err != nil {
 			continue
 		}
@@ -204,12 +168,8 @@ func (w *Workload) commitOnce(ctx context.Context, c *offsetClient) error {
 	if err := c.commit(ctx, offset); err != nil {
 		return err
 	}
-	epoch, err := c.epoch(ctx)
-	if err != nil {
-		epoch = lastEpoch
-	}
-	w.told(func() { w.offsets.acknowledged(epoch, offset) })
-	return err
+	w.told(func() { w.offsets.acknowledged(offset) })
+	return nil
 }
 
 // poll polls one broker until ctx ends. It has its own client, so that it does not queue behind a stalled commit.
@@ -221,21 +181,12 @@ func (w *Workload) poll(ctx context.Context, node int32) {
 	}
 }
 
-// pollOnce fetches the offset. The response counts only if the broker reports the same leader epoch before and after.
 func (w *Workload) pollOnce(ctx context.Context, c *offsetClient) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	epoch, err := c.epoch(ctx)
-	if err != nil {
-		return
-	}
-	floor := w.offsets.floor(epoch)
-	offset, err := c.fetch(ctx)
-	if err != nil {
-		return
-	}
-	if after, err := c.epoch(ctx); err == nil && after == epoch {
-		w.told(func() { w.offsets.polled(epoch, floor, offset) })
+	floor := w.offsets.floor()
+	if offset, err := c.fetch(ctx); err == nil {
+		w.told(func() { w.offsets.polled(fmt.Sprint("node ", c.node), floor, offset) })
 	}
 }
 
@@ -245,7 +196,7 @@ func (w *Workload) checkPolls(ctx context.Context, s *Summary) error {
 	if s.Polls = h.polls; h.lastSent == 0 {
 		return nil
 	}
-	offsets, err := w.fetchOffsets(ctx, w.polledGroup())
+	offsets, err := w.fetchOffsets(ctx, w.PolledGroup())
 	if err != nil {
 		return err
 	}
@@ -253,7 +204,7 @@ func (w *Workload) checkPolls(ctx context.Context, s *Summary) error {
 	if !ok {
 		final.At = -1
 	}
-	h.polled(lastEpoch, h.floor(lastEpoch), final.At)
+	h.polled("the healed cluster", h.floor(), final.At)
 	for _, line := range h.wrong {
 		s.wrong("%s", line)
 	}

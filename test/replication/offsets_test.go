@@ -10,7 +10,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
-	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
 
 // offsetsCluster has a topic "t" and an offsets topic with one partition.
@@ -74,14 +73,13 @@ func (c *offsetsCluster) exported() (offsets []float64) {
 	return offsets
 }
 
+// A coordinator that reaches the quorum still responds below the min ISR.
 func TestUncommittedOffsetsAreNotReturned(t *testing.T) {
-	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
+	withOffsetsTopic(t, "3", func(t *testing.T, c *offsetsCluster) {
 		c.must(c.commit("g", 10))
-		for i, n := range c.Nodes {
-			c.Net.Between(n.Name, c.Nodes[(i+1)%3].Name, vnet.Cut)
-		}
+		c.cutFromPeers(c.coordinator%3 + 1)
 		if err := c.commit("g", 20); err == nil {
-			t.Fatal("a commit succeeded without followers")
+			t.Fatal("a commit succeeded below the min ISR")
 		}
 		c.want("g", 10)
 		if got := c.exported(); len(got) != 1 || got[0] != 10 {

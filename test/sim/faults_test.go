@@ -54,6 +54,7 @@ var kinds = []struct {
 	{1, false, (*plan).powerLossOfAll},
 	{1, false, (*plan).restartAll},
 	{2, false, (*plan).isolate},
+	{5, false, (*plan).pauseCoordinator},
 	{3, false, (*plan).cut},
 	{2, false, (*plan).reset},
 	{2, false, (*plan).slow},

@@ -74,18 +74,22 @@ func (e *Exporter) usage(img *metadata.Image) (all usage) {
 	for i, p := range partitions {
 		response := make(chan usage, 1) // so that the shard does not wait for a scrape that has ended
 		maxOffsets, maxPositions := offsetsLeft, positionsLeft
+		respond := func(u usage, err error) {
+			switch {
+			case err == nil:
+				response <- u
+			case errors.Is(err, coordinator.ErrLoadFailed), errors.Is(err, coordinator.ErrUnconfirmed), !errors.Is(err, coordinator.ErrNotCoordinator):
+				response <- usage{unknownShards: 1}
+			default:
+				response <- usage{} // another broker has the shard
+			}
+		}
 		shards.Submit(p, coordinator.Event[*group.Machine]{
 			Run: func(m *group.Machine, _ coordinator.Now) coordinator.Result {
-				response <- shardUsage(img, m, maxOffsets, maxPositions)
-				return coordinator.Result{}
+				u := shardUsage(img, m, maxOffsets, maxPositions)
+				return coordinator.Result{NoWait: true, Lease: true, Replies: []coordinator.Reply{func(err error) { respond(u, err) }}}
 			},
-			Fail: func(err error) {
-				var u usage
-				if errors.Is(err, coordinator.ErrLoadFailed) || !errors.Is(err, coordinator.ErrNotCoordinator) {
-					u.unknownShards = 1 // otherwise another broker has the shard
-				}
-				response <- u
-			},
+			Fail: func(err error) { respond(usage{}, err) },
 		})
 		select {
 		case u := <-response:

@@ -28,7 +28,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Options are what every coordinator needs from its node. All fields but CutOff are required.
+// Options are what every coordinator needs from its node. All fields but Quorum are required.
 type Options struct {
 	NodeID     int32
 	Replicas   *replica.Manager
@@ -36,8 +36,8 @@ type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
-	// CutOff reports whether the node has lost contact with the metadata quorum. nil: never.
-	CutOff func() bool
+	// Quorum may be nil for a single node.
+	Quorum Quorum
 
 	Topic TopicSettings
 }
@@ -80,8 +80,8 @@ type Coordinator[M coordinator.Machine] struct {
 
 // New returns a coordinator for the named topic, without shards. machine creates the empty state of a partition.
 func New[M coordinator.Machine](o Options, topic string, machine func(partition int32) M) *Coordinator[M] {
-	if o.CutOff == nil {
-		o.CutOff = func() bool { return false }
+	if o.Quorum == nil {
+		o.Quorum = soleVoter{}
 	}
 	c := &Coordinator[M]{o: o, topic: topic}
 	c.img.Store(metadata.Empty())
@@ -129,7 +129,7 @@ func (c *Coordinator[M]) OnImage(img *metadata.Image, d *metadata.Delta) {
 }
 
 func (c *Coordinator[M]) logOf(topic metadata.ID, partition int32) *partitionLog {
-	return &partitionLog{replicas: c.o.Replicas, topic: topic, index: partition, clock: c.o.Clock, cutOff: c.o.CutOff}
+	return &partitionLog{replicas: c.o.Replicas, topic: topic, index: partition, clock: c.o.Clock, quorum: c.o.Quorum}
 }
 
 // Submit hands an event to the shard of a key. Exactly one of run and fail is called.

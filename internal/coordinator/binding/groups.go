@@ -14,7 +14,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
-	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 // GroupSettings are the properties of consumer groups.
@@ -126,7 +125,7 @@ func (g *Groups) Partition(groupID string) (*replica.Partition, error) {
 // coordinator.ErrRejected a newer producer or coordinator has taken over. After any other the marker can be retried.
 func (g *Groups) WriteMarker(partition int32, m replica.Marker, done func(error)) {
 	marker := &coordinator.Transaction{
-		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Rules: producers.Rules{Version2: m.Version2},
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Rules: m.Rules(),
 		Marker: &record.Marker{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch},
 	}
 	g.shards.Submit(partition, coordinator.Event[*group.Machine]{

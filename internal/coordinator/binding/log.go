@@ -20,7 +20,7 @@ type partitionLog struct {
 	topic    metadata.ID
 	index    int32
 	clock    clock.Clock
-	cutOff   func() bool
+	quorum   Quorum
 }
 
 const (
@@ -68,7 +68,7 @@ func (l *partitionLog) Commits() bool {
 		return true // Append says what is wrong
 	}
 	// Without a majority nobody can take the replicas that are down out of the in-sync set, and nothing is committed.
-	return p.InSync() && !(p.Shared() && l.cutOff())
+	return p.InSync() && !(p.Shared() && l.quorum.CutOff())
 }
 
 // awaitLeader waits until the partition is open, and returns it with its offsets if this broker leads it in epoch.

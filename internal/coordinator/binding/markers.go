@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
 )
 
@@ -24,11 +25,20 @@ const (
 	overdue = 30 * time.Second
 )
 
+// markerTarget is a partition that needs a marker.
+type markerTarget struct {
+	txn.Partition
+	overrides int32 // see overrideFence
+}
+
 // startMarkers is txn.Options.WriteMarkers.
 func (t *Transactions) startMarkers(m *txn.Markers) (cancel func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	t.writers.Go(func() {
-		left := []txn.Partition(m.Partitions)
+		left := make([]markerTarget, len(m.Partitions))
+		for i, p := range m.Partitions {
+			left[i].Partition = p
+		}
 		for began := time.Now(); ; {
 			var err error
 			if left, err = t.sendMarkers(ctx, m, left); len(left) == 0 {
@@ -60,15 +70,15 @@ func (t *Transactions) complete(ctx context.Context, m *txn.Markers) error {
 
 // sendMarkers makes one attempt, with one request per leader. It returns the partitions that still need a marker, and
 // the error of one of them.
-func (t *Transactions) sendMarkers(ctx context.Context, m *txn.Markers, partitions []txn.Partition) (left []txn.Partition, cause error) {
+func (t *Transactions) sendMarkers(ctx context.Context, m *txn.Markers, partitions []markerTarget) (left []markerTarget, cause error) {
 	var mu sync.Mutex
-	retry := func(p txn.Partition, err error) {
+	retry := func(p markerTarget, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		left, cause = append(left, p), fmt.Errorf("%s-%d: %w", p.Topic, p.Index, err)
 	}
 	img := t.Image()
-	byLeader := map[int32][]txn.Partition{}
+	byLeader := map[int32][]markerTarget{}
 	for _, p := range partitions {
 		switch topic := img.TopicByName(p.Topic); {
 		case topic == nil || img.Partition(topic.ID, p.Index) == nil: // deleted
@@ -83,6 +93,9 @@ func (t *Transactions) sendMarkers(ctx context.Context, m *txn.Markers, partitio
 	for leader, led := range byLeader {
 		send := func() {
 			for i, err := range t.call(ctx, leader, markerRequest(img, m, led)) {
+				if fenced, ok := errors.AsType[producers.CoordinatorFencedError](err); ok {
+					t.overrideFence(ctx, m, &led[i], fenced.Epoch)
+				}
 				if err != nil {
 					retry(led[i], err)
 				}
@@ -98,14 +111,28 @@ func (t *Transactions) sendMarkers(ctx context.Context, m *txn.Markers, partitio
 	return left, cause
 }
 
-func markerRequest(img *metadata.Image, m *txn.Markers, partitions []txn.Partition) *txnv1.Request {
+// overrideFence lets the next attempt ignore the coordinator epoch that has fenced a marker, if this broker is still
+// the coordinator. That epoch then came from an admin client, and would block the transaction forever.
+func (t *Transactions) overrideFence(ctx context.Context, m *txn.Markers, target *markerTarget, epoch int32) {
+	if log := t.logFor(m.ID); log == nil || log.Confirm(ctx, m.CoordinatorEpoch) != nil {
+		return
+	}
+	target.overrides = epoch
+	const msg = "overriding a coordinator epoch that no coordinator has"
+	t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", m.ID, "topic", target.Topic, "partition", target.Index,
+		"stored_epoch", epoch, "coordinator_epoch", m.CoordinatorEpoch)
+}
+
+func markerRequest(img *metadata.Image, m *txn.Markers, partitions []markerTarget) *txnv1.Request {
 	req := &txnv1.Request{
 		ProducerId: m.Producer.ID, ProducerEpoch: int32(m.Producer.Epoch), Version2: m.Version2,
 		Kind: &txnv1.Request_WriteMarkers{WriteMarkers: &txnv1.WriteMarkers{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}},
 	}
 	for _, p := range partitions {
 		topic := img.TopicByName(p.Topic)
-		req.Partitions = append(req.Partitions, &txnv1.Partition{TopicId: topic.ID[:], Index: p.Index, LeaderEpoch: topic.Partitions[p.Index].LeaderEpoch})
+		req.Partitions = append(req.Partitions, &txnv1.Partition{
+			TopicId: topic.ID[:], Index: p.Index, LeaderEpoch: topic.Partitions[p.Index].LeaderEpoch, Overrides: p.overrides,
+		})
 	}
 	return req
 }
@@ -126,17 +153,31 @@ func (t *Transactions) serveMarkers(ctx context.Context, req *txnv1.Request, err
 			err = p.CheckLeader(at.GetLeaderEpoch())
 		}
 		if errs[i] = err; err == nil {
+			marker.Overrides = at.GetOverrides()
 			writes, positions = append(writes, replica.MarkerWrite{Partition: p, Marker: marker}), append(positions, i)
 		}
 	}
 	t.WriteMarkers(ctx, writes)
 	for i, w := range writes {
-		// A partition that knows a later producer epoch has ended this transaction already. A fenced coordinator keeps
-		// retrying instead, until it learns of its successor.
+		if errors.Is(w.Err, producers.ErrLostMarker) {
+			w.Err = t.abortOrphan(ctx, w.Partition, w.Marker)
+		}
+		// A partition that knows a later producer epoch has ended this transaction already.
 		if !errors.Is(w.Err, storage.ErrInvalidProducerEpoch) {
 			errs[positions[i]] = w.Err
 		}
 	}
+}
+
+// abortOrphan writes an abort in place of a commit marker. The open records belong to an earlier transaction that has
+// lost its marker, and the committed transaction has no records in this partition.
+func (t *Transactions) abortOrphan(ctx context.Context, p *replica.Partition, m replica.Marker) error {
+	const msg = "aborting an earlier transaction whose marker was lost"
+	t.warnings.Warn(t.o.Logger, msg, msg, "topic", p.Topic, "partition", p.Index, "producer_id", m.ProducerID)
+	m.Commit = false
+	abort := []replica.MarkerWrite{{Partition: p, Marker: m}}
+	t.WriteMarkers(ctx, abort)
+	return abort[0].Err
 }
 
 // WriteMarkers writes markers to partitions that this broker leads, waits until they are committed, and sets their

@@ -132,7 +132,7 @@ func (t *Transactions) makeRoom(ctx context.Context) {
 
 // Partitions returns the partitions of a producer's ongoing transaction, according to committed state.
 func (t *Transactions) Partitions(ctx context.Context, of txn.Transaction) (txn.Partitions, error) {
-	// This counts as a write, because a coordinator that cannot commit may have been replaced.
+	// This counts as a write, because a coordinator that cannot commit could not end the transaction.
 	return await(ctx, t.SubmitWrite, of.ID, func(m *txn.Machine, _ coordinator.Now, done func(txn.Partitions, error)) coordinator.Result {
 		return m.Verify(of, done)
 	})
@@ -153,11 +153,13 @@ func (t *Transactions) List(ctx context.Context, match func(*txn.Metadata) bool)
 		list, err := await(ctx, t.submitTo, p, func(m *txn.Machine, _ coordinator.Now, done func([]txn.Listed, error)) coordinator.Result {
 			return m.List(match, done)
 		})
-		if err != nil && !errors.Is(err, coordinator.ErrNotCoordinator) {
-			return nil, err
-		}
-		if err == nil {
+		switch {
+		case err == nil:
 			all = append(all, list...)
+		case errors.Is(err, coordinator.ErrUnconfirmed): // there may be no other broker that lists them
+			return nil, coordinator.ErrUnavailable
+		case !errors.Is(err, coordinator.ErrNotCoordinator):
+			return nil, err
 		}
 	}
 	return all, nil

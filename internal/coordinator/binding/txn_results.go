@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
 )
 
@@ -36,7 +37,8 @@ func resultOf(err error) *txnv1.Result {
 			return &txnv1.Result{Status: s.status}
 		}
 	}
-	return &txnv1.Result{Status: txnv1.Status_STATUS_UNAVAILABLE, Message: metadata.Clip(err.Error())}
+	fenced, _ := errors.AsType[producers.CoordinatorFencedError](err)
+	return &txnv1.Result{Status: txnv1.Status_STATUS_UNAVAILABLE, Message: metadata.Clip(err.Error()), FencedBy: fenced.Epoch}
 }
 
 func errorOf(r *txnv1.Result) error {
@@ -44,6 +46,9 @@ func errorOf(r *txnv1.Result) error {
 		if r.GetStatus() == s.status {
 			return s.err
 		}
+	}
+	if epoch := r.GetFencedBy(); epoch > 0 {
+		return producers.CoordinatorFencedError{Epoch: epoch}
 	}
 	return unavailable(r.GetMessage())
 }

@@ -102,6 +102,10 @@ func (l *slowLog) commit(epoch int32, end int, done func(error)) {
 	})
 }
 
+func (*slowLog) Leadership() coordinator.Leadership { return coordinator.Exclusive }
+
+func (*slowLog) Confirm(context.Context, int32) error { return nil }
+
 func (l *slowLog) Commits() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

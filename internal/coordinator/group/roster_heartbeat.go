@@ -283,6 +283,7 @@ func (r *roster[K, S]) respond(now coordinator.Now, h *heartbeat[K, S], res *coo
 		o.assignment = c.Assigned.Set()
 	}
 	res.Reads, res.NoWait = true, s.position <= r.m.committed
+	res.Lease = h.Epoch == c.Epoch // the member learns of no new epoch
 	h.respond(now, o, res)
 }
 

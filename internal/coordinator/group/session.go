@@ -15,6 +15,7 @@ func (m *Machine) Heartbeat(now coordinator.Now, req HeartbeatRequest, answer fu
 	// Many clients leave the group when a heartbeat is late, so it waits only if it rejects the member and an
 	// uncommitted record of the group may be the reason.
 	res.NoWait = err == nil || errors.Is(err, ErrRebalanceInProgress) || !m.uncommitted(req.Group).hasMetadata()
+	res.Lease = err == nil
 	replyError(answer, err, &res)
 	return res
 }

@@ -1543,7 +1543,9 @@ type CurrentIndexResponse struct {
 	// Of the last entry in the answering node's log that changes the image, committed or not. Left out with `shown`.
 	LastChange uint64 `protobuf:"varint,4,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"`
 	// Distinguishes node 0 from an unknown leader. Releases without node 0 do not set it.
-	LeaderKnown   bool `protobuf:"varint,5,opt,name=leader_known,json=leaderKnown,proto3" json:"leader_known,omitempty"`
+	LeaderKnown bool `protobuf:"varint,5,opt,name=leader_known,json=leaderKnown,proto3" json:"leader_known,omitempty"`
+	// The voters in the answering node's latest configuration, sorted. Left out with `shown`, and up to 0.3.0.
+	Voters        []int32 `protobuf:"varint,6,rep,packed,name=voters,proto3" json:"voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1611,6 +1613,13 @@ func (x *CurrentIndexResponse) GetLeaderKnown() bool {
 		return x.LeaderKnown
 	}
 	return false
+}
+
+func (x *CurrentIndexResponse) GetVoters() []int32 {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
 }
 
 // Listener is an endpoint of the Kafka protocol.
@@ -8021,14 +8030,15 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fLeaveRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\"+\n" +
 	"\x13CurrentIndexRequest\x12\x14\n" +
-	"\x05shown\x18\x01 \x01(\x04R\x05shown\"\xa9\x01\n" +
+	"\x05shown\x18\x01 \x01(\x04R\x05shown\"\xc1\x01\n" +
 	"\x14CurrentIndexResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12!\n" +
 	"\fcommit_index\x18\x02 \x01(\x04R\vcommitIndex\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x05R\x06leader\x12\x1f\n" +
 	"\vlast_change\x18\x04 \x01(\x04R\n" +
 	"lastChange\x12!\n" +
-	"\fleader_known\x18\x05 \x01(\bR\vleaderKnown\"s\n" +
+	"\fleader_known\x18\x05 \x01(\bR\vleaderKnown\x12\x16\n" +
+	"\x06voters\x18\x06 \x03(\x05R\x06voters\"s\n" +
 	"\bListener\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +

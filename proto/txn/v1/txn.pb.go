@@ -318,7 +318,10 @@ type Partition struct {
 	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Index   int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	// Only for markers: the leader epoch in which the recipient must lead the partition.
-	LeaderEpoch   int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	LeaderEpoch int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	// Only for markers: a Result.fenced_by after which the sender has proven that it is still the coordinator. That
+	// epoch is therefore not a successor's, and does not fence this marker.
+	Overrides     int32 `protobuf:"varint,4,opt,name=overrides,proto3" json:"overrides,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -370,6 +373,13 @@ func (x *Partition) GetIndex() int32 {
 func (x *Partition) GetLeaderEpoch() int32 {
 	if x != nil {
 		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *Partition) GetOverrides() int32 {
+	if x != nil {
+		return x.Overrides
 	}
 	return 0
 }
@@ -531,7 +541,9 @@ type Result struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Status Status                 `protobuf:"varint,1,opt,name=status,proto3,enum=chronik.txn.v1.Status" json:"status,omitempty"`
 	// The cause of STATUS_UNAVAILABLE.
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// With STATUS_UNAVAILABLE: the higher coordinator epoch that has fenced a marker, or 0.
+	FencedBy      int32 `protobuf:"varint,3,opt,name=fenced_by,json=fencedBy,proto3" json:"fenced_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -580,6 +592,13 @@ func (x *Result) GetMessage() string {
 	return ""
 }
 
+func (x *Result) GetFencedBy() int32 {
+	if x != nil {
+		return x.FencedBy
+	}
+	return 0
+}
+
 var File_txn_v1_txn_proto protoreflect.FileDescriptor
 
 const file_txn_v1_txn_proto_rawDesc = "" +
@@ -601,11 +620,12 @@ const file_txn_v1_txn_proto_rawDesc = "" +
 	"partitions\x120\n" +
 	"\x06verify\x18\x06 \x01(\v2\x16.chronik.txn.v1.VerifyH\x00R\x06verify\x12C\n" +
 	"\rwrite_markers\x18\a \x01(\v2\x1c.chronik.txn.v1.WriteMarkersH\x00R\fwriteMarkersB\x06\n" +
-	"\x04kind\"_\n" +
+	"\x04kind\"}\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
-	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"3\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1c\n" +
+	"\toverrides\x18\x04 \x01(\x05R\toverrides\"3\n" +
 	"\x06Verify\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\fR\x0ftransactionalId\"S\n" +
 	"\fWriteMarkers\x12\x16\n" +
@@ -613,10 +633,11 @@ const file_txn_v1_txn_proto_rawDesc = "" +
 	"\x11coordinator_epoch\x18\x02 \x01(\x05R\x10coordinatorEpoch\"L\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.chronik.txn.v1.ResultR\aresults\"R\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.chronik.txn.v1.ResultR\aresults\"o\n" +
 	"\x06Result\x12.\n" +
 	"\x06status\x18\x01 \x01(\x0e2\x16.chronik.txn.v1.StatusR\x06status\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage*\xf3\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
+	"\tfenced_by\x18\x03 \x01(\x05R\bfencedBy*\xf3\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNAVAILABLE\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x1a\n" +

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+var errNoMajority = errors.New("this node cannot reach a majority of the voters, or lacks their latest metadata")
+
+// hedgeDelay is how long a quorum read waits for the voters that responded last time before it asks the others.
+const hedgeDelay = 10 * time.Millisecond
+
+// quorumReads lets concurrent calls of Sync share one read.
+type quorumReads struct {
+	started atomic.Uint64 // the number of the latest read
+	turn    chan struct{} // capacity 1; its token guards the fields below
+
+	finished uint64
+	err      error   // of the finished read
+	majority []int32 // the voters that completed the latest successful read
+}
+
+// Sync returns nil once Image has every change that was committed before the call.
+//
+// Every committed change is in the logs of a majority of the voters. Sync therefore asks a majority for their last
+// change and waits for it. Unlike Lease, it depends on no clock, and also covers elections that do not wait for a
+// session to expire. It takes one round trip, writes nothing, and needs no controller.
+func (c *Cluster) Sync(ctx context.Context) error {
+	r := &c.reads
+	before := r.started.Load() // a read that is under way may have missed a change
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if r.finished > before {
+		return r.err
+	}
+	number := r.started.Add(1)
+	err := c.readQuorum(ctx)
+	if ctx.Err() == nil {
+		r.finished, r.err = number, err
+	}
+	return err
+}
+
+// readQuorum retries for as long as it takes this node to be cut off.
+func (c *Cluster) readQuorum(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.o.Timing.Session)
+	defer cancel()
+	for !c.CutOff() {
+		if majority := c.catchUpWithMajority(ctx, c.reads.majority); majority != nil {
+			c.reads.majority = majority
+			return nil
+		}
+		if clock.Sleep(ctx, hedgeDelay) != nil {
+			break
+		}
+	}
+	return errNoMajority
+}
+
+// catchUpWithMajority returns a majority of the voters whose changes are all in Image, or nil.
+func (c *Cluster) catchUpWithMajority(ctx context.Context, preferred []int32) (majority []int32) {
+	ctx, cancel := context.WithCancel(ctx)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer cancel()
+	voters := otherVoters(c.configuration(), NoNode)
+	results := make(chan int32, len(voters))
+	for _, id := range voters {
+		calls.Go(func() {
+			first := id == c.o.NodeID || preferred == nil || slices.Contains(preferred, id)
+			if (first || clock.Sleep(ctx, hedgeDelay) == nil) && c.catchUpWith(ctx, id, voters) {
+				results <- id
+			} else {
+				results <- NoNode
+			}
+		})
+	}
+	for range voters {
+		if id := <-results; id != NoNode {
+			if majority = append(majority, id); 2*len(majority) > len(voters) {
+				return majority
+			}
+		}
+	}
+	return nil
+}
+
+// catchUpWith waits until Image has the last change in a voter's log. It fails if that node knows other voters,
+// because the majorities of two configurations need not overlap.
+func (c *Cluster) catchUpWith(ctx context.Context, node int32, voters []int32) bool {
+	var r *clusterv1.CurrentIndexResponse
+	var err error
+	if req := new(clusterv1.CurrentIndexRequest); node == c.o.NodeID {
+		r, err = service{c: c}.CurrentIndex(ctx, req)
+	} else {
+		r, err = clusterv1.NewClusterClient(c.conn(node)).CurrentIndex(ctx, req)
+	}
+	if err != nil || len(r.GetVoters()) > 0 && !slices.Equal(r.GetVoters(), voters) {
+		return false
+	}
+	return c.images.awaitIndex(ctx, r.GetLastChange()) == nil
+}
+
+// Isolated reports whether this node is cut off, and the other voters may be continuing without it. That is not
+// so if too many of their processes have exited.
+func (c *Cluster) Isolated() bool { return c.CutOff() && !c.QuorumExited() }
+
+// QuorumExited reports whether so many voters refuse connections that the rest are no majority. That is strong
+// evidence that nothing changes, but no proof: a firewall can refuse connections too.
+func (c *Cluster) QuorumExited() bool {
+	voters, img, exited := otherVoters(c.configuration(), NoNode), c.Image(), 0
+	for _, id := range voters {
+		if b := img.Broker(id); b != nil && c.peers.Gone(id, b.Incarnation) {
+			exited++
+		}
+	}
+	return exited > 0 && 2*exited >= len(voters)
+}

@@ -1,0 +1,77 @@
+package replication
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// An unclean election keeps the records of a transaction and loses its abort marker.
+func TestALostMarkerCommitsNothing(t *testing.T) {
+	for name, tc := range map[string]struct {
+		versions *kversion.Versions
+		commits  bool // the producer commits although its write was rejected
+	}{
+		"version 1":           {versions: kversion.V3_7_0()},
+		"version 2":           {versions: kversion.Stable()},
+		"version 2, a commit": {versions: kversion.Stable(), commits: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inShop(t, 1, map[string]*string{"min.insync.replicas": new("1")}, func(s *shop) {
+				must := func(err error) {
+					if s.t.Helper(); err != nil {
+						s.t.Fatal(err)
+					}
+				}
+				s.place(2, 3)
+				k := s.Client("writer", kgo.TransactionalID("writer"), kgo.MaxVersions(tc.versions))
+				defer k.Close()
+				write := func(value string) error {
+					must(k.BeginTransaction())
+					return k.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte(value)}).FirstErr()
+				}
+				must(write("aborted"))
+				must(s.Node(3).Stop())
+				must(k.EndTransaction(s.ctx, kgo.TryAbort))
+				time.Sleep(time.Second)
+				must(s.Node(2).Stop())
+				s.Node(3).Start()
+				time.Sleep(5 * time.Second)
+				must(s.elect(0))
+				s.await("node 3 leads", func(p kadm.PartitionDetail) bool { return p.Leader == 3 })
+
+				if err := write("rejected"); !errors.Is(err, kerr.InvalidTxnState) {
+					s.t.Fatalf("the next transaction's write: error %v, want INVALID_TXN_STATE", err)
+				}
+				if tc.commits {
+					described, err := kadm.NewClient(s.k).DescribeTransactions(s.ctx, "writer")
+					must(err)
+					d := described["writer"]
+					req := &kmsg.EndTxnRequest{TransactionalID: "writer", ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Commit: true}
+					resp, err := req.RequestWith(s.ctx, s.k)
+					must(err)
+					must(kerr.ErrorForCode(resp.ErrorCode))
+					must(s.k.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte("visible")}).FirstErr())
+				} else {
+					must(k.EndTransaction(s.ctx, kgo.TryAbort))
+					must(write("visible"))
+					must(k.EndTransaction(s.ctx, kgo.TryCommit))
+				}
+
+				reader := s.Client("reader", kgo.ConsumeTopics(orders), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+				defer reader.Close()
+				fetches := reader.PollRecords(s.ctx, 1)
+				must(fetches.Err())
+				if got := string(fetches.Records()[0].Value); got != "visible" {
+					s.t.Errorf("the first committed record is %q", got)
+				}
+			})
+		})
+	}
+}
