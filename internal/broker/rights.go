@@ -160,6 +160,18 @@ func (r row) to(do string) row {
 // free says that everybody may use the API.
 func (r row) free() row { r.isFree = true; return r }
 
+// Permission returns the operation that an API needs on a type of resource, for advice after a denial.
+func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {
+	for _, r := range apis() {
+		for _, n := range r.rights {
+			if r.key == key && n.on == on {
+				return n.op, true
+			}
+		}
+	}
+	return op, false
+}
+
 // rightsText is what docs/reference/PROTOCOL.md says of the rights.
 func (r *row) rightsText() string {
 	if r.isFree {

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
 	"sync/atomic"
@@ -12,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // lostAfter is how long every login may be refused before a command ends that has been let in. A node learns of another's new user within a second.
@@ -85,71 +82,4 @@ func (o *observer) OnBrokerConnect(to kgo.BrokerMetadata, _ time.Duration, _ net
 			o.stop()
 		}
 	}
-}
-
-// operations are those that an API needs on a resource of a kind, where it is not describe.
-var operations = map[kmsg.Key]map[*kerr.Error]string{
-	kmsg.Produce:                   {kerr.TopicAuthorizationFailed: "write"},
-	kmsg.InitProducerID:            {kerr.ClusterAuthorizationFailed: "idempotent-write", kerr.TransactionalIDAuthorizationFailed: "write"},
-	kmsg.Fetch:                     {kerr.TopicAuthorizationFailed: "read"},
-	kmsg.JoinGroup:                 {kerr.GroupAuthorizationFailed: "read"},
-	kmsg.SyncGroup:                 {kerr.GroupAuthorizationFailed: "read"},
-	kmsg.LeaveGroup:                {kerr.GroupAuthorizationFailed: "read"},
-	kmsg.OffsetCommit:              {kerr.GroupAuthorizationFailed: "read", kerr.TopicAuthorizationFailed: "read"},
-	kmsg.OffsetDelete:              {kerr.GroupAuthorizationFailed: "delete", kerr.TopicAuthorizationFailed: "read"},
-	kmsg.DeleteGroups:              {kerr.GroupAuthorizationFailed: "delete"},
-	kmsg.CreateTopics:              {kerr.TopicAuthorizationFailed: "create", kerr.ClusterAuthorizationFailed: "create"},
-	kmsg.DeleteTopics:              {kerr.TopicAuthorizationFailed: "delete"},
-	kmsg.DeleteRecords:             {kerr.TopicAuthorizationFailed: "delete"},
-	kmsg.CreatePartitions:          {kerr.TopicAuthorizationFailed: "alter"},
-	kmsg.DescribeConfigs:           {kerr.TopicAuthorizationFailed: "describe-configs", kerr.GroupAuthorizationFailed: "describe-configs", kerr.ClusterAuthorizationFailed: "describe-configs"},
-	kmsg.AlterConfigs:              {kerr.TopicAuthorizationFailed: "alter-configs", kerr.GroupAuthorizationFailed: "alter-configs", kerr.ClusterAuthorizationFailed: "alter-configs"},
-	kmsg.IncrementalAlterConfigs:   {kerr.TopicAuthorizationFailed: "alter-configs", kerr.GroupAuthorizationFailed: "alter-configs", kerr.ClusterAuthorizationFailed: "alter-configs"},
-	kmsg.DescribeClientQuotas:      {kerr.ClusterAuthorizationFailed: "describe-configs"},
-	kmsg.AlterClientQuotas:         {kerr.ClusterAuthorizationFailed: "alter-configs"},
-	kmsg.AlterUserSCRAMCredentials: {kerr.ClusterAuthorizationFailed: "alter"},
-	kmsg.CreateACLs:                {kerr.ClusterAuthorizationFailed: "alter"},
-	kmsg.DeleteACLs:                {kerr.ClusterAuthorizationFailed: "alter"},
-	kmsg.AlterPartitionAssignments: {kerr.ClusterAuthorizationFailed: "alter"},
-	kmsg.ElectLeaders:              {kerr.ClusterAuthorizationFailed: "alter"},
-	kmsg.UpdateFeatures:            {kerr.ClusterAuthorizationFailed: "alter"},
-	kmsg.UnregisterBroker:          {kerr.ClusterAuthorizationFailed: "alter"},
-}
-
-// resources are the kinds of resources, as flags of 'acl create' name them.
-var resources = map[*kerr.Error]string{
-	kerr.TopicAuthorizationFailed:           "--topic NAME",
-	kerr.GroupAuthorizationFailed:           "--group NAME",
-	kerr.ClusterAuthorizationFailed:         "--cluster",
-	kerr.TransactionalIDAuthorizationFailed: "--transactional-id NAME",
-}
-
-// missingRight says, after a semicolon, how a user gets the right that a refused request needs; "" for other errors.
-func (c *Client) missingRight(err error) string {
-	var refused *kerr.Error
-	if !errors.As(err, &refused) || resources[refused] == "" {
-		return ""
-	}
-	what := c.Needs
-	if what == "" {
-		operation := operations[kmsg.Key(c.observer.answered.Load()-1)][refused]
-		switch {
-		case operation != "":
-		case c.Alters && errors.Is(refused, kerr.ClusterAuthorizationFailed):
-			operation = "alter"
-		default:
-			operation = "describe"
-		}
-		what = "--operation " + operation + " " + resources[refused]
-	}
-	user := c.security.User
-	if user == "" {
-		user = "USER"
-	}
-	return fmt.Sprintf("; grant the permission with 'chronik-server acl create --allow %s %s'", user, what)
-}
-
-// KafkaErrorText words an error of the broker, and says how to get a right that is missing.
-func (c *Client) KafkaErrorText(err error, message string) string {
-	return ops.ErrorText(err, message) + c.missingRight(err)
 }

@@ -1,0 +1,47 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/broker"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+)
+
+// deniedResources has the resource type of each authorization error, and its flag of "acl create".
+var deniedResources = map[*kerr.Error]struct {
+	on   acl.ResourceType
+	flag string
+}{
+	kerr.TopicAuthorizationFailed:           {acl.Topic, "--topic NAME"},
+	kerr.GroupAuthorizationFailed:           {acl.Group, "--group NAME"},
+	kerr.ClusterAuthorizationFailed:         {acl.Cluster, "--cluster"},
+	kerr.TransactionalIDAuthorizationFailed: {acl.TransactionalID, "--transactional-id NAME"},
+}
+
+// KafkaErrorText describes an error of the broker. After a denial, it adds the command that grants the permission.
+func (c *Client) KafkaErrorText(err error, message string) string {
+	return ops.ErrorText(err, message) + c.grantAdvice(err)
+}
+
+func (c *Client) grantAdvice(err error) string {
+	code, _ := errors.AsType[*kerr.Error](err)
+	resource, denied := deniedResources[code]
+	if !denied {
+		return ""
+	}
+	op, found := broker.Permission(int16(c.observer.answered.Load()-1), resource.on)
+	if !found {
+		op = acl.Describe
+	}
+	if op == acl.Describe && resource.on == acl.Cluster && c.Alters {
+		op = acl.Alter // it implies DESCRIBE, and the command needs it next
+	}
+	flags := "--operation " + strings.ToLower(strings.ReplaceAll(op.String(), "_", "-")) + " " + resource.flag
+	return fmt.Sprintf("; grant the permission with 'chronik-server acl create --allow %s %s'", cmp.Or(c.security.User, "USER"), cmp.Or(c.Needs, flags))
+}
