@@ -120,7 +120,7 @@ func apis() []row {
 		blocking(0, 2, controller, (*Broker).electLeaders).needs(acl.Alter, acl.Cluster),
 		blocking(0, 1, controller, (*Broker).alterPartitionReassignments).needs(acl.Alter, acl.Cluster).since(metadata.MetadataVersion, metadata.LevelReplication),
 		blocking(0, 0, anyBroker, (*Broker).listPartitionReassignments).needs(acl.Describe, acl.Cluster),
-		immediate(0, 2, anyBroker, (*Broker).describeCluster).needs(acl.Describe, acl.Cluster).to("receive the authorized operations"),
+		blocking(0, 2, anyBroker, (*Broker).describeCluster).needs(acl.Describe, acl.Cluster).to("receive the authorized operations"),
 		blocking(0, 0, controller, (*Broker).unregisterBroker).needs(acl.Alter, acl.Cluster).since(metadata.MetadataVersion, metadata.LevelReplication),
 		immediate(0, 0, leader, (*Broker).describeProducers).needs(acl.Read, acl.Topic),
 		immediate(0, 0, anyBroker, (*Broker).describeTopicPartitions).needs(acl.Describe, acl.Topic),

@@ -47,6 +47,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/sasl"
@@ -140,6 +141,8 @@ type Options struct {
 
 	// Unclean describes the elections in which records may have been lost; nil: none is known.
 	Unclean func() []string
+	// Problems returns the health problems that this node detects.
+	Problems func() []problem.Problem
 
 	Settings Settings
 }

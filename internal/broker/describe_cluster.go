@@ -47,6 +47,9 @@ func (b *Broker) describeCluster(c *call, req *kmsg.DescribeClusterRequest) kmsg
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = c.session.clusterOperations()
 	}
+	if err := b.serveEnvelope(c, &req.UnknownTags, &resp.UnknownTags); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = code(err), message(err)
+	}
 	if !c.session.allowed(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return resp
 	}

@@ -107,5 +107,6 @@ GROUP_AUTHORIZATION_FAILED or CLUSTER_AUTHORIZATION_FAILED, and listings omit th
 | tracked producer ids | 100,000 per partition and 1,000,000 per broker; the longest idle are evicted first |
 | fetch sessions | max.incremental.fetch.session.cache.slots, with 250,000 partitions in total; a session expires ten minutes after its last request |
 `)
+	b.WriteString(extensionsSection())
 	return b.String()
 }

@@ -88,11 +88,8 @@ func (n *Node) clusterCheck(name string) admin.Check {
 
 // clusterHealth returns the checks of the whole cluster as this node sees it, for operators and alerts.
 func (n *Node) clusterHealth() []admin.Check {
-	return append(n.readiness(),
-		n.clusterCheck("raft-leader"),
-		admin.Check{Name: "disk-space", Run: func(context.Context) error { return n.disk.err() }},
-		admin.Check{Name: "logs", Run: func(context.Context) error { return offlineLogs(n.replicas) }},
-		admin.Check{Name: "records", Run: func(context.Context) error { return unreadableRecords(n.replicas) }},
+	checks := append(n.readiness(), n.clusterCheck("raft-leader"))
+	return append(append(checks, n.problemChecks()...),
 		n.imageCheck("disks", poorDisks),
 		n.imageCheck("brokers", fencedBrokers),
 		n.imageCheck("addresses", sharedAddresses),

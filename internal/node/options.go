@@ -263,6 +263,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Loggers:    n.loggers,
 		Audit:      n.audit,
 		Unclean:    n.unclean.texts,
+		Problems:   n.problems,
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,

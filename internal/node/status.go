@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/problem"
 )
 
 // fencedBrokers returns an error that names the fenced brokers; nil if there are none.
@@ -110,34 +110,6 @@ func underReplicated(img *metadata.Image) error {
 	return errors.New(text)
 }
 
-// offlineLogs returns an error if there are partitions that this node can neither read nor write.
-func offlineLogs(replicas *replica.Manager) error {
-	n, example := countPartitions(replicas, (*replica.Partition).Offline)
-	if n == 0 {
-		return nil
-	}
-	return fmt.Errorf("%d partitions are offline because this node cannot use their files (for example %s); see the node's log", n, example)
-}
-
-// unreadableRecords returns an error if there are partitions of which this node cannot read all records.
-func unreadableRecords(replicas *replica.Manager) error {
-	n, example := countPartitions(replicas, func(p *replica.Partition) bool { return p.Unreadable() != nil })
-	if n == 0 {
-		return nil
-	}
-	return fmt.Errorf("%d partitions have records that this node cannot read (for example %s), so their consumers may stall; see the node's log", n, example)
-}
-
-func countPartitions(replicas *replica.Manager, counts func(*replica.Partition) bool) (n int, example string) {
-	replicas.Partitions(func(p *replica.Partition) bool {
-		if counts(p) {
-			n, example = n+1, fmt.Sprintf("%s-%d", p.Topic, p.Index)
-		}
-		return true
-	})
-	return n, example
-}
-
 // Status is the overview that /healthz adds to its report.
 type Status struct {
 	Node       int32          `json:"node"`
@@ -151,6 +123,8 @@ type Status struct {
 	Partitions int            `json:"partitions"`
 	// UncleanElections are those since the start of this node in which records may have been lost.
 	UncleanElections []string `json:"unclean_elections,omitempty"`
+	// Warnings are the problems of this node that fail no check.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // BrokerStatus is one broker in a Status.
@@ -170,6 +144,7 @@ func (n *Node) status() any {
 	}
 	s.ClusterID, s.ImageIndex, s.Digest = img.ClusterID(), img.Index(), fmt.Sprintf("%016x", img.Digest())
 	s.Topics, s.Partitions, s.UncleanElections = img.TopicCount(), img.PartitionCount(), n.unclean.texts()
+	_, s.Warnings = problem.Summarize(n.problems())
 	for _, b := range img.Brokers() {
 		s.Brokers = append(s.Brokers, brokerStatus(b))
 	}

@@ -2,11 +2,10 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -25,15 +24,13 @@ func (s *Status) addOverdue(topic string, partition int32, tagged []byte) {
 	}
 }
 
-// overdueProblem sorts the overdue transactions, the oldest first, and describes them.
-func (s *Status) overdueProblem() string {
+// overdueProblems sorts the overdue transactions, the oldest first, and describes them.
+func (s *Status) overdueProblems() (problems []problem.Problem) {
 	slices.SortFunc(s.Overdue, func(a, b OverdueTransaction) int {
 		return cmp.Or(cmp.Compare(b.AgeMillis, a.AgeMillis), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	names := make([]string, len(s.Overdue))
-	for i, t := range s.Overdue {
-		age := (time.Duration(t.AgeMillis) * time.Millisecond).Round(time.Second)
-		names[i] = fmt.Sprintf("%s-%d from offset %d for %s", t.Topic, t.Partition, t.StartOffset, age)
+	for _, t := range s.Overdue {
+		problems = append(problems, problem.OverdueTransaction(t.Topic, t.Partition, t.StartOffset, time.Duration(t.AgeMillis)*time.Millisecond))
 	}
-	return ops.Plural(len(names), "partition") + " with an overdue transaction that blocks read_committed consumers; run 'txn find-hanging': " + ops.Some(names)
+	return problems
 }

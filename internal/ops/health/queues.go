@@ -3,12 +3,11 @@ package health
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -20,19 +19,13 @@ func (s *Status) addStuckQueues(tags *kmsg.Tags) {
 	}
 }
 
-// stuckQueueProblems sorts the stuck queues and returns one problem for each group.
-func (s *Status) stuckQueueProblems() (problems []string) {
+// stuckQueueProblems sorts the stuck queues and describes them.
+func (s *Status) stuckQueueProblems() (problems []problem.Problem) {
 	slices.SortFunc(s.StuckQueues, func(a, b wire.StuckQueue) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	var partitions []string
-	for i, q := range s.StuckQueues {
-		partitions = append(partitions, fmt.Sprintf("%s-%d", q.Topic, q.Partition))
-		if i+1 == len(s.StuckQueues) || s.StuckQueues[i+1].Group != q.Group {
-			problems = append(problems, fmt.Sprintf("share group %q is stuck on %s because it cannot write to its dead-letter topic %q: %s "+
-				"(to skip these records, remove the group's errors.deadletterqueue.topic.name)", q.Group, ops.Some(partitions), q.DeadLetterTopic, q.Cause))
-			partitions = nil
-		}
+	for _, q := range s.StuckQueues {
+		problems = append(problems, problem.StuckQueue(q.Group, q.Topic, q.Partition, q.DeadLetterTopic, q.Cause))
 	}
 	return problems
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -92,7 +93,7 @@ func (s *Status) guessVoterChange() string {
 // complete. A rack at risk is only a warning: it can last, and must not block a rolling restart.
 func (s *Status) judgeQuorum() {
 	if s.voterChange != "" {
-		s.Problems = append(s.Problems, "the metadata quorum is changing: "+s.voterChange)
+		s.reported = append(s.reported, problem.VoterChange(s.voterChange))
 	}
 	if s.QuorumRackAtRisk != "" {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the metadata quorum would not survive the loss of rack %s; if this persists, "+

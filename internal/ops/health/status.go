@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -58,8 +59,9 @@ type Status struct {
 	voterChange string                                   // that is due
 	led         map[int32][]kmsg.ListOffsetsRequestTopic // the partitions that each node leads
 	lagging     []lagging
-	disks       []string // that are slow or nearly full
-	shared      []string // addresses that two nodes advertise
+	reported    []problem.Problem // by single nodes
+	disks       []string          // that are slow or nearly full
+	shared      []string          // addresses that two nodes advertise
 	waiting     []Leaderless
 	closed      []int32 // nodes that are cordoned or draining
 }
@@ -80,6 +82,16 @@ type Node struct {
 // Check requests the state of the cluster from the first of brokers that responds; the client library would also try
 // nodes that are down. patience bounds the wait for responses that are not essential.
 func Check(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broker, patience time.Duration) (*Status, error) {
+	return CheckOver(ctx, &net.Dialer{Timeout: time.Second}, cl, brokers, patience)
+}
+
+// Dialer opens TCP connections.
+type Dialer interface {
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// CheckOver is Check with the dialer that tries the advertised addresses.
+func CheckOver(ctx context.Context, d Dialer, cl *kgo.Client, brokers []*kgo.Broker, patience time.Duration) (*Status, error) {
 	s := &Status{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Warnings: []string{}, Nodes: []Node{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
 	s.Overdue, s.StuckQueues = []OverdueTransaction{}, []wire.StuckQueue{}
 	var failed error
@@ -92,9 +104,9 @@ func Check(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broker, patience 
 		return nil, failed
 	}
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
-	s.dial(ctx)
+	s.dial(ctx, d)
 	s.logs(ctx, cl, patience)
-	s.links(ctx, cl)
+	s.collectReports(ctx, cl, patience)
 	s.judge()
 	return s, nil
 }
@@ -268,11 +280,13 @@ func (s *Status) logs(ctx context.Context, cl *kgo.Client, patience time.Duratio
 					name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
 					if p.ErrorCode == kerr.KafkaStorageError.Code {
 						s.Offline = append(s.Offline, name)
+						s.reported = append(s.reported, problem.OfflineLog(t.Topic, p.Partition))
 					}
 					p.UnknownTags.Each(func(tag uint32, value []byte) {
 						switch tag {
 						case wire.TagUnreadable:
 							s.Unreadable = append(s.Unreadable, name)
+							s.reported = append(s.reported, problem.UnreadableRecords(t.Topic, p.Partition))
 						case wire.TagOverdueTransaction:
 							s.addOverdue(t.Topic, p.Partition, value)
 						}
@@ -287,7 +301,7 @@ func (s *Status) logs(ctx context.Context, cl *kgo.Client, patience time.Duratio
 }
 
 // dial connects to every node at its advertised address, which is the most frequent mistake in a configuration.
-func (s *Status) dial(ctx context.Context) {
+func (s *Status) dial(ctx context.Context, d Dialer) {
 	var all sync.WaitGroup
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -295,7 +309,7 @@ func (s *Status) dial(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", n.Addr)
+			conn, err := d.DialContext(ctx, "tcp", n.Addr)
 			if err != nil {
 				n.Unreached = ops.Cause(err).Error()
 				return
@@ -312,9 +326,6 @@ func (s *Status) judge() {
 		s.Problems = append(s.Problems, "the metadata quorum has no leader: a majority of the voters must be running")
 	}
 	s.Problems = append(append(s.Problems, s.shared...), s.disks...)
-	for _, link := range s.BrokenLinks {
-		s.Problems = append(s.Problems, linkProblem(link))
-	}
 	var fenced []int32
 	for _, n := range s.Nodes {
 		switch {
@@ -328,6 +339,7 @@ func (s *Status) judge() {
 		s.Problems = append(s.Problems, fmt.Sprintf("not serving: node %s; start it or check its log", ops.IDs(fenced)))
 	}
 	s.judgeQuorum()
+	s.judgeReports()
 	if len(s.Leaderless) > 0 {
 		s.Problems = append(s.Problems, ops.Plural(len(s.Leaderless), "partition")+" without a leader: "+ops.Some(s.Leaderless))
 		s.Problems = append(s.Problems, Advice(s.waiting)...)
@@ -338,16 +350,6 @@ func (s *Status) judge() {
 	if len(s.UnderReplicated) > 0 {
 		s.Problems = append(s.Problems, ops.Plural(len(s.UnderReplicated), "partition")+" under-replicated: "+ops.Some(s.UnderReplicated))
 	}
-	if len(s.Offline) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.Offline), "partition")+" offline because the leader cannot use the log files; see the leader's log: "+ops.Some(s.Offline))
-	}
-	if len(s.Unreadable) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.Unreadable), "partition")+" with unreadable records; see the leader's log: "+ops.Some(s.Unreadable))
-	}
-	if len(s.Overdue) > 0 {
-		s.Problems = append(s.Problems, s.overdueProblem())
-	}
-	s.Problems = append(s.Problems, s.stuckQueueProblems()...)
 	if len(s.AtRackRisk) > 0 {
 		s.Warnings = append(s.Warnings, ops.Plural(len(s.AtRackRisk), "partition")+
 			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: "+ops.Some(s.AtRackRisk))

@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/wire"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// envelopeOperation is an operation that Kafka's protocol lacks. Its handler may block until c.ctx ends.
+type envelopeOperation struct {
+	needs  acl.Operation // on the cluster
+	handle func(*Broker, *call, *adminv1.Request) (*adminv1.Response, error)
+}
+
+// envelopeOperations has a row for each field of adminv1.Request.
+var envelopeOperations = map[string]envelopeOperation{
+	"list_problems": {acl.Describe, (*Broker).listProblems},
+}
+
+// serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.
+func (b *Broker) serveEnvelope(c *call, request, response *kmsg.Tags) error {
+	if _, found := wire.Tag(request, wire.TagEnvelope); !found {
+		return nil
+	}
+	resp, err := b.runOperation(c, request)
+	if err != nil {
+		resp = &adminv1.Response{ErrorCode: int32(code(err)), ErrorMessage: strings.ToValidUTF8(*message(err), "?")}
+	}
+	return wire.SetMessage(response, wire.TagEnvelope, resp)
+}
+
+func (b *Broker) runOperation(c *call, tags *kmsg.Tags) (*adminv1.Response, error) {
+	req := &adminv1.Request{}
+	if _, err := wire.Message(tags, wire.TagEnvelope, req); err != nil {
+		return nil, metadata.Errorf(codeInvalidRequest, "the envelope is malformed: %v", err)
+	}
+	op, known := envelopeOperations[wire.OperationName(req)]
+	if !known {
+		return nil, metadata.Errorf(codeUnsupportedVersion, "this node does not support the operation; upgrade it")
+	}
+	if err := c.session.authorizeCluster(op.needs); err != nil {
+		return nil, err
+	}
+	return op.handle(b, c, req)
+}
+
+// listProblems returns this node's problems. One that the client may not see is anonymized and not omitted, so that
+// the cluster does not appear healthy.
+func (b *Broker) listProblems(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
+	hidden := func(on acl.ResourceType, name string) bool {
+		return name != "" && !c.session.allowed(acl.Describe, on, name)
+	}
+	list := &adminv1.ListProblemsResponse{}
+	for _, p := range b.o.Problems() {
+		if hidden(acl.Topic, p.Topic) || hidden(acl.Group, p.Group) {
+			p = problem.Problem{Kind: p.Kind, Warning: p.Warning, Message: "the health check \"" + string(p.Kind) +
+				"\" reports a topic or group on which you lack DESCRIBE permission"}
+		}
+		list.Problems = append(list.Problems, wire.EncodeProblem(p))
+	}
+	return &adminv1.Response{Result: &adminv1.Response_ListProblems{ListProblems: list}}, nil
+}

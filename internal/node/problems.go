@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/problem"
+)
+
+// problems returns what this node's components report, for /healthz and "cluster status".
+func (n *Node) problems() (all []problem.Problem) {
+	for _, source := range []problem.Source{
+		n.disk,
+		n.cluster,
+		n.replicas,
+		n.deadLetters,
+	} {
+		all = append(all, source.Problems()...)
+	}
+	return all
+}
+
+// problemChecks returns a health check for each kind of problem.
+func (n *Node) problemChecks() (checks []admin.Check) {
+	for _, kind := range problem.Kinds() {
+		checks = append(checks, admin.Check{Name: string(kind), Run: func(context.Context) error {
+			ofKind := slices.DeleteFunc(n.problems(), func(p problem.Problem) bool { return p.Kind != kind })
+			if failures, _ := problem.Summarize(ofKind); len(failures) > 0 {
+				return errors.New(strings.Join(failures, "; "))
+			}
+			return nil
+		}})
+	}
+	return checks
+}
+
+// Problems implements problem.Source.
+func (d *diskSpace) Problems() []problem.Problem {
+	if err := d.err(); err != nil {
+		return []problem.Problem{{Kind: problem.DiskSpace, Message: fmt.Sprintf("on node %d, %v", d.node, err)}}
+	}
+	return nil
+}

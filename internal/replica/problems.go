@@ -1,0 +1,40 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/problem"
+)
+
+// Problems implements problem.Source.
+func (m *Manager) Problems() (problems []problem.Problem) {
+	for _, peer := range m.BrokenLinks() {
+		problems = append(problems, problem.BrokenLink(m.o.NodeID, peer))
+	}
+	for _, p := range m.all() {
+		problems = p.appendProblems(problems)
+	}
+	return problems
+}
+
+func (p *Partition) appendProblems(problems []problem.Problem) []problem.Problem {
+	if p.Offline() {
+		problems = append(problems, p.byRole(problem.OfflineLog(p.Topic, p.Index), "with an offline replica"))
+	}
+	if p.Unreadable() != nil {
+		problems = append(problems, p.byRole(problem.UnreadableRecords(p.Topic, p.Index), "with unreadable records"))
+	}
+	if t, ok := p.OverdueTransaction(); ok {
+		problems = append(problems, problem.OverdueTransaction(p.Topic, p.Index, t.First, t.Age))
+	}
+	return problems
+}
+
+// byRole rewords a problem of the leader if this broker is not the leader.
+func (p *Partition) byRole(ofLeader problem.Problem, ofFollower string) problem.Problem {
+	self := p.m.o.NodeID
+	if state := p.m.img.Load().Partition(p.TopicID, p.Index); state == nil || state.Leader != self {
+		ofLeader.Message = fmt.Sprintf("%s on node %d; see that node's log", ofFollower, self)
+	}
+	return ofLeader
+}

@@ -1,0 +1,159 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// healthFaults has a fault for each kind of problem. Each starts with a cluster of node 1 alone, and returns a node
+// that must detect the problem.
+var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
+	problem.DiskSpace: func(q *jobQueue) *testcluster.Node {
+		q.c.Node(1).Disk().SetUsage(100<<30, 2<<30)
+		return q.c.Node(1)
+	},
+	problem.Logs: func(q *jobQueue) *testcluster.Node {
+		n := q.c.Node(1)
+		q.must(n.Stop())
+		n.LoseLog(jobs, 0)
+		n.Start()
+		return n
+	},
+	problem.Records: func(q *jobQueue) *testcluster.Node {
+		n := q.c.Node(1)
+		q.must(n.Stop()) // empties the tail cache
+		n.Start()
+		q.awaitHealthy()
+		n.Disk().Inject(vfs.Rule{Ops: vfs.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
+		q.k.AddConsumeTopics(jobs)
+		return n
+	},
+	problem.Links: func(q *jobQueue) *testcluster.Node {
+		q.grow()
+		q.awaitHealthy()
+		q.c.Net.Between(q.c.Node(2).Name, q.c.Node(3).Name, vnet.Cut)
+		return q.c.Node(2)
+	},
+	problem.Quorum: func(q *jobQueue) *testcluster.Node {
+		q.grow()
+		return q.c.Node(1)
+	},
+	problem.Transactions: func(q *jobQueue) *testcluster.Node {
+		k := q.c.Client(client, kgo.TransactionalID("till"), kgo.TransactionTimeout(10*time.Second))
+		defer k.Close()
+		q.must(k.BeginTransaction())
+		q.must(k.ProduceSync(q.ctx, &kgo.Record{Topic: jobs}).FirstErr())
+		q.c.Node(1).Disk().Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "__transaction_state-0/*.log", Err: syscall.EIO})
+		time.Sleep(5*time.Minute + 10*time.Second)
+		return q.c.Node(1)
+	},
+	problem.Queues: func(q *jobQueue) *testcluster.Node {
+		q.setGroup("share.auto.offset.reset", "earliest")
+		q.setGroup(deadLetterTopic, deadJobs)
+		q.acknowledge(1, kgo.AckReject)
+		return q.c.Node(1)
+	},
+}
+
+func TestHealthzAgreesWithClusterStatus(t *testing.T) {
+	for _, kind := range problem.Kinds() {
+		t.Run(string(kind), func(t *testing.T) {
+			if healthFaults[kind] == nil {
+				t.Fatal("healthFaults has no fault of this kind")
+			}
+			t.Parallel()
+			bubble(t, func(t *testing.T) { checkHealthFault(t, kind) })
+		})
+	}
+}
+
+func checkHealthFault(t *testing.T, kind problem.Kind) {
+	c := testcluster.New(t, testcluster.Options{
+		Nodes: 3, Founders: 1, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
+		Properties: map[string]string{
+			"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
+			"transaction.state.log.num.partitions": "1", "transaction.max.timeout.ms": "10000",
+		},
+	})
+	defer c.Close()
+	c.Node(1).Start()
+	ctx, cancel := withTimeout(time.Hour)
+	defer cancel()
+	q := &jobQueue{t, ctx, c, c.Client(client, kgo.SeedBrokers(c.Node(1).Addr()))}
+	defer q.k.Close()
+	q.awaitHealthy()
+	q.create(jobs, []int32{1})
+	q.produce("job")
+	if report, err := q.probe(c.Node(1), "healthz"); err != nil || !report.OK {
+		t.Fatalf("/healthz before the fault: %+v, error %v", report, err)
+	}
+
+	n := healthFaults[kind](q)
+	wait.For(t, "the same problem in /healthz and cluster status", func() error {
+		report, err := q.probe(n, "healthz")
+		i := slices.IndexFunc(report.Checks, func(c admin.Result) bool { return c.Name == string(kind) && !c.OK })
+		if i < 0 {
+			return fmt.Errorf("/healthz: %+v, error %v", report, err)
+		}
+		status, err := q.status()
+		if err != nil {
+			return err
+		}
+		if want := report.Checks[i].Error; status.Healthy || strings.Count(strings.Join(status.Problems, "; "), want) != 1 {
+			return fmt.Errorf("cluster status has the problems %q, want %q once", status.Problems, want)
+		}
+		return nil
+	})
+	for _, endpoint := range []string{"livez", "readyz"} {
+		if report, err := q.probe(n, endpoint); err != nil || !report.OK {
+			t.Errorf("/%s: %+v, error %v", endpoint, report, err)
+		}
+	}
+}
+
+func (q *jobQueue) grow() {
+	q.c.Start()
+	awaitAll(q.t, q.c, "the further nodes")
+}
+
+func (q *jobQueue) status() (*health.Status, error) {
+	return health.CheckOver(q.ctx, q.c.Net.Host(client), q.k, q.k.SeedBrokers(), time.Second)
+}
+
+func (q *jobQueue) awaitHealthy() {
+	wait.For(q.t, "a healthy cluster", func() error {
+		status, err := q.status()
+		if err == nil && !status.Healthy {
+			return fmt.Errorf("problems %q", status.Problems)
+		}
+		return err
+	})
+}
+
+func (q *jobQueue) probe(n *testcluster.Node, endpoint string) (report admin.Report, err error) {
+	web := &http.Client{Transport: &http.Transport{DialContext: q.c.Net.Host(client).DialContext, DisableKeepAlives: true}}
+	resp, err := web.Get("http://" + n.Name + ":9644/" + endpoint + "?format=json")
+	if err != nil {
+		return report, err
+	}
+	defer resp.Body.Close()
+	err = json.NewDecoder(resp.Body).Decode(&report)
+	return report, err
+}
