@@ -7,6 +7,7 @@ import (
 )
 
 // deniable has command lines that each start without any permission. Those that delete their subject come last.
+// A line with "!" fails for another reason once it is authorized.
 const deniable = `acl create --allow bob --operation read --topic orders
 acl list
 acl test bob read --topic orders
@@ -14,7 +15,7 @@ acl delete --allow bob --yes
 cluster balance --dry-run
 cluster disk
 cluster status
-cluster unregister 7 --yes
+! cluster unregister 7 --yes
 config get num.partitions
 config list --topic orders
 config list --group workers
@@ -35,10 +36,10 @@ group describe workers
 group reset billing --topic orders --to-earliest --execute
 group reset workers --topic orders --to-earliest --execute
 node list
-node cordon 1
+! node cordon 1
 node uncordon 1
-node drain 1 --dry-run
-node remove 1 --dry-run
+! node drain 1 --dry-run
+! node remove 1 --dry-run
 partition list orders
 partition move orders --to 1
 partition cancel orders
@@ -52,8 +53,8 @@ topic alter orders -c retention.ms=864000000
 topic add-partitions orders --add 1
 txn describe till
 txn find-hanging --topic orders
-txn abort till --yes
-txn abort --topic orders --partition 0 --start-offset 0 --yes
+! txn abort till --yes
+! txn abort --topic orders --partition 0 --start-offset 0 --yes
 user create bob
 user passwd bob
 user list
@@ -85,6 +86,7 @@ func TestAdvisedACLRemovesTheDenial(t *testing.T) {
 	asAdmin("group reset workers --share --topic orders --to-earliest --execute")
 	alice := []string{"CHRONIK_CLIENT_SASL_USERNAME=alice", "CHRONIK_CLIENT_SASL_PASSWORD=secret"}
 	for line := range strings.SplitSeq(deniable, "\n") {
+		line, fails := strings.CutPrefix(line, "! ")
 		group := "billing"
 		if strings.Contains(line, "workers") {
 			group = "workers"
@@ -95,10 +97,8 @@ func TestAdvisedACLRemovesTheDenial(t *testing.T) {
 			code, out, errs := s.run("word\n", alice, append(strings.Fields(line), "-b", s.at["SASL_PLAINTEXT"])...)
 			advice := grant.FindStringSubmatch(errs)
 			if advice == nil || slices.Contains(granted, advice[1]) {
-				if advice != nil || len(granted) == 0 || strings.Contains(strings.ToLower(errs), "authoriz") {
+				if advice != nil || len(granted) == 0 || fails != (code != 0) || strings.Contains(strings.ToLower(errs), "authoriz") {
 					t.Errorf("%s, after %q: exit code %d: %s%s", line, granted, code, out, errs)
-				} else if code != 0 {
-					t.Logf("%s: %s", line, errs)
 				}
 				break
 			}

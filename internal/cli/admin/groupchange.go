@@ -313,6 +313,9 @@ func (c *client) deleteOffsets(ctx context.Context, group string, scopes []scope
 			}
 		}
 		if _, some := set[s.topic]; !some {
+			if err := c.CheckVisible(ctx, s.topic); err != nil {
+				return err
+			}
 			return command.NotFoundf("group %s has no committed offsets for %s", group, s.topic)
 		}
 	}

@@ -27,10 +27,18 @@ func (c *Client) FindTopics(ctx context.Context, names []string) (kadm.TopicDeta
 
 // NoTopic returns the error for a topic that is not among those of the cluster. Lists leave out what the user may not see.
 func (c *Client) NoTopic(ctx context.Context, name string, topics kadm.TopicDetails) error {
-	if _, err := c.Admin.ListTopics(ctx, name); errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return fmt.Errorf("cannot describe topic %s: %s", name, c.KafkaErrorText(err, ""))
+	if err := c.CheckVisible(ctx, name); err != nil {
+		return err
 	}
 	return NotFoundf("topic %q does not exist%s", name, Suggest(name, topics.Names()))
+}
+
+// CheckVisible returns an error if the user may not describe a topic, which explains its absence from a listing.
+func (c *Client) CheckVisible(ctx context.Context, topic string) error {
+	if _, err := c.Admin.ListTopics(ctx, topic); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("cannot describe topic %s: %s", topic, c.KafkaErrorText(err, ""))
+	}
+	return nil
 }
 
 // CheckPartitions refuses partitions that a topic does not have.
