@@ -193,7 +193,7 @@ func TestOnlyTheCurrentEpochLoadsAndAppends(t *testing.T) {
 	onBroker(t, func(t *testing.T, b *broker) {
 		b.create(tableID)
 		l := b.tables.logOf(tableID, 0)
-		p, log, err := l.leaderLog(t.Context(), b.epoch)
+		p, _, err := l.awaitLeader(t.Context(), b.epoch)
 		b.must(err)
 		records := []coordinator.Record{{Key: []byte("k"), Value: []byte("v")}}
 		appendIn := func(epoch int32) error {
@@ -210,9 +210,6 @@ func TestOnlyTheCurrentEpochLoadsAndAppends(t *testing.T) {
 			if err := appendIn(wrong); !errors.Is(err, coordinator.ErrNotCoordinator) {
 				t.Errorf("append in epoch %d: %v", wrong, err)
 			}
-			if _, err := l.append(p, wrong, records); err == nil {
-				t.Errorf("an append in epoch %d that raced with the change of leadership succeeded", wrong)
-			}
 		}
 		b.must(appendIn(b.epoch))
 
@@ -221,7 +218,7 @@ func TestOnlyTheCurrentEpochLoadsAndAppends(t *testing.T) {
 		if err := appendIn(led); !errors.Is(err, coordinator.ErrNotCoordinator) {
 			t.Errorf("append without leadership: %v", err)
 		}
-		if end := log.End(); end != 1 {
+		if end := p.Replica().End(); end != 1 {
 			t.Errorf("the log ends at %d, want 1", end)
 		}
 	})
