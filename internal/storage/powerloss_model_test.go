@@ -78,6 +78,17 @@ func (n naiveProducers) expect(b record.Batch) (dup int64, err error) {
 	return -1, ErrOutOfOrderSequence
 }
 
+// dependsOnAttempt reports whether b is out of order while offsets are missing after its producer's last batch. The log
+// may accept such a batch at the second attempt, which the model does not count.
+func (m *mlog) dependsOnAttempt(n naiveProducers, b record.Batch, start int64) bool {
+	p := n[b.ProducerID()]
+	if _, err := n.expect(b); p == nil || !errors.Is(err, ErrOutOfOrderSequence) {
+		return false
+	}
+	last := p.batches[len(p.batches)-1].last
+	return last < start || slices.ContainsFunc(m.history, func(h mbatch) bool { return h.base > last && h.base > h.after })
+}
+
 func (n naiveProducers) add(b mbatch) {
 	if !b.bytes.HasProducerID() {
 		return

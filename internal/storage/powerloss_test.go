@@ -297,7 +297,9 @@ func (w *world) append(m *mlog, l *Log) error {
 	}
 	next := m.end
 	for i := range in {
-		in[i].Batch = w.batch(m)
+		for in[i].Batch == nil || m.dependsOnAttempt(seen, in[i].Batch, l.Start()) {
+			in[i].Batch = w.batch(m)
+		}
 		in[i].Batch.SetBaseOffset(-1)
 		e := &expected[i]
 		e.dup = -1
