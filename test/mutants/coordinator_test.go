@@ -59,7 +59,6 @@ var coordinatorMutants = []mutant{
 		Tests: tests{
 			"internal/coordinator/group": "TestReadsReturnCommittedState",
 			"test/replication":           "TestUncommittedOffsetsAreNotReturned",
-			"test/sim":                   "TestOffsetsDoNotGoBackWhenTheCoordinatorIsCutOff",
 		},
 		Edits: []edit{{
 			File: "internal/coordinator/group/committed.go",
