@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"strings"
@@ -24,11 +24,13 @@ const (
 	queueLength      = 4096
 	senders          = 8
 	sendTimeout      = 10 * time.Second
+	firstBackoff     = time.Second
+	retryTimeout     = time.Minute
 	maxResponseBytes = 64 << 10
 )
 
 // Forwarder posts export requests to an OTLP/HTTP collector. Each push is a separate request, so a push that the
-// collector rejects affects no other client. Nothing is retried: a repeated delta would be counted twice.
+// collector rejects affects no other client.
 type Forwarder struct {
 	url, authorization string
 	transport          *http.Transport // used directly, so that a redirect cannot send the metrics elsewhere
@@ -36,9 +38,9 @@ type Forwarder struct {
 	queue chan []byte
 	room  *semaphore.Weighted // in bytes
 
-	log                   *slog.Logger
-	warnings              logging.Limiter
-	sent, failed, dropped prometheus.Counter
+	log                            *slog.Logger
+	warnings                       logging.Limiter
+	sent, partial, failed, dropped prometheus.Counter
 }
 
 // NewForwarder returns a Forwarder for the collector at endpoint. If authorization is not empty, it is sent as the
@@ -53,7 +55,7 @@ func NewForwarder(endpoint, authorization string, log *slog.Logger, reg promethe
 	}
 	exports := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_telemetry_exports_total",
-		Help: "Exports of client metrics to the collector, by result: sent, failed, or dropped because the queue was full.",
+		Help: "Exports of client metrics to the collector, by result: sent, partial (some data points were rejected), failed, or dropped because the queue was full.",
 	}, []string{"result"})
 	return &Forwarder{
 		url: u.String(), authorization: strings.TrimSpace(authorization), log: log,
@@ -62,7 +64,8 @@ func NewForwarder(endpoint, authorization string, log *slog.Logger, reg promethe
 			TLSHandshakeTimeout: sendTimeout, MaxResponseHeaderBytes: maxResponseBytes,
 		},
 		queue: make(chan []byte, queueLength), room: semaphore.NewWeighted(queueBytes),
-		sent: exports.WithLabelValues("sent"), failed: exports.WithLabelValues("failed"), dropped: exports.WithLabelValues("dropped"),
+		sent: exports.WithLabelValues("sent"), partial: exports.WithLabelValues("partial"),
+		failed: exports.WithLabelValues("failed"), dropped: exports.WithLabelValues("dropped"),
 	}, nil
 }
 
@@ -97,38 +100,68 @@ func (f *Forwarder) send(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case request := <-f.queue:
-			err := f.post(ctx, request)
+			r := f.deliver(ctx, request)
 			f.room.Release(int64(cap(request)))
-			switch {
-			case err == nil:
-				f.sent.Inc()
-			case ctx.Err() == nil:
-				f.failed.Inc()
-				f.warnings.Warn(f.log, "failed", "cannot export client metrics", "collector", f.url, "error", err)
+			if ctx.Err() == nil {
+				f.report(r)
 			}
 		}
 	}
 }
 
-func (f *Forwarder) post(ctx context.Context, body []byte) error {
+func (f *Forwarder) report(r response) {
+	switch {
+	case r.err != nil:
+		f.failed.Inc()
+		f.warnings.Warn(f.log, "failed", "cannot export client metrics", "collector", f.url, "error", r.err)
+	case r.rejectedPoints > 0:
+		f.partial.Inc()
+		f.warnings.Warn(f.log, "partial", "collector rejected some client metrics", "collector", f.url, "data_points", r.rejectedPoints, "reason", r.warning)
+	case r.warning != "":
+		f.sent.Inc()
+		f.warnings.Warn(f.log, "warning", "collector accepted client metrics with a warning", "collector", f.url, "reason", r.warning)
+	default:
+		f.sent.Inc()
+	}
+}
+
+// deliver retries a request with exponential backoff and jitter. It also pauses after the last attempt, so that the
+// next request does not disregard Retry-After.
+func (f *Forwarder) deliver(ctx context.Context, request []byte) response {
+	start := time.Now()
+	for backoff := firstBackoff; ; backoff *= 2 {
+		r := f.post(ctx, request)
+		if !r.retryable || ctx.Err() != nil {
+			return r
+		}
+		f.warnings.Warn(f.log, "retry", "cannot export client metrics, retrying", "collector", f.url, "error", r.err)
+		select {
+		case <-time.After(min(max(r.retryAfter, backoff/2+rand.N(backoff/2)), retryTimeout)):
+		case <-ctx.Done():
+			return r
+		}
+		if time.Since(start) >= retryTimeout {
+			return r
+		}
+	}
+}
+
+func (f *Forwarder) post(ctx context.Context, body []byte) response {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, f.url, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return response{err: err}
 	}
-	req.Header.Set("Content-Type", "application/x-protobuf")
+	req.Header.Set("Content-Type", protobufType)
 	if f.authorization != "" {
 		req.Header.Set("Authorization", f.authorization)
 	}
 	resp, err := f.transport.RoundTrip(req)
 	if err != nil {
-		return err
+		// A slow collector is probably still processing the request, and would count a repeated delta twice.
+		return response{err: err, retryable: ctx.Err() == nil}
 	}
 	defer resp.Body.Close()
-	_, _ = io.CopyN(io.Discard, resp.Body, maxResponseBytes) // only so that the connection can be reused
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("the collector returned HTTP status %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
-	}
-	return nil
+	return readResponse(resp)
 }
