@@ -1,7 +1,8 @@
 package replica
 
 // Backlog returns how many offsets lie between a consumer's committed offset and the high watermark. A negative
-// offset means that nothing is committed, so the whole log counts. This broker must lead the partition.
+// offset means that nothing is committed, so the whole log counts. Past the high watermark, the backlog is unknown: -1.
+// This broker must lead the partition.
 func (p *Partition) Backlog(committed int64) (int64, error) {
 	end, err := p.Latest()
 	if err != nil {
@@ -12,13 +13,13 @@ func (p *Partition) Backlog(committed int64) (int64, error) {
 		return -1, err
 	}
 	if committed < 0 {
-		committed = log.Start()
+		committed = min(log.Start(), end)
 	}
-	return max(end-committed, 0), nil
+	return max(end-committed, -1), nil
 }
 
 // BacklogAge returns the age in milliseconds of the next batch that a consumer at the committed offset would read,
-// measured from the batch's greatest timestamp. It is 0 if there is nothing to read, and -1 if the age is unknown.
+// measured from the batch's greatest timestamp. It is 0 only if there is nothing to read, and -1 if the age is unknown.
 // It may read from the disk.
 func (p *Partition) BacklogAge(committed, nowMillis int64) int64 {
 	log, err := p.Log()
@@ -35,6 +36,6 @@ func (p *Partition) BacklogAge(committed, nowMillis int64) int64 {
 	case err != nil || timestamp < 0:
 		return -1
 	default:
-		return max(nowMillis-timestamp, 0)
+		return max(nowMillis-timestamp, 1)
 	}
 }

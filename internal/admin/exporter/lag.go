@@ -72,9 +72,9 @@ func (l *lags) of(at position) (records, ageMillis int64) {
 	}
 	// A leader of version 0.2.0 or earlier reports only its high watermark.
 	partition := peeroffsets.Partition{Topic: at.topic.Name, Index: at.index}
-	if end, ok := l.ends[partition]; ok && at.offset >= end {
+	if end, ok := l.ends[partition]; ok && at.offset == end {
 		return 0, 0
-	} else if ok && at.offset >= 0 {
+	} else if ok && at.offset >= 0 && at.offset < end {
 		return end - at.offset, -1
 	}
 	l.unknown[partition] = struct{}{}
@@ -82,22 +82,22 @@ func (l *lags) of(at position) (records, ageMillis int64) {
 }
 
 // topicLags serves the lag of a group on each of its topics. Like "group describe" it leaves out the partitions whose
-// lag is unknown: a lower bound still lets an alert fire.
+// lag is unknown: a lower bound still lets an alert fire. A lower bound of 0 would claim that the group has caught up.
 func (e *Exporter) topicLags(c chan<- prometheus.Metric, g *consumer, known *lags) {
 	for rest := g.positions; len(rest) > 0; {
 		t := rest[0].topic
-		sum, oldest, undated := int64(-1), int64(-1), false
+		var sum, oldest int64
+		uncounted, undated := false, false
 		for _, at := range rest[:len(t.Partitions)] {
-			if records, age := known.of(at); records >= 0 {
-				sum, oldest = max(sum, 0)+records, max(oldest, age)
-				undated = undated || age < 0
-			}
+			records, age := known.of(at)
+			sum, oldest = sum+max(records, 0), max(oldest, age)
+			uncounted, undated = uncounted || records < 0, undated || age < 0
 		}
 		rest = rest[len(t.Partitions):]
-		if sum >= 0 {
+		if sum > 0 || !uncounted {
 			gauge(c, e.lagRecords, sum, g.Group, t.Name)
 		}
-		if oldest > 0 || oldest == 0 && !undated { // 0 claims that the group has caught up
+		if oldest > 0 || !undated {
 			c <- prometheus.MustNewConstMetric(e.lagSeconds, prometheus.GaugeValue, float64(oldest)/1000, g.Group, t.Name)
 		}
 	}

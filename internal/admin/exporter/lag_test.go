@@ -149,7 +149,26 @@ func TestLagFollowsTheCommittedOffsets(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want(lagPrefix, map[string]int{"records g orders": 6, "minutes g orders": 31, "unknown": 0})
 		c.commit(10, 10, 99)
+		c.want(lagPrefix, map[string]int{"unknown": 1})
+		c.commit(10, 10, 10)
 		c.want(lagPrefix, map[string]int{"records g orders": 0, "minutes g orders": 0, "unknown": 0})
+	})
+}
+
+func TestLagInTimeIgnoresMarkersAndAbortedRecords(t *testing.T) {
+	withLag(t, "1000", func(c *lagging) {
+		writer := c.Client("writer", kgo.TransactionalID("writer"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer writer.Close()
+		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
+			c.must(writer.BeginTransaction())
+			c.must(writer.ProduceSync(c.t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+			c.must(writer.EndTransaction(c.t.Context(), end))
+			time.Sleep(time.Minute)
+		}
+		c.commit(10, 10, 10)
+		c.want(lagPrefix, map[string]int{"records g orders": 6, "minutes g orders": 2, "unknown": 0})
+		c.commit(13)
+		c.want(lagPrefix, map[string]int{"records g orders": 3, "minutes g orders": 0, "unknown": 0})
 	})
 }
 

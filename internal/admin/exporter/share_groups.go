@@ -56,5 +56,10 @@ func sumShareLags(keys []sharestate.Key, progress []sharelag.Progress) (lags map
 			lags[groupTopic{keys[i].Group, keys[i].Topic}] += p.Lag
 		}
 	}
+	for i, p := range progress {
+		if at := (groupTopic{keys[i].Group, keys[i].Topic}); p.Err != nil && lags[at] == 0 {
+			delete(lags, at) // 0 would claim that the queue is empty
+		}
+	}
 	return lags, unknown
 }

@@ -155,8 +155,8 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 		if i > 0 {
 			t.Line("")
 		}
-		t.Line("%s: %s, %s, lag %d, coordinator %d, assignor %s, lag in seconds %s",
-			d.Name, d.State, ops.Plural(len(d.Members), "member"), d.Lag, d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
+		t.Line("%s: %s, %s, lag %s, coordinator %d, assignor %s, lag in seconds %s",
+			d.Name, d.State, ops.Plural(len(d.Members), "member"), lagText(d), d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
 		if d.Type != groups.Classic {
 			t.Line("type %s, group epoch %d, assignment epoch %d", d.Type, *d.GroupEpoch, *d.AssignmentEpoch)
 		}
@@ -165,12 +165,25 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 				t.Line("member %s (client %s on %s, epoch %d) has not released %s", m.MemberID, command.OrDash(m.ClientID), m.Host, *m.Epoch, m.Releasing.String())
 			}
 		}
+		for _, note := range d.Notes(groups.PastEnd, groups.BeforeStart, groups.OpenTransaction, groups.NoRecords) {
+			t.Line("%s", note)
+		}
 		if members {
 			memberTable(t, d)
 		} else {
 			lagTable(t, d)
 		}
 	}
+}
+
+func lagText(d groups.Description) string {
+	switch {
+	case d.UnknownLags == 0:
+		return fmt.Sprint(d.Lag)
+	case d.Lag == 0:
+		return "unknown"
+	}
+	return fmt.Sprint("at least ", d.Lag)
 }
 
 func lagTable(t *command.Table, d groups.Description) {

@@ -22,6 +22,7 @@ type Description struct {
 	GroupEpoch      *int32      `json:"groupEpoch,omitempty"`      // nil for a classic group
 	AssignmentEpoch *int32      `json:"assignmentEpoch,omitempty"` // nil for a classic group
 	Lag             int64       `json:"lag"`                       // sum of the known lags
+	UnknownLags     int         `json:"unknownLags,omitempty"`     // partitions that the sum lacks
 	LagSeconds      *float64    `json:"lagSeconds"`                // greatest known lag
 	Members         []Member    `json:"members"`
 	Partitions      []Partition `json:"partitions"`

@@ -24,6 +24,9 @@ type Partition struct {
 	MemberID   string   `json:"memberId,omitempty"`
 	ClientID   string   `json:"clientId,omitempty"`
 	Members    int      `json:"members,omitempty"` // assigned members of a share group
+
+	Condition Condition `json:"condition,omitempty"`
+	Start     *int64    `json:"logStart,omitempty"` // only with BeforeStart
 }
 
 type key struct {
@@ -129,52 +132,77 @@ func (d *Description) setLag(committed kadm.OffsetResponses, starts, ends kadm.L
 	for _, t := range set.Sorted() {
 		for _, n := range t.Partitions {
 			p := position(key{t.Topic, n}, committed, starts, ends)
-			if p.Lag != nil {
-				d.Lag += *p.Lag
-			}
 			if m := owners[key{t.Topic, n}]; m != nil {
 				p.MemberID, p.ClientID = m.MemberID, m.ClientID
 			}
-			d.Partitions = append(d.Partitions, p)
+			d.addPartition(p)
 		}
 	}
 }
 
+func (d *Description) addPartition(p Partition) {
+	if d.Partitions = append(d.Partitions, p); p.Lag == nil {
+		d.UnknownLags++
+	} else {
+		d.Lag += *p.Lag
+	}
+}
+
+// position counts offsets, as Kafka's tools do. The ends must have been listed after the commits were fetched.
 func position(k key, committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) Partition {
 	p := Partition{Topic: k.topic, Partition: k.partition}
-	var next int64
-	if start, ok := starts.Lookup(k.topic, k.partition); ok && start.Err == nil {
-		next = start.Offset
-	}
 	commit, ok := committed.Lookup(k.topic, k.partition)
 	if ok && commit.At >= 0 {
-		p.Committed, next = &commit.At, commit.At
+		p.Committed = &commit.At
 	}
-	if end, ok := ends.Lookup(k.topic, k.partition); ok && end.Err == nil {
-		p.End = &end.Offset
-		if commit.Err == nil {
-			p.Lag = new(max(0, end.Offset-next))
+	start := listed(starts, k)
+	next := cmp.Or(p.Committed, start)
+	switch p.End = listed(ends, k); {
+	case p.End == nil || next == nil || commit.Err != nil:
+	case p.Committed != nil && *next > *p.End:
+		p.Condition = PastEnd
+	default:
+		if p.Lag = new(max(0, *p.End-*next)); start != nil && *next < *start {
+			p.Condition, p.Start = BeforeStart, start
 		}
 	}
 	return p
 }
 
+// listed returns nil if an offset is unknown.
+func listed(offsets kadm.ListedOffsets, k key) *int64 {
+	if o, ok := offsets.Lookup(k.topic, k.partition); ok && o.Err == nil && o.Offset >= 0 {
+		return &o.Offset
+	}
+	return nil
+}
+
 // AddLagSeconds asks the leaders for the lag in time. It stays unknown where a leader does not respond or does not
 // support the request. Fetching the records instead would need permission to read them.
 func (c Client) AddLagSeconds(ctx context.Context, d *Description) {
-	set := func(p *Partition, seconds float64) {
-		p.LagSeconds = &seconds
-		if d.LagSeconds == nil || seconds > *d.LagSeconds {
-			d.LagSeconds = &seconds
+	c.askBacklogAges(ctx, d)
+	oldest, complete := 0.0, len(d.Partitions) > 0
+	for _, p := range d.Partitions {
+		if p.LagSeconds == nil {
+			complete = false
+		} else {
+			oldest = max(oldest, *p.LagSeconds)
 		}
 	}
+	if oldest > 0 || complete { // 0 claims that the group has caught up
+		d.LagSeconds = &oldest
+	}
+}
+
+func (c Client) askBacklogAges(ctx context.Context, d *Description) {
 	lagging := map[key]*Partition{}
 	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = 1 // the response then has the last stable offsets
 	for i := range d.Partitions {
 		switch p := &d.Partitions[i]; {
 		case p.Lag == nil:
 		case *p.Lag == 0:
-			set(p, 0)
+			p.LagSeconds = new(0.0)
 		default:
 			lagging[key{p.Topic, p.Partition}] = p
 			askBacklogAge(req, p)
@@ -191,14 +219,11 @@ func (c Client) AddLagSeconds(ctx context.Context, d *Description) {
 			for _, r := range t.Partitions {
 				k := key{t.Topic, r.Partition}
 				if millis, ok := wire.BacklogAgeTag(&r.UnknownTags); ok && millis >= 0 && lagging[k] != nil {
-					set(lagging[k], float64(millis)/1000)
-					delete(lagging, k)
+					lagging[k].LagSeconds = new(float64(millis) / 1000)
+					lagging[k].refine(r.Offset)
 				}
 			}
 		}
-	}
-	if len(lagging) > 0 && d.LagSeconds != nil && *d.LagSeconds == 0 {
-		d.LagSeconds = nil // 0 would claim that the group has caught up
 	}
 }
 

@@ -115,10 +115,9 @@ func (d *Description) setShareLag(o shareOffsets, ends kadm.ListedOffsets) {
 			p.Committed = &start.At
 			if lag := o.lags[k]; lag >= 0 {
 				p.Lag = &lag
-				d.Lag += lag
 			}
 		}
-		d.Partitions = append(d.Partitions, p)
+		d.addPartition(p)
 	}
 }
 
