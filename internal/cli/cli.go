@@ -111,7 +111,7 @@ func (p *Program) root() *cobra.Command {
 	}
 	for _, cmd := range []*cobra.Command{
 		admin.TopicCommand(shared), admin.PartitionCommand(shared), records.ProduceCommand(shared), records.ConsumeCommand(shared), admin.GroupCommand(shared),
-		txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared),
+		records.ReplayCommand(shared), txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared),
 		admin.NodeCommand(shared), bench.Command(shared), webconsole.Command(shared),
 	} {
 		cmd.GroupID = "use"

@@ -54,6 +54,7 @@ type Server struct {
 	token    string
 	view     *view.View
 	sessions *sessions
+	replays  replayJobs
 	routes   http.Handler
 	signIns  chan struct{} // a semaphore
 	scans    chan struct{} // a semaphore
@@ -95,6 +96,8 @@ func pages() map[string]page {
 		"/topics/{topic}/record":     {"record", "Topics", (*request).record},
 		"/topics/{topic}/partitions": {"partitions", "Topics", (*request).partitions},
 		"/topics/{topic}/settings":   {"settings", "Topics", (*request).settings},
+		"/topics/{topic}/groups":     {"topic-groups", "Topics", (*request).topicGroups},
+		"/topics/{topic}/replays":    {"replays", "Topics", (*request).replays},
 		"/groups":                    {"groups", "Groups", (*request).groups},
 		"/group":                     {"group", "Groups", (*request).group},
 		"/transactions":              {"transactions", "Transactions", (*request).transactions},
@@ -107,22 +110,25 @@ func pages() map[string]page {
 
 func actions() map[string]action {
 	return map[string]action{
-		"/topics":                    (*request).createTopic,
-		"/topics/{topic}/settings":   (*request).changeSetting,
-		"/topics/{topic}/partitions": (*request).addPartitions,
-		"/topics/{topic}/truncate":   (*request).truncateTopic,
-		"/topics/{topic}/delete":     (*request).deleteTopic,
-		"/topics/{topic}/produce":    (*request).produce,
-		"/topics/{topic}/resend":     (*request).resend,
-		"/group/reset":               (*request).resetGroup,
-		"/group/delete":              (*request).deleteGroup,
-		"/transactions/abort":        (*request).abortTransaction,
-		"/users":                     (*request).setPassword,
-		"/users/delete":              (*request).deleteUser,
-		"/acls":                      (*request).createACL,
-		"/acls/delete":               (*request).deleteACL,
-		"/quotas":                    (*request).setQuota,
-		"/quotas/delete":             (*request).deleteQuota,
+		"/topics":                       (*request).createTopic,
+		"/topics/{topic}/settings":      (*request).changeSetting,
+		"/topics/{topic}/partitions":    (*request).addPartitions,
+		"/topics/{topic}/truncate":      (*request).truncateTopic,
+		"/topics/{topic}/delete":        (*request).deleteTopic,
+		"/topics/{topic}/produce":       (*request).produce,
+		"/topics/{topic}/resend":        (*request).resend,
+		"/topics/{topic}/replays":       (*request).countReplay,
+		"/topics/{topic}/replays/start": (*request).startReplay,
+		"/topics/{topic}/replays/stop":  (*request).stopReplay,
+		"/group/reset":                  (*request).resetGroup,
+		"/group/delete":                 (*request).deleteGroup,
+		"/transactions/abort":           (*request).abortTransaction,
+		"/users":                        (*request).setPassword,
+		"/users/delete":                 (*request).deleteUser,
+		"/acls":                         (*request).createACL,
+		"/acls/delete":                  (*request).deleteACL,
+		"/quotas":                       (*request).setQuota,
+		"/quotas/delete":                (*request).deleteQuota,
 	}
 }
 
@@ -140,5 +146,8 @@ func (s *Server) Connect(ctx context.Context) error {
 	return err
 }
 
-// Close ends all sessions and cancels their requests.
-func (s *Server) Close() { s.sessions.close() }
+// Close ends all sessions and cancels their requests and replays.
+func (s *Server) Close() {
+	s.sessions.close()
+	s.replays.wait()
+}

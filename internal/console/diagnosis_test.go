@@ -57,3 +57,27 @@ func TestShareLagIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestAGroupWithoutCommitsIsNotAlwaysStuck(t *testing.T) {
+	one := new(int64(1))
+	for _, c := range []struct {
+		partition groups.Partition
+		age       float64
+		want      string
+	}{
+		{groups.Partition{Lag: one, Condition: groups.NoRecords}, 0, "good The group has consumed"},
+		{groups.Partition{Lag: one}, 2, "good The group keeps up"},
+		{groups.Partition{Lag: one}, 0.001, "bad"},
+		{groups.Partition{Lag: one}, 60, "bad"},
+		{groups.Partition{Lag: one, Condition: groups.OpenTransaction}, 60, "warn The group has reached an open"},
+		{groups.Partition{Lag: one, Committed: new(int64(0)), Start: one, Condition: groups.BeforeStart}, 0, "warn Some committed"},
+		{groups.Partition{Committed: new(int64(2)), End: one, Condition: groups.PastEnd}, 0, "warn Some committed"},
+		{groups.Partition{}, 0, "warn The lag of some partitions is unknown"},
+	} {
+		d := groups.Description{Summary: groups.Summary{State: "Stable"}, Members: make([]groups.Member, 1), Lag: lagOf(c.partition), LagSeconds: &c.age}
+		d.Partitions = []groups.Partition{c.partition}
+		if got := judgeGroup(d, &monitor.Group{History: minute(1, 1), Commits: minute(5, 5)}); !strings.HasPrefix(got.Tone+" "+got.Sentence, c.want) {
+			t.Errorf("got %v, want %q", got, c.want)
+		}
+	}
+}

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -27,7 +26,7 @@ func (r *request) number(name string, low, high int64) (int64, error) {
 	if r.get(name) == "" {
 		return -1, nil
 	}
-	n, err := strconv.ParseInt(r.get(name), 10, 64)
+	n, err := strconv.ParseInt(ungroup(r.get(name)), 10, 64)
 	if err != nil || n < low || n > high {
 		return 0, ops.Invalidf("%s must be a whole number from %d to %d", name, low, high)
 	}
@@ -44,17 +43,6 @@ func (r *request) partitionList() (list []int32, _ error) {
 		list = append(list, int32(p))
 	}
 	return list, nil
-}
-
-// position returns a parameter in the syntax of consume's --offset, except that a time needs no @.
-func (r *request) position(name, fallback string) (ops.OffsetSpec, error) {
-	value := cmp.Or(r.get(name), fallback)
-	for _, candidate := range []string{value, "@" + value} {
-		if at, err := ops.ParseOffsetSpec(name, candidate, time.Now()); err == nil {
-			return at, nil
-		}
-	}
-	return ops.OffsetSpec{}, ops.Invalidf("invalid position %q; expected start, end, an offset, or a time such as -15m or 2026-01-02T15:04", value)
 }
 
 type pair struct{ name, value string }

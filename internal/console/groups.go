@@ -32,8 +32,26 @@ func (r *request) groups() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := sample.Select(r.get("q"), r.get("sort"))
-	return groupsPage{paginate(r, rows), sample.Incomplete || r.lacksCoordinators("__consumer_offsets")}, nil
+	return r.groupsPage(sample, sample.Select(r.get("q"), r.get("sort"))), nil
+}
+
+type topicGroupsPage struct {
+	topicPage
+	groupsPage
+}
+
+// topicGroups lists the groups of a topic, each with its lag on that topic alone.
+func (r *request) topicGroups() (any, error) {
+	t, errTopic := r.topicPage("groups")
+	sample, errSample := r.monitor.Groups.Get(r.ctx)
+	if err := cmp.Or(errTopic, errSample); err != nil {
+		return nil, err
+	}
+	return topicGroupsPage{t, r.groupsPage(sample, sample.Of(r.topic))}, nil
+}
+
+func (r *request) groupsPage(sample *monitor.Groups, rows []*monitor.Group) groupsPage {
+	return groupsPage{paginate(r, rows), sample.Incomplete || r.lacksCoordinators("__consumer_offsets")}
 }
 
 // lacksCoordinators reports whether an internal topic has leaderless partitions, whose entries a list omits silently.
@@ -47,6 +65,7 @@ type groupPage struct {
 	list[groups.Partition]
 	Sampled *monitor.Group
 	Verdict verdict
+	Total   monitor.Sum
 	MaxLag  int64
 
 	DeadLetterTopic string // of a share group
@@ -72,6 +91,7 @@ func (r *request) group() (any, error) {
 	if p.Type == groups.Share {
 		p.DeadLetterTopic = r.deadLetterTopic(p.Name)
 	}
+	p.Total = monitor.LagOf(p.Partitions)
 	order, reversed := strings.CutPrefix(r.get("sort"), "-")
 	if order == "lag" {
 		slices.SortStableFunc(p.Partitions, func(a, b groups.Partition) int { return cmp.Compare(lagOf(b), lagOf(a)) })
@@ -152,9 +172,9 @@ func (r *request) parseReset() (reset groups.Reset, err error) {
 	case !ok:
 		err = ops.Invalidf("select where to reset the offsets to")
 	case mode == groups.ToTime:
-		reset.N, err = ops.ParseTime("value", r.get("value"), time.Now())
+		reset.N, err = parseTime(r.get("value"), time.Now())
 	case mode == groups.ToOffset || mode == groups.ShiftBy:
-		if reset.N, err = strconv.ParseInt(r.get("value"), 10, 64); err != nil {
+		if reset.N, err = strconv.ParseInt(ungroup(r.get("value")), 10, 64); err != nil {
 			err = ops.Invalidf("enter a whole number as the value")
 		}
 	}

@@ -36,6 +36,7 @@ type overviewPage struct {
 	Topics     *monitor.Topics
 	Groups     *monitor.Groups
 	Busiest    []*monitor.Topic
+	Lag        monitor.Sum
 	Lagging    []*monitor.Group
 }
 
@@ -62,6 +63,8 @@ func (r *request) overview() (any, error) {
 		p.Busiest = head(slices.DeleteFunc(p.Topics.Select("", "rate"), isInternal), top)
 	}
 	if p.Groups = optional(r, r.monitor.Groups); p.Groups != nil {
+		p.Lag = p.Groups.Lag
+		p.Lag.Partial = p.Lag.Partial || r.lacksCoordinators("__consumer_offsets")
 		p.Lagging = head(p.Groups.Select("", "lag"), top)
 	}
 	return p, nil

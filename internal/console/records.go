@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/messages"
+	"github.com/chronik-stream/chronik/internal/ops/replay"
 	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
@@ -27,39 +28,41 @@ const (
 )
 
 // fetchRecord reads the record that the parameters "partition" and "offset" name.
-func (r *request) fetchRecord() (found *kgo.Record, _ error) {
+func (r *request) fetchRecord() (found messages.Record, _ error) {
 	partition, errPartition := r.number("partition", 0, math.MaxInt32)
 	offset, errOffset := r.number("offset", 0, math.MaxInt64-1)
 	reader, errReader := messages.NewReader(r.ctx, r.kafka, r.topic, false)
 	if err := cmp.Or(errPartition, errOffset, errReader); err != nil {
-		return nil, err
+		return found, err
 	}
 	from, until := ops.OffsetSpec{Kind: ops.AtOffset, N: offset}, ops.OffsetSpec{Kind: ops.AtOffset, N: offset + 1}
 	ranges, _, err := reader.Ranges(r.ctx, []int32{int32(partition)}, from, until)
 	if len(ranges) == 0 {
-		return nil, cmp.Or[error](err, kerr.LeaderNotAvailable)
+		return found, cmp.Or[error](err, kerr.LeaderNotAvailable)
 	}
-	err = reader.Read(r.ctx, ranges[0], func(record *kgo.Record) error {
+	err = reader.Read(r.ctx, ranges[0], func(record messages.Record) error {
 		found = record
 		return nil
 	})
-	if err == nil && found == nil {
+	if err == nil && found.Record == nil {
 		err = statusErrorf(http.StatusNotFound, "partition %d has no record at offset %d; retention or compaction may have removed it", partition, offset)
 	}
 	return found, err
 }
 
 type recordPage struct {
-	*kgo.Record
+	messages.Record
 	Parts        []recordPart
 	ShownHeaders []kgo.RecordHeader
+	Origin       string // the source topic of a dead letter
 }
 
 // recordPart is a key or a value.
 type recordPart struct {
 	serde.Payload
-	Name string
-	Size int
+	Name  string
+	Size  int
+	Draft *draft
 }
 
 // UnknownSchema returns the id of the schema that a registry could supply, or 0.
@@ -75,9 +78,14 @@ func (r *request) record() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	decoder := r.server.config.Decoder
-	parts := []recordPart{{decoder.Key(r.ctx, found), "key", len(found.Key)}, {decoder.Value(r.ctx, found), "value", len(found.Value)}}
-	return recordPage{found, parts, head(found.Headers, maxShownHeaders)}, nil
+	decoder, err := r.decoder()
+	if err != nil {
+		return nil, err
+	}
+	d := decoder.Decode(r.ctx, found.Record)
+	parts := []recordPart{{d.Key, "key", len(found.Key), newDraft(found.Key)}, {d.Value, "value", len(found.Value), newDraft(found.Value)}}
+	origin, _ := replay.Origin(found.Headers)
+	return recordPage{found, parts, head(d.Headers, maxShownHeaders), origin}, nil
 }
 
 func (r *request) download(w http.ResponseWriter) error {
@@ -98,18 +106,23 @@ func (r *request) produce() (outcome, error) {
 	partition, errPartition := r.number("partition", 0, math.MaxInt32)
 	key, errKey := r.payload("key")
 	value, errValue := r.payload("value")
-	headers, errHeaders := r.pairs("headers")
+	headers, errHeaders := r.headers()
 	if err := cmp.Or(errPartition, errKey, errValue, errHeaders); err != nil {
 		return outcome{}, err
 	}
-	record := &kgo.Record{Topic: r.topic, Partition: int32(partition), Value: value}
+	record := &kgo.Record{Topic: r.topic, Partition: int32(partition), Value: value, Headers: headers}
 	if len(key) > 0 {
 		record.Key = key
 	}
-	for _, h := range headers {
-		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h.name, Value: []byte(h.value)})
-	}
 	return r.send(record)
+}
+
+func (r *request) headers() (headers []kgo.RecordHeader, _ error) {
+	pairs, err := r.pairs("headers")
+	for _, p := range pairs {
+		headers = append(headers, kgo.RecordHeader{Key: p.name, Value: []byte(p.value)})
+	}
+	return headers, err
 }
 
 // payload returns the bytes of a key or value in the encoding that the form has selected.
@@ -129,14 +142,6 @@ func (r *request) payload(name string) (data []byte, err error) {
 		return nil, ops.Invalidf("the %s is not valid %s: %v", name, encoding, err)
 	}
 	return data, nil
-}
-
-func (r *request) resend() (outcome, error) {
-	found, err := r.fetchRecord()
-	if err != nil {
-		return outcome{}, err
-	}
-	return r.send(&kgo.Record{Topic: r.get("to"), Partition: -1, Key: found.Key, Value: found.Value, Headers: found.Headers})
 }
 
 // send produces a record, by its key if its partition is -1. It uses a separate client, whose closing abandons the

@@ -12,10 +12,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/console/view"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/messages"
+	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 const (
-	// maxScans bounds the searches, live views and exports of all users, and thereby the console's memory.
+	// maxScans bounds the searches, live views, exports and replays of all users, and thereby the console's memory.
 	maxScans      = 32
 	progressEvery = 200 * time.Millisecond
 )
@@ -33,17 +34,18 @@ type scan struct {
 
 func (r *request) newScan() (*scan, error) {
 	s := &scan{live: r.get("order") == "live"}
-	s.Decoder, s.NewestFirst, s.Limit = r.server.config.Decoder, r.get("order") != "oldest", pageSize
+	s.NewestFirst, s.Limit = r.get("order") != "oldest", pageSize
 	from, errFrom := r.position("from", "start")
 	until, errUntil := r.position("until", "end")
 	partitions, errPartitions := r.partitionList()
 	filter, errFilter := r.criteria().Compile()
+	decoder, errDecoder := r.decoder()
 	reader, errReader := messages.NewReader(r.ctx, r.kafka, r.topic, r.form.Has("committed"))
-	err := cmp.Or(errFrom, errUntil, errPartitions, errFilter, errReader)
+	err := cmp.Or(errFrom, errUntil, errPartitions, errFilter, errDecoder, errReader)
 	if err != nil {
 		return nil, err
 	}
-	s.Reader, s.Filter, s.partitions = reader, filter, partitions
+	s.Query, s.partitions = messages.Query{Reader: reader, Decoder: decoder, Filter: filter}, partitions
 	if s.live {
 		from, until = ops.OffsetSpec{Kind: ops.FromEnd, N: pageSize}, ops.OffsetSpec{Kind: ops.AtEnd}
 	}
@@ -51,63 +53,53 @@ func (r *request) newScan() (*scan, error) {
 		return nil, err
 	}
 	if cursor := r.get("cursor"); cursor != "" && !s.live {
-		s.ranges, err = resume(s.ranges, cursor)
+		s.ranges, err = messages.Resume(s.ranges, cursor)
 	}
 	return s, err
 }
 
+// requireLeaders fails if the scan would skip partitions.
+func (s *scan) requireLeaders() error {
+	if len(s.unavailable) > 0 {
+		return fmt.Errorf("partition %s has no leader; select other partitions, or try again later", ops.IDs(s.unavailable))
+	}
+	return nil
+}
+
+func (r *request) decoder() (*serde.Decoder, error) {
+	return r.server.config.Decoder.WithChoices(r.get("key-as"), r.get("value-as"), r.get("headers-as"))
+}
+
 func (r *request) criteria() messages.Criteria {
-	c := messages.Criteria{In: r.get("in")}
+	c := messages.Criteria{In: r.get("in"), Tombstones: r.form.Has("tombstones")}
 	switch term := r.form.Get("q"); {
 	case term == "":
 	case r.get("by") == "regexp":
 		c.Regexp = term
 	case r.get("by") == "field":
-		c.Fields = strings.Split(term, " && ")
+		c.Fields = []string{term}
 	default:
 		c.Text = term
 	}
 	return c
 }
 
-// cursorFormat is the partition, start and end of one range in the cursor of a next page.
-const cursorFormat = "%d.%d.%d"
-
-func formatCursor(ranges []messages.Range) string {
-	parts := make([]string, len(ranges))
-	for i, r := range ranges {
-		parts[i] = fmt.Sprintf(cursorFormat, r.Partition, r.Start, r.End)
-	}
-	return strings.Join(parts, "_")
-}
-
-// resume returns the ranges of a cursor, as far as they are available.
-func resume(available []messages.Range, cursor string) (ranges []messages.Range, _ error) {
-	rest := map[int32]messages.Range{}
-	for part := range strings.SplitSeq(cursor, "_") {
-		var r messages.Range
-		if _, err := fmt.Sscanf(part, cursorFormat, &r.Partition, &r.Start, &r.End); err != nil || r.Start < 0 {
-			return nil, ops.Invalidf("the address of this page is incomplete; search again")
-		}
-		rest[r.Partition] = r
-	}
-	for _, a := range available {
-		r := rest[a.Partition]
-		if r.End = min(r.End, a.End); r.Start < r.End {
-			ranges = append(ranges, r)
-		}
-	}
-	return ranges, nil
-}
-
-// withScan calls use within the limit of concurrent scans.
-func (r *request) withScan(use func(*scan) error) error {
+// admitScan enforces the limit of concurrent scans.
+func (s *Server) admitScan() (release func(), _ error) {
 	select {
-	case r.server.scans <- struct{}{}:
-		defer func() { <-r.server.scans }()
+	case s.scans <- struct{}{}:
+		return func() { <-s.scans }, nil
 	default:
-		return statusErrorf(http.StatusTooManyRequests, "the console is running its limit of %d searches; stop one, or try again later", maxScans)
+		return nil, statusErrorf(http.StatusTooManyRequests, "the console is running its limit of %d searches; stop one, or try again later", maxScans)
 	}
+}
+
+func (r *request) withScan(use func(*scan) error) error {
+	release, err := r.server.admitScan()
+	if err != nil {
+		return err
+	}
+	defer release()
 	s, err := r.newScan()
 	if err != nil {
 		return err
@@ -159,7 +151,7 @@ func (r *request) reportProgress(w http.ResponseWriter, s *scan, state *results)
 		select {
 		case err := <-finished:
 			if state.Progress, state.Elapsed = s.Progress(), time.Since(start); err == nil {
-				state.Cursor = formatCursor(s.Rest(s.ranges))
+				state.Cursor = messages.FormatCursor(s.Rest(s.ranges))
 			}
 			return err
 		case <-time.After(progressEvery):
@@ -198,13 +190,19 @@ func (t *transfer) Write(p []byte) (int, error) {
 
 func (r *request) export(w http.ResponseWriter) error {
 	return r.withScan(func(s *scan) error {
-		if len(s.unavailable) > 0 {
-			return fmt.Errorf("partition %s has no leader; select other partitions, or try again later", ops.IDs(s.unavailable))
-		}
-		attach(w, r.topic+".jsonl")
 		out := &transfer{w: w}
 		buffered := bufio.NewWriterSize(out, 64<<10)
-		err := s.Export(r.ctx, buffered, s.ranges)
+		write, err := messages.NewExporter(buffered, r.get("format"))
+		if err = cmp.Or(err, s.requireLeaders()); err != nil {
+			return err
+		}
+		if format := r.get("format"); format != "" {
+			attach(w, r.topic+"-decoded."+format)
+		} else {
+			attach(w, r.topic+".jsonl")
+			s.Query = s.WithoutDisplay()
+		}
+		err = s.Export(r.ctx, write, s.ranges)
 		if err == nil {
 			err = buffered.Flush()
 		}

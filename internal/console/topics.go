@@ -72,8 +72,7 @@ func (r *request) partitions() (any, error) {
 	}
 	p := partitionsPage{topicPage: t}
 	if sample := optional(r, r.monitor.Groups); sample != nil {
-		unrelated := func(g *monitor.Group) bool { return !slices.Contains(g.Topics, r.topic) }
-		p.Groups = head(slices.DeleteFunc(sample.Select("", "lag"), unrelated), 10)
+		p.Groups = head(sample.Of(r.topic), 10)
 	}
 	client := topicops.Client{Admin: r.admin, AllowPartial: ops.IgnoreFailures, SkipSizes: t.Summary == nil || t.Summary.Size < 0}
 	offsets, err := client.Offsets(r.ctx, kadm.TopicDetails{r.topic: t.Detail}, []string{r.topic}, nil, -1)

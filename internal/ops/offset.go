@@ -47,8 +47,19 @@ func ParseOffsetSpec(flag, text string, now time.Time) (OffsetSpec, error) {
 	}
 }
 
-// layouts are the times a person may write; where no zone is given it is UTC, as with Kafka's tools.
-var layouts = []string{time.RFC3339, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02"}
+// dateLayouts also match a fraction after the seconds.
+var dateLayouts = []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly}
+
+// ParseDate reads a date with an optional time, after a T or a space. The default zone is UTC, as in Kafka's tools.
+func ParseDate(text string) (time.Time, bool) {
+	text = strings.Replace(strings.TrimSuffix(text, " UTC"), " ", "T", 1)
+	for _, layout := range dateLayouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
 
 // ParseTime reads a time as milliseconds, a date, or a span before now.
 func ParseTime(flag, text string, now time.Time) (int64, error) {
@@ -58,10 +69,8 @@ func ParseTime(flag, text string, now time.Time) (int64, error) {
 	if d, err := ParseSpan(text); err == nil && (strings.HasPrefix(text, "-") || d == 0) {
 		return max(0, now.Add(d).UnixMilli()), nil
 	}
-	for _, layout := range layouts {
-		if t, err := time.Parse(layout, text); err == nil && t.UnixMilli() >= 0 {
-			return t.UnixMilli(), nil
-		}
+	if t, ok := ParseDate(text); ok && t.UnixMilli() >= 0 {
+		return t.UnixMilli(), nil
 	}
 	return 0, Invalidf("%s: invalid time %q; expected milliseconds (1764000000000), a date (2026-01-02T15:04:05Z) or a time relative to now (-1h, -7d)", flag, text)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,7 @@ func TestConsole(t *testing.T) {
 		{"search", w.search},
 		{"cancel", w.cancel},
 		{"produce", w.produceAndResend},
+		{"edit", w.editAndResend},
 		{"formats", w.formats},
 		{"groups", w.groups},
 		{"protocols", w.protocols},
@@ -44,6 +46,7 @@ func TestConsole(t *testing.T) {
 		{"transactions", w.transactions},
 		{"quotas", w.quotas},
 		{"permissions", w.permissions},
+		{"replay", w.replay}, // after permissions, which counts the users and ACLs
 		{"token", w.token},
 		{"failure", w.failure}, // last, because it kills nodes
 	} {
@@ -165,6 +168,10 @@ func (w world) groups(t *testing.T, u user) {
 	u.open("/groups")
 	u.sees("Stable classic payments 1 60")
 	u.inspect("groups")
+	u.open("/topics/payments")
+	u.click("Consumers")
+	u.sees("Lag on this topic", "Stable classic 1 60")
+	u.inspect("topic-groups")
 	u.click(group)
 	u.sees("client"+markup, "Lag in records 60", "payments: 0")
 	u.await(`/Lag in time\s+\d/.test($("main").innerText)`)
@@ -186,6 +193,10 @@ func (w world) groups(t *testing.T, u user) {
 	if at := committed(); at != 25 {
 		t.Errorf("committed offset %d, want 25", at)
 	}
+
+	w.commit(t, group, "payments", 500)
+	u.sees("Lag in records unknown", "Offset 500 is past the end of payments-0")
+	u.inspect("group-past-end")
 
 	u.click("Delete")
 	u.submit("confirm", group)
@@ -246,6 +257,8 @@ func (w world) transactions(t *testing.T, u user) {
 	producer := w.client(t, kgo.TransactionalID(markup), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic("ledger"))
 	check(t, producer.BeginTransaction())
 	check(t, producer.ProduceSync(t.Context(), kgo.StringRecord("discarded")).FirstErr())
+	u.open("/topics/ledger")
+	u.sees("pending discarded")
 	u.open("/transactions")
 	u.sees(markup, "ledger: 0")
 	u.inspect("transactions")
@@ -256,7 +269,15 @@ func (w world) transactions(t *testing.T, u user) {
 		t.Error("the producer has committed an aborted transaction")
 	}
 	u.open("/topics/ledger")
-	u.sees("kept", "discarded")
+	u.sees("kept", "aborted discarded")
+	u.inspect("aborted")
+	if export := u.download("Export"); !strings.Contains(export, "kept") || strings.Contains(export, "discarded") {
+		t.Errorf("exported %s", export)
+	}
+	u.press("j\r")
+	u.submit("to", "ledger")
+	u.sees("Every consumer will see the copy as committed")
+	u.click("Cancel")
 	u.click("Committed only")
 	u.misses("discarded")
 	u.sees("kept")

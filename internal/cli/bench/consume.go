@@ -122,13 +122,15 @@ func (b *benchmark) readSome(ctx context.Context, cl *kgo.Client, position *reco
 		}
 	}
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		var bytes int64
+		var count, bytes int64
 		for _, r := range p.Records {
-			bytes += int64(len(r.Value))
+			if !r.Attrs.IsControl() {
+				count, bytes = count+1, bytes+int64(len(r.Value))
+			}
 		}
 		if n := len(p.Records); n > 0 {
 			position.Advance(p.Topic, p.Partition, p.Records[n-1].Offset)
-			b.meter.add(int64(n), bytes, -1)
+			b.meter.add(count, bytes, -1)
 		}
 	})
 	if fetches.NumRecords() == 0 && ctx.Err() == nil {

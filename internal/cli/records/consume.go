@@ -35,6 +35,7 @@ type consuming struct {
 	delimiter  string
 	null       string
 	encoding   string
+	export     string
 	follow     bool
 	exit       bool // kcat's word for not to follow
 	committed  bool // isolation level read_committed
@@ -89,6 +90,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 	command.TextVar(flags, &s.delimiter, "delimiter", "D", "text", "print this delimiter after each record")
 	nullVar(flags, &s.null, "NULL", "print this text for a null key or value; -Z alone prints NULL, and the default is nothing")
 	command.ChoiceVar(flags, &s.encoding, "encoding", "", "output encoding of keys and values", encodings...)
+	command.TextVar(flags, &s.export, "export", "", "format", "print decoded records as jsonl or csv; implies --read-committed")
 	flags.BoolVar(&s.follow, "follow", false, "wait for new records instead of stopping at the end")
 	flags.BoolVar(&s.committed, "read-committed", false, "skip aborted transactions, and end before the first open one")
 	flags.BoolVar(&s.share.enabled, "share", false, "join the group (-g) as a share group")
@@ -115,7 +117,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 // options checks the flags and turns them into options of the client.
 func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 	now := time.Now()
-	err := command.Filled(cmd, "group", "until")
+	err := command.Filled(cmd, "group", "until", "export")
 	if err == nil {
 		err = s.kcatOffset(cmd, &c.Options)
 	}
@@ -154,14 +156,13 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		s.remaining = -1
 	}
 	s.out = bufio.NewWriterSize(c.Out, 64<<10)
-	form, err := s.form(cmd)
-	if err != nil {
+	if s.show, err = s.printer(cmd, c); err != nil {
 		return nil, err
 	}
-	s.show = recordPrinter(s.out, c.Format, form)
 	if s.share.enabled || s.share.reject {
 		return s.shareOptions(cmd)
 	}
+	s.committed = s.committed || s.export != ""
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond), kgo.FetchIsolationLevel(isolation(s.committed))}
 	if s.group == "" {
 		return opts, nil
@@ -240,6 +241,7 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 	}
 	defer func() {
 		flushed := s.out.Flush()
+		s.selection.reportUndecoded()
 		if err = errors.Join(err, flushed); errors.Is(flushed, syscall.EPIPE) {
 			err = nil // who read had enough
 		}

@@ -60,7 +60,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 			"  printf 'k1:one\\nk2:two\\n' | chronik-server produce orders -K :\n" +
 			"  chronik-server produce orders -z zstd --input lines.txt\n" +
 			"  chronik-server produce orders -k k1 --tombstone\n" +
-			"  chronik-server consume orders --format json | chronik-server produce copy --json",
+			"  chronik-server consume orders --read-committed --format json | chronik-server produce copy --json",
 		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
 	c := &client{command.NewClient(g, cmd)}
@@ -82,7 +82,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		headers, err := p.recordHeaders()
+		headers, err := parseHeaders(p.headers)
 		if err != nil {
 			return err
 		}
@@ -202,9 +202,9 @@ func (p *producing) options(timeout time.Duration) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-func (p *producing) recordHeaders() ([]kgo.RecordHeader, error) {
+func parseHeaders(pairs []string) ([]kgo.RecordHeader, error) {
 	var headers []kgo.RecordHeader
-	for _, h := range p.headers {
+	for _, h := range pairs {
 		key, value, ok := strings.Cut(h, "=")
 		if !ok {
 			return nil, command.Usagef("-H %s: expected key=value, such as -H source=shop", h)

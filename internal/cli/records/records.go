@@ -1,5 +1,5 @@
-// Package records implements the produce and consume commands, their input and output formats, and the flags that
-// they share with kcat.
+// Package records implements the produce, consume and replay commands, their input and output formats, and the flags
+// that they share with kcat.
 package records
 
 import "github.com/chronik-stream/chronik/internal/cli/command"

@@ -3,60 +3,72 @@ package records
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/messages"
 	"github.com/chronik-stream/chronik/internal/ops/serde"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
-// selection decodes and filters the records that consume prints.
+// selection decodes and filters the records of consume and replay.
 type selection struct {
-	criteria messages.Criteria
-	schemas  command.SchemaFlags
+	criteria                  messages.Criteria
+	schemas                   command.SchemaFlags
+	keyAs, valueAs, headersAs string
 
-	filter  *messages.Filter
-	decoder *serde.Decoder
-	warn    func(format string, args ...any) // nil after the first warning
+	query   messages.Query
+	tally   messages.Tally
+	decoded serde.Decoded // of the last record
+	warn    func(format string, args ...any)
 }
 
 func (s *selection) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	command.TextVar(flags, &s.criteria.Text, "contains", "", "text", "print only records that contain this text, ignoring case")
-	command.TextVar(flags, &s.criteria.Regexp, "match", "", "regexp", "print only records that match this regular expression")
-	flags.StringArrayVar(&s.criteria.Fields, "where", nil, "print only records whose JSON field or header meets this `condition`, such as user.id=7; repeatable")
+	command.TextVar(flags, &s.criteria.Text, "contains", "", "text", "only records that contain this text, ignoring case")
+	command.TextVar(flags, &s.criteria.Regexp, "match", "", "regexp", "only records that match this regular expression")
+	flags.StringArrayVar(&s.criteria.Fields, "where", nil, "only records whose JSON fields or headers meet this `condition`, such as 'id=7 || total>100'; repeatable")
 	command.ChoiceVar(flags, &s.criteria.In, "in", "", "part of a record that --contains, --match and --where search", messages.Parts...)
+	flags.BoolVar(&s.criteria.Tombstones, "tombstones", false, "only records with a null value")
+	decoders := "; one of " + strings.Join(serde.Choices, ", ")
+	command.TextVar(flags, &s.keyAs, "key-as", "", "decoder", "decoder of keys"+decoders)
+	command.TextVar(flags, &s.valueAs, "value-as", "", "decoder", "decoder of values"+decoders)
+	command.TextVar(flags, &s.headersAs, "headers-as", "", "decoder", "decoder of header values"+decoders)
+	for _, name := range []string{"key-as", "value-as", "headers-as"} {
+		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(serde.Choices, cobra.ShellCompDirectiveNoFileComp))
+	}
 	s.schemas.Add(cmd)
 }
 
-func (s *selection) compile(cmd *cobra.Command, c *client) (err error) {
-	if err := command.Filled(cmd, "contains", "match"); err != nil {
+func (s *selection) compile(cmd *cobra.Command, c *client) error {
+	filter, errFilter := s.criteria.Compile()
+	decoder, errSchemas := s.schemas.Decoder(cmd)
+	err := cmp.Or(command.Filled(cmd, "contains", "match"), errFilter, errSchemas)
+	if err != nil {
 		return err
 	}
-	if s.filter, err = s.criteria.Compile(); err != nil {
-		return err
-	}
-	s.warn = c.Notef
-	s.decoder, err = s.schemas.Decoder(cmd)
+	s.query.Filter, s.warn = filter, c.Notef
+	s.query.Decoder, err = decoder.WithChoices(s.keyAs, s.valueAs, s.headersAs)
 	return err
 }
 
-// accept decodes r, and reports whether to print it.
+// accept replaces the content of r by its decoded form, and reports whether to print it.
 func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
-	s.decode(ctx, r)
-	return s.filter.Match(r.Key, r.Value, r.Headers)
+	matches := s.query.Examine(ctx, messages.Record{Record: r}, &s.decoded, &s.tally)
+	if s.tally.Undecoded == 1 && s.decoded.Problem() != nil {
+		s.warn("chronik-server: warning: using the raw bytes of records and fields that cannot be decoded, first %s-%d@%d: %s",
+			r.Topic, r.Partition, r.Offset, text.Printable(s.tally.DecodeErr.Error()))
+	}
+	r.Key, r.Value, r.Headers = s.decoded.Key.Data, s.decoded.Value.Data, s.decoded.Headers
+	return matches
 }
 
-// decode replaces the key and value of r by their decoded forms.
-func (s *selection) decode(ctx context.Context, r *kgo.Record) {
-	key, value := s.decoder.Key(ctx, r), s.decoder.Value(ctx, r)
-	if err := cmp.Or(value.Err, key.Err); err != nil && s.warn != nil {
-		s.warn("chronik-server: warning: using the raw bytes of records that cannot be decoded, first %s-%d@%d: %s",
-			r.Topic, r.Partition, r.Offset, text.Printable(err.Error()))
-		s.warn = nil
+func (s *selection) reportUndecoded() {
+	if s.tally.Undecoded > 0 {
+		s.warn("chronik-server: warning: could not fully decode %d of %s", s.tally.Undecoded, ops.Plural(s.tally.Records, "record"))
 	}
-	r.Key, r.Value = key.Data, value.Data
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/configops"
 	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
@@ -39,8 +41,8 @@ func (s *consuming) shareOptions(cmd *cobra.Command) ([]kgo.Opt, error) {
 	case s.committed:
 		return nil, command.Usagef("--share cannot be combined with --read-committed; "+
 			"run 'chronik-server config set --group %s share.isolation.level=read_committed'", s.group)
-	case given("contains") || given("match") || given("where"):
-		return nil, command.Usagef("--share cannot be combined with --contains, --match or --where: the group would lose the other records")
+	case s.selection.query.Filter != nil:
+		return nil, command.Usagef("--share cannot be combined with --tombstones, --contains, --match or --where: the group would lose the other records")
 	}
 	s.share.failedAcks = make(chan error, 1)
 	opts := []kgo.Opt{kgo.ShareGroup(s.group), kgo.FetchMaxWait(silence), kgo.ShareAckCallback(s.share.onAcks)}
@@ -71,6 +73,9 @@ func (c *client) consumeShared(ctx context.Context, s *consuming, topics kadm.To
 	existed, err := c.groupOps().CheckShare(lookup, s.group)
 	if err != nil {
 		return err
+	}
+	if !s.follow {
+		ends = c.shareEnds(lookup, s, ends)
 	}
 	c.Kafka.AddConsumeTopics(s.topics...)
 	defer c.Kafka.LeaveGroup()
@@ -103,6 +108,21 @@ func (c *client) consumeShared(ctx context.Context, s *consuming, topics kadm.To
 	return nil
 }
 
+// shareEnds returns the last stable offsets instead of the high watermarks, unless the group is known to read past them.
+func (c *client) shareEnds(ctx context.Context, s *consuming, ends kadm.ListedOffsets) kadm.ListedOffsets {
+	stable, err := c.Admin.ListCommittedOffsets(ctx, s.topics...)
+	open := false
+	stable.Each(func(o kadm.ListedOffset) { open = open || o.Offset < ends[o.Topic][o.Partition].Offset })
+	if cmp.Or(err, stable.Error()) != nil || !open {
+		return ends
+	}
+	level, _ := configops.Describe(ctx, c.Kafka, kmsg.ConfigResourceTypeGroupConfig, s.group, []string{"share.isolation.level"})
+	if len(level) == 1 && level[0].Value != nil && strings.EqualFold(*level[0].Value, "read_uncommitted") {
+		return ends
+	}
+	return stable
+}
+
 // pollShared prints the records of one poll and returns their number. It acknowledges them only after the output is
 // flushed, and even if the user has just interrupted the command.
 func (c *client) pollShared(ctx context.Context, s *consuming) (int, error) {
@@ -112,7 +132,7 @@ func (c *client) pollShared(ctx context.Context, s *consuming) (int, error) {
 	err := c.readErrors(s, fetches)
 	for iter := fetches.RecordIter(); err == nil && !iter.Done(); {
 		r := iter.Next()
-		s.selection.decode(ctx, r)
+		s.selection.accept(ctx, r) // there is no filter
 		err = s.show(r)
 	}
 	n := fetches.NumRecords()

@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/console/series"
@@ -13,18 +14,63 @@ import (
 // Groups is a sample of the groups that the user may describe.
 type Groups struct {
 	Index[Group]
-	Lag        series.Series // of all groups
+	Lag        Sum           // of all groups
+	History    series.Series // uses the last known lag of each group
 	Incomplete bool          // a coordinator is unavailable
+}
+
+// Of returns the groups of a topic with their lag on it, the greatest first.
+func (gs *Groups) Of(topic string) (rows []*Group) {
+	for _, g := range gs.Select("", "") {
+		if i := slices.Index(g.Topics, topic); i >= 0 {
+			rows = append(rows, &Group{Summary: g.Summary, Members: g.Members, Lag: g.lags[i]})
+		}
+	}
+	slices.SortStableFunc(rows, byLag)
+	return rows
+}
+
+// Sum is a sum of which some terms may be unknown.
+type Sum struct {
+	Known   int64
+	Partial bool
+}
+
+func (s Sum) plus(other Sum) Sum { return Sum{s.Known + other.Known, s.Partial || other.Partial} }
+
+// LagOf adds up the lag of partitions.
+func LagOf(partitions []groups.Partition) (sum Sum) {
+	for _, p := range partitions {
+		if p.Lag == nil {
+			sum.Partial = true
+		} else {
+			sum.Known += *p.Lag
+		}
+	}
+	return sum
+}
+
+// byLag puts the greatest lag first, and an unknown lag before none.
+func byLag(a, b *Group) int {
+	if a.Lag.Known != b.Lag.Known || a.Lag.Partial == b.Lag.Partial {
+		return cmp.Compare(b.Lag.Known, a.Lag.Known)
+	}
+	if a.Lag.Partial {
+		return -1
+	}
+	return 1
 }
 
 // Group is the summary of a group.
 type Group struct {
 	groups.Summary
-	Members int
+	Members int // -1 if unknown
 	Topics  []string
-	Lag     int64 // -1 if unknown
+	Lag     Sum
 	History series.Series
 	Commits series.Series // of the sum of the committed offsets
+
+	lags []Sum // of Topics
 }
 
 // Trend returns the change of the lag per second.
@@ -60,36 +106,44 @@ func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) 
 	if err != nil && !ops.Denied(err) { // the permission to describe the cluster suffices only to list groups
 		return nil, err
 	}
-	rows, now, total := make(map[string]*Group, len(listed)), time.Now(), int64(0)
+	rows, now, total := make(map[string]*Group, len(listed)), time.Now(), 0.0
 	for i, summary := range listed {
 		before := previous.Find(summary.Name)
-		g := &Group{Summary: summary, Lag: -1, History: before.History, Commits: before.Commits}
+		g := &Group{Summary: summary, Members: -1, Lag: Sum{Partial: true}, History: before.History, Commits: before.Commits}
 		if err == nil && described[i].Err == nil {
 			g.update(described[i], now)
-			total += g.Lag
+		} else {
+			g.Topics, g.lags = before.Topics, slices.Repeat([]Sum{g.Lag}, len(before.Topics))
 		}
+		all.Lag = all.Lag.plus(g.Lag)
+		total += max(g.History.Last(), float64(g.Lag.Known))
 		rows[g.Name] = g
 	}
-	all.Lag = previous.Lag.Add(now, float64(total))
+	all.Lag.Partial = all.Lag.Partial || all.Incomplete
+	all.History = previous.History.Add(now, total)
 	all.Index = newIndex(rows, map[string]func(a, b *Group) int{
 		"state":   func(a, b *Group) int { return cmp.Compare(a.State, b.State) },
 		"type":    func(a, b *Group) int { return cmp.Compare(a.Type, b.Type) },
 		"members": func(a, b *Group) int { return cmp.Compare(b.Members, a.Members) },
-		"lag":     func(a, b *Group) int { return cmp.Compare(b.Lag, a.Lag) },
+		"lag":     byLag,
 	})
 	return all, nil
 }
 
 func (g *Group) update(d groups.Description, now time.Time) {
-	g.Members, g.Lag = len(d.Members), d.Lag
+	g.Members, g.Lag = len(d.Members), LagOf(d.Partitions)
 	var committed int64
-	for _, p := range d.Partitions {
+	for i, p := range d.Partitions {
 		if n := len(g.Topics); n == 0 || g.Topics[n-1] != p.Topic {
-			g.Topics = append(g.Topics, p.Topic)
+			g.Topics, g.lags = append(g.Topics, p.Topic), append(g.lags, Sum{})
 		}
+		last := &g.lags[len(g.lags)-1]
+		*last = last.plus(LagOf(d.Partitions[i : i+1]))
 		if p.Committed != nil {
 			committed += *p.Committed
 		}
 	}
-	g.History, g.Commits = g.History.Add(now, float64(d.Lag)), g.Commits.Add(now, float64(committed))
+	if !g.Lag.Partial { // a lower bound would look like progress
+		g.History, g.Commits = g.History.Add(now, float64(d.Lag)), g.Commits.Add(now, float64(committed))
+	}
 }

@@ -19,6 +19,8 @@ type Topics struct {
 	Count int   // without internal topics
 	Total Topic // sums, without internal topics
 
+	InternalPartitions int
+
 	at     time.Time
 	number int // counts samples from 1
 }
@@ -30,6 +32,7 @@ type Topic struct {
 	Partitions, Replicas        int
 	Leaderless, UnderReplicated int
 	Records                     int64         // an upper bound, because offsets have gaps
+	Partial                     bool          // Records lacks some partitions
 	Size                        int64         // of one replica; -1 if unknown
 	Written                     series.Series // counts records
 	Rate                        float64       // records per second
@@ -81,7 +84,10 @@ func summarize(details kadm.TopicDetails, offsets []topicops.Offsets, previous *
 	all, total := &Topics{at: now, Total: Topic{Size: -1}}, 0.0
 	for name, t := range rows {
 		t.count(previous.Find(name).Written, written[name], now)
-		if !t.Internal {
+		if t.Internal {
+			all.InternalPartitions += t.Partitions
+		} else {
+			all.Total.Partial = all.Total.Partial || t.Partial
 			all.Count++
 			all.Total.Partitions += t.Partitions
 			all.Total.Records += t.Records
@@ -121,6 +127,7 @@ func (t *Topic) add(o topicops.Offsets) (written int64) {
 		t.addSize(*o.Size)
 	}
 	if o.Records == nil || int(o.Partition) >= len(t.ends) {
+		t.Partial = true
 		return 0
 	}
 	t.Records += *o.Records

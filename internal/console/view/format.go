@@ -130,16 +130,16 @@ func sentence(message string) (spans []span) {
 	}
 }
 
-// tone returns the color class for the state of a node, group or transaction.
+// tone returns the color class for the state of a node, group, transaction or replay.
 func tone(state string) string {
 	switch state {
-	case "serving", "Stable":
+	case "serving", "Stable", "done":
 		return "good"
-	case "down", "unreachable", "Dead":
+	case "down", "unreachable", "Dead", "aborted":
 		return "bad"
-	case "Ongoing":
+	case "Ongoing", "counting", "ready", "running":
 		return "info"
-	case "Empty", "drained":
+	case "Empty", "drained", "canceled":
 		return ""
 	}
 	return "warn"

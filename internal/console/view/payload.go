@@ -1,6 +1,7 @@
 package view
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 // The limits keep a page responsive whatever a record contains.
 const (
+	maxCellBytes = 120
 	maxLineBytes = 400
 	maxTextBytes = 128 << 10
 	maxHexBytes  = 4 << 10
@@ -19,6 +21,15 @@ const (
 
 // span is text with a CSS class.
 type span struct{ Class, Text string }
+
+// The classes of the brackets around a part of a document that can be folded.
+const (
+	foldStart = "fold-start"
+	foldEnd   = "fold-end"
+)
+
+// isLong reports whether a table cell is too small for a payload.
+func isLong(data []byte) bool { return len(data) > maxCellBytes || bytes.ContainsRune(data, '\n') }
 
 // line returns the start of a payload for a table cell.
 func line(data []byte, format serde.Format) []span {
@@ -31,7 +42,7 @@ func line(data []byte, format serde.Format) []span {
 		return []span{{"absent", "empty"}}
 	case format == serde.Binary:
 		spans = []span{{"muted", fmt.Sprintf("% x", shown)}}
-	case format == serde.Text:
+	case !format.IsJSON():
 		spans = []span{{Text: strings.ToValidUTF8(string(shown), "")}}
 	default:
 		spans = highlight(shown, false)
@@ -57,7 +68,7 @@ func newDocument(data []byte, format serde.Format) document {
 	case format == serde.Binary:
 		shown = data[:min(len(data), maxHexBytes)]
 		spans = []span{{"hexdump", hex.Dump(shown)}}
-	case format == serde.Text:
+	case !format.IsJSON():
 		spans = []span{{Text: strings.ToValidUTF8(string(shown), "")}}
 	default:
 		spans = highlight(shown, true)
@@ -66,7 +77,7 @@ func newDocument(data []byte, format serde.Format) document {
 }
 
 // highlight splits JSON into colored tokens. Unlike encoding/json, it accepts a document that was cut off, and keeps
-// numbers and escapes as they are.
+// numbers as they are.
 func highlight(data []byte, indent bool) (spans []span) {
 	const space = " \t\r\n"
 	depth := 0
@@ -76,17 +87,21 @@ func highlight(data []byte, indent bool) (spans []span) {
 		}
 		return "\n" + strings.Repeat("  ", min(max(depth, 0), maxIndent))
 	}
-	for rest := strings.TrimLeft(strings.ToValidUTF8(string(data), ""), space); rest != "" && len(spans) < maxSpans; {
+	for rest := strings.TrimLeft(strings.ToValidUTF8(string(serde.Unescape(data)), ""), space); rest != "" && len(spans) < maxSpans; {
 		s := span{Text: rest[:tokenLength(rest)]}
 		rest = strings.TrimLeft(rest[len(s.Text):], space)
 		switch s.Text {
 		case "{}", "[]":
 		case "{", "[":
-			depth++
+			if depth++; indent && depth <= maxIndent {
+				spans, s.Text = append(spans, span{foldStart, s.Text}), ""
+			}
 			s.Text += newline("")
 		case "}", "]":
 			depth--
-			s.Text = newline("") + s.Text
+			if spans = append(spans, span{Text: newline("")}); indent && depth < maxIndent {
+				s.Class = foldEnd
+			}
 		case ",":
 			s.Text += newline(" ")
 		case ":":

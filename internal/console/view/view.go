@@ -48,7 +48,7 @@ func New(base string) (*View, error) {
 		"count":  numeric(count), "short": numeric(short), "bytes": numeric(size), "seconds": numeric(Seconds),
 		"plural": plural, "trend": trend, "unit": unit, "ids": ops.IDs, "word": word, "tone": tone, "sentence": sentence,
 		"sub":   func(a, b int64) int64 { return a - b },
-		"chart": newChart, "sparkline": sparkline, "line": line, "document": newDocument, "detect": serde.Detect,
+		"chart": newChart, "sparkline": sparkline, "line": line, "document": newDocument, "detect": serde.Detect, "isLong": isLong,
 	}).ParseFS(files, "templates/*.html")
 	return v, err
 }
@@ -107,6 +107,14 @@ func (p Page) With(namesAndValues ...any) string {
 		}
 	}
 	return "?" + query.Encode()
+}
+
+// Decoders returns the parameters that select decoders, with further names and values, as a query.
+func (p Page) Decoders(namesAndValues ...any) string {
+	for _, name := range []string{"key-as", "value-as", "headers-as"} {
+		namesAndValues = append(namesAndValues, name, p.Query.Get(name))
+	}
+	return Page{}.With(namesAndValues...)
 }
 
 // Column is the heading of a sortable column.

@@ -3,14 +3,17 @@ package messages
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"math/big"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tidwall/gjson"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 // field is a condition on a field of a JSON document, or on the header of that name.
@@ -20,28 +23,24 @@ type field struct {
 	operator string // "": the field exists
 	operand  string
 	contains func([]byte) bool // for the operator ~
+
+	number  float64   // the operand, or NaN
+	instant time.Time // the operand, or zero
 }
 
-// parseField reads PATH, or PATH followed by an operator and a value.
-func parseField(expression string) (*field, error) {
-	f := &field{name: expression}
-	if i := strings.IndexAny(expression, "=!<>~"); i >= 0 {
-		f.name, f.operator = expression[:i], expression[i:i+1]
-		if strings.HasPrefix(expression[i+1:], "=") {
-			f.operator += "="
-		}
-		f.operand = strings.TrimSpace(expression[i+len(f.operator):])
+func newField(name, operator, operand string) *field {
+	f := &field{name: name, path: gjsonPath(name), operator: operator, operand: operand, contains: containsFold(operand)}
+	f.number = parseNumber(operand)
+	f.instant, _ = ops.ParseDate(operand)
+	return f
+}
+
+func parseNumber(s string) float64 {
+	n, err := strconv.ParseFloat(s, 64)
+	if err != nil {
+		return math.NaN()
 	}
-	// JSONPath and jq start a path with $. and with a dot.
-	f.name = strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(f.name), "$."), ".")
-	if f.name == "" || f.operator == "!" || f.operator == "~=" {
-		return nil, ops.Invalidf("invalid field condition %q; expected a path, one of = != < <= > >= ~, and a value, such as user.id=7", expression)
-	}
-	if n := len(f.operand); n >= 2 && f.operand[0] == f.operand[n-1] && strings.ContainsRune(`"'`, rune(f.operand[0])) {
-		f.operand = f.operand[1 : n-1]
-	}
-	f.path, f.contains = gjsonPath(f.name), containsFold(f.operand)
-	return f, nil
+	return n
 }
 
 // gjsonPath converts a.b[0].c[*].d. It escapes all else, so that a name such as @type is not taken for a modifier.
@@ -56,6 +55,17 @@ func gjsonPath(name string) string {
 		}
 	}
 	return strings.Join(steps, ".")
+}
+
+// inPayload compares an Avro date or time in the form of the operand: as a number, or as text.
+func (f *field) inPayload(p *serde.Payload) bool {
+	switch {
+	case p.Readable != nil && f.operator == "~":
+		return f.inJSON(p.Data) || f.inJSON(p.Readable)
+	case math.IsNaN(f.number):
+		return f.inJSON(p.Shown())
+	}
+	return f.inJSON(p.Data)
 }
 
 func (f *field) inJSON(document []byte) bool {
@@ -102,27 +112,31 @@ func (f *field) compare(value string, isNumber bool) bool {
 	case "=", "==", "!=":
 		equal := value == f.operand
 		if !equal && isNumber {
-			order, ok := compareValues(value, f.operand)
+			order, ok := f.order(value, isNumber)
 			equal = ok && order == 0
 		}
 		return equal == (f.operator != "!=")
 	}
-	order, ok := compareValues(value, f.operand)
+	order, ok := f.order(value, isNumber)
 	return ok && strings.IndexByte(f.operator, "<=>"[order+1]) >= 0
 }
 
-// compareValues orders two numbers or two strings. Integers are compared exactly: ids exceed a float's precision.
-func compareValues(a, b string) (order int, ok bool) {
-	x, errX := strconv.ParseFloat(a, 64)
-	y, errY := strconv.ParseFloat(b, 64)
-	switch {
-	case errX != nil || errY != nil:
-		return strings.Compare(a, b), errY != nil && a != "null"
-	case x != y:
-		return cmp.Compare(x, y), true
+// order compares a value to the operand as numbers, times or strings. Integers are compared exactly: ids exceed a
+// float's precision.
+func (f *field) order(value string, isNumber bool) (order int, ok bool) {
+	if !f.instant.IsZero() {
+		if at, ok := ops.ParseDate(value); ok {
+			return at.Compare(f.instant), true
+		}
 	}
-	i, okI := new(big.Int).SetString(a, 10)
-	j, okJ := new(big.Int).SetString(b, 10)
+	if math.IsNaN(f.number) {
+		return strings.Compare(value, f.operand), !isNumber && value != "null"
+	}
+	if n := parseNumber(value); n != f.number {
+		return cmp.Compare(n, f.number), !math.IsNaN(n)
+	}
+	i, okI := new(big.Int).SetString(value, 10)
+	j, okJ := new(big.Int).SetString(f.operand, 10)
 	if okI && okJ {
 		return i.Cmp(j), true
 	}

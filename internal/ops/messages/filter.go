@@ -9,29 +9,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 // Criteria select records. A record must meet all of them, each in at least one of the searched parts.
 type Criteria struct {
 	Text   string   // ignoring case
 	Regexp string   // in RE2 syntax
-	Fields []string // conditions on JSON, such as user.id=7
+	Fields []string // conditions on JSON, such as user.id=7 && (total>100 || vip=true)
 	In     string   // one of Parts; "" means all
+
+	Tombstones bool // only records with a null value
 }
 
 // Parts are the values of Criteria.In.
 var Parts = []string{"all", "key", "value", "headers"}
 
 // Filter is the compiled form of Criteria. It is safe for concurrent use, and a nil Filter matches all records.
-type Filter struct {
-	conditions          []condition
-	key, value, headers bool
-}
+type Filter struct{ match predicate }
 
-type condition struct {
-	payload func([]byte) bool
-	header  func(kgo.RecordHeader) bool
-}
+type predicate func(*serde.Decoded) bool
 
 // Compile returns nil if the criteria are empty.
 func (c Criteria) Compile() (*Filter, error) {
@@ -39,45 +36,60 @@ func (c Criteria) Compile() (*Filter, error) {
 	if !slices.Contains(Parts, in) {
 		return nil, ops.Invalidf("cannot search in %q; expected one of %s", in, strings.Join(Parts, ", "))
 	}
-	f := &Filter{key: in == "all" || in == "key", value: in == "all" || in == "value", headers: in == "all" || in == "headers"}
+	parts := scope{key: in == "all" || in == "key", value: in == "all" || in == "value", headers: in == "all" || in == "headers"}
+	var conditions []predicate
+	if c.Tombstones {
+		conditions = append(conditions, func(d *serde.Decoded) bool { return d.Value.Data == nil })
+	}
 	if c.Text != "" {
-		f.conditions = append(f.conditions, textCondition(containsFold(c.Text)))
+		conditions = append(conditions, parts.anyText(containsShown(c.Text)))
 	}
 	if c.Regexp != "" {
 		re, err := regexp.Compile(c.Regexp)
 		if err != nil {
 			return nil, ops.Invalidf("invalid regular expression: %s", strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 		}
-		f.conditions = append(f.conditions, textCondition(matchRegexp(re)))
+		conditions = append(conditions, parts.anyText(orUnescaped(matchRegexp(re))))
 	}
 	for _, expression := range c.Fields {
-		field, err := parseField(expression)
+		condition, err := parseExpression(expression, parts)
 		if err != nil {
 			return nil, err
 		}
-		f.conditions = append(f.conditions, condition{field.inJSON, field.inHeader})
+		conditions = append(conditions, condition)
 	}
-	if len(f.conditions) == 0 {
+	if len(conditions) == 0 {
 		return nil, nil
 	}
-	return f, nil
+	return &Filter{allOf(conditions)}, nil
 }
 
-// Match reports whether a record with the given decoded key and value meets the criteria.
-func (f *Filter) Match(key, value []byte, headers []kgo.RecordHeader) bool {
-	if f == nil {
-		return true
+// Match reports whether a record meets the criteria.
+func (f *Filter) Match(d *serde.Decoded) bool { return f == nil || f.match(d) }
+
+func allOf(list []predicate) predicate {
+	return func(d *serde.Decoded) bool {
+		return !slices.ContainsFunc(list, func(p predicate) bool { return !p(d) })
 	}
-	for _, c := range f.conditions {
-		met := f.key && key != nil && c.payload(key) || f.value && value != nil && c.payload(value) ||
-			f.headers && slices.ContainsFunc(headers, c.header)
-		if !met {
-			return false
-		}
-	}
-	return true
 }
 
-func textCondition(match func([]byte) bool) condition {
-	return condition{match, func(h kgo.RecordHeader) bool { return match(h.Value) || match([]byte(h.Key)) }}
+func anyOf(list []predicate) predicate {
+	return func(d *serde.Decoded) bool { return slices.ContainsFunc(list, func(p predicate) bool { return p(d) }) }
+}
+
+// scope is the parts of a record that are searched.
+type scope struct{ key, value, headers bool }
+
+func (s scope) anyPart(payload func(*serde.Payload) bool, header func(kgo.RecordHeader) bool) predicate {
+	return func(d *serde.Decoded) bool {
+		return s.key && d.Key.Data != nil && payload(&d.Key) || s.value && d.Value.Data != nil && payload(&d.Value) ||
+			s.headers && slices.ContainsFunc(d.Headers, header)
+	}
+}
+
+func (s scope) anyText(match func([]byte) bool) predicate {
+	return s.anyPart(
+		func(p *serde.Payload) bool { return match(p.Data) || p.Readable != nil && match(p.Readable) },
+		func(h kgo.RecordHeader) bool { return match(h.Value) || match([]byte(h.Key)) },
+	)
 }

@@ -21,7 +21,7 @@ func TestFieldConditions(t *testing.T) {
 	} {
 		for _, c := range conditions {
 			f, err := Criteria{Fields: []string{c}}.Compile()
-			if err != nil || f.Match(nil, value, []kgo.RecordHeader{{Key: "trace.id", Value: []byte("t1")}}) != want {
+			if err != nil || f.Match(withValue(string(value), kgo.RecordHeader{Key: "trace.id", Value: []byte("t1")})) != want {
 				t.Errorf("%s: want %t; error %v", c, want, err)
 			}
 		}

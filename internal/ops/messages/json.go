@@ -150,6 +150,9 @@ func jsonReason(err error) error {
 		}
 		return fmt.Errorf("%s is a JSON %s, but must be %s", wrong.Field, wrong.Value, want)
 	}
+	if strings.HasSuffix(text, `unknown field "keyFormat"`) {
+		return errors.New("this is an export of decoded records; export the original bytes instead")
+	}
 	if _, name, ok := strings.Cut(text, "unknown field "); ok {
 		return fmt.Errorf("unknown field %s%s; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers", name, kcatFields[strings.Trim(name, `"`)])
 	}

@@ -1,4 +1,4 @@
-// Package messages filters and searches the records of a topic, and converts them to and from JSON lines.
+// Package messages filters, searches and exports the records of a topic, and converts them to and from JSON lines.
 package messages
 
 import (
@@ -31,6 +31,24 @@ type Range struct {
 	Start, End int64
 }
 
+// Outcome is the state of a record's transaction.
+type Outcome string
+
+const (
+	// Committed also applies to records outside of transactions.
+	Committed Outcome = ""
+	// Aborted records are invisible to read_committed consumers.
+	Aborted Outcome = "aborted"
+	// Pending applies from the last stable offset on, where brokers do not report outcomes.
+	Pending Outcome = "pending"
+)
+
+// Record is a record with the outcome of its transaction.
+type Record struct {
+	*kgo.Record
+	Outcome Outcome
+}
+
 // Reader reads ranges of a topic, and is safe for concurrent use. It sends its own fetch requests, because a consumer
 // buffers ahead for all partitions, and cannot tell that a range ends in offsets without records.
 type Reader struct {
@@ -46,8 +64,18 @@ func NewReader(ctx context.Context, client *kgo.Client, topic string, committed 
 	return r, r.findLeaders(ctx, topic)
 }
 
+// WithClient returns a reader of the same topic that uses other connections.
+func (r *Reader) WithClient(client *kgo.Client) *Reader {
+	other := &Reader{client: client, committed: r.committed, decompressor: r.decompressor}
+	other.topic.Store(r.topic.Load())
+	return other
+}
+
 func (r *Reader) findLeaders(ctx context.Context, topic string) error {
 	detail, err := ops.DescribeTopic(ctx, r.client, topic)
+	if known := r.topic.Load(); err == nil && known != nil && known.ID != detail.ID {
+		return ops.WithMessage(kerr.UnknownTopicOrPartition, fmt.Sprintf("topic %q was deleted and created again", topic))
+	}
 	if err == nil {
 		r.topic.Store(&detail)
 	}
@@ -103,8 +131,18 @@ func (r *Reader) Ranges(ctx context.Context, partitions []int32, from, until ops
 	return ranges, unavailable, nil
 }
 
+// latest returns the record with the greatest timestamp in each partition, as far as the leaders report it.
+func (r *Reader) latest(ctx context.Context) map[int32]kadm.ListedOffset {
+	const patience = 2 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	name := r.topic.Load().Topic
+	listed, _ := kadm.NewClient(r.client).ListMaxTimestampOffsets(ctx, name)
+	return listed[name]
+}
+
 // Read calls visit for the records of a range, in order. A record that is retained keeps a whole fetch in memory.
-func (r *Reader) Read(ctx context.Context, span Range, visit func(*kgo.Record) error) error {
+func (r *Reader) Read(ctx context.Context, span Range, visit func(Record) error) error {
 	for at := span.Start; at < span.End; {
 		records, next, err := r.fetchRetrying(ctx, span.Partition, at)
 		if err != nil {
@@ -123,7 +161,7 @@ func (r *Reader) Read(ctx context.Context, span Range, visit func(*kgo.Record) e
 	return nil
 }
 
-func (r *Reader) fetchRetrying(ctx context.Context, partition int32, at int64) ([]*kgo.Record, int64, error) {
+func (r *Reader) fetchRetrying(ctx context.Context, partition int32, at int64) ([]Record, int64, error) {
 	for deadline := time.Now().Add(leaderPatience); ; {
 		records, next, err := r.fetch(ctx, partition, at)
 		code, isCode := errors.AsType[*kerr.Error](err)
@@ -140,39 +178,75 @@ func (r *Reader) fetchRetrying(ctx context.Context, partition int32, at int64) (
 }
 
 // fetch returns some records from an offset on, and a greater offset at which to continue.
-func (r *Reader) fetch(ctx context.Context, partition int32, at int64) ([]*kgo.Record, int64, error) {
+func (r *Reader) fetch(ctx context.Context, partition int32, at int64) ([]Record, int64, error) {
+	// Only a read_committed fetch lists the aborted transactions.
+	records, next, err := r.fetchIsolated(ctx, partition, at, true)
+	if err == nil && next <= at && !r.committed {
+		records, next, err = r.fetchIsolated(ctx, partition, at, false)
+	}
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange): // retention may have overtaken the reader
+		name := r.topic.Load().Topic
+		starts, _ := kadm.NewClient(r.client).ListStartOffsets(ctx, name)
+		if start, _ := starts.Lookup(name, partition); start.Offset > at {
+			return nil, start.Offset, nil
+		}
+	case err == nil && next <= at: // a new leader's high watermark is behind
+		return nil, 0, kerr.OffsetNotAvailable
+	}
+	return records, next, err
+}
+
+func (r *Reader) fetchIsolated(ctx context.Context, partition int32, at int64, stable bool) ([]Record, int64, error) {
+	resp, err := r.request(ctx, partition, at, stable)
+	if err != nil {
+		return nil, 0, err
+	}
+	parse := func(level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
+		opts := kgo.ProcessFetchPartitionOpts{Offset: at, Topic: r.topic.Load().Topic, Partition: partition, IsolationLevel: level}
+		return kgo.ProcessFetchPartition(opts, resp, r.decompressor, nil)
+	}
+	fetched, next := parse(kgo.ReadCommitted())
+	visible := fetched.Records
+	if fetched.Err == nil && len(resp.AbortedTransactions) > 0 && !r.committed {
+		fetched, _ = parse(kgo.ReadUncommitted())
+	}
+	records := make([]Record, len(fetched.Records))
+	for i, record := range fetched.Records {
+		records[i].Record = record
+		if len(visible) == 0 || visible[0].Offset != record.Offset {
+			records[i].Outcome = Aborted
+			continue
+		}
+		if visible = visible[1:]; !stable && record.Attrs.IsTransactional() {
+			records[i].Outcome = Pending
+		}
+	}
+	return records, next, fetched.Err
+}
+
+func (r *Reader) request(ctx context.Context, partition int32, at int64, stable bool) (*kmsg.FetchResponseTopicPartition, error) {
 	topic := r.topic.Load()
 	leader := topic.Partitions[partition].Leader
 	if leader < 0 {
-		return nil, 0, kerr.LeaderNotAvailable
+		return nil, kerr.LeaderNotAvailable
 	}
 	wanted := kmsg.NewFetchRequestTopicPartition()
 	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = partition, at, fetchBytes
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-	opts := kgo.ProcessFetchPartitionOpts{Offset: at, Topic: topic.Topic, Partition: partition}
-	if r.committed {
-		req.IsolationLevel, opts.IsolationLevel = 1, kgo.ReadCommitted()
+	if stable {
+		req.IsolationLevel = 1
 	}
 	resp, err := req.RequestWith(ctx, r.client.Broker(int(leader)))
 	for err == nil && len(resp.Topics) == 0 && resp.ThrottleMillis > 0 { // the client library waits for the quota
 		resp, err = req.RequestWith(ctx, r.client.Broker(int(leader)))
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, 0, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the fetch response is empty"))
+		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the fetch response is empty"))
 	}
-	fetched, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], r.decompressor, nil)
-	switch {
-	case errors.Is(fetched.Err, kerr.OffsetOutOfRange): // retention may have overtaken the reader
-		starts, _ := kadm.NewClient(r.client).ListStartOffsets(ctx, topic.Topic)
-		if start, _ := starts.Lookup(topic.Topic, partition); start.Offset > at {
-			return nil, start.Offset, nil
-		}
-	case fetched.Err == nil && next <= at: // a new leader's high watermark is behind
-		return nil, 0, kerr.OffsetNotAvailable
-	}
-	return fetched.Records, next, fetched.Err
+	return &resp.Topics[0].Partitions[0], nil
 }

@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"io"
 	"math"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -34,6 +33,8 @@ type Hit struct {
 	Timestamp  time.Time
 	Key, Value Preview
 	Size       int64
+	Outcome    Outcome
+	Undecoded  bool // in whole or in part
 
 	// rank orders hits by time, except that it never decreases along a partition. The hits of a page are therefore a
 	// prefix of each partition, whatever the timestamps, and the next page can start at offsets.
@@ -47,25 +48,21 @@ type Preview struct {
 }
 
 func preview(p serde.Payload) Preview {
-	return Preview{bytes.Clone(p.Data[:min(len(p.Data), previewBytes)]), p.Format()}
+	shown := p.Shown()
+	return Preview{bytes.Clone(shown[:min(len(shown), previewBytes)]), p.Format()}
 }
 
 // Progress is the state of a search.
 type Progress struct {
+	Tally
 	Hits           []Hit // the first Limit among those found
-	Matches        int64
-	Records, Bytes int64 // scanned
 	Covered, Total int64 // offsets
-	Undecoded      int64 // records whose schema is unavailable or wrong
-	DecodeErr      error // of one of them
 }
 
 // Search finds the first or the last matching records of a topic, with memory that does not depend on the topic's
 // size. It reads the partitions in turns, each in windows of growing size, so that early results are usually final.
 type Search struct {
-	Reader      *Reader
-	Decoder     *serde.Decoder
-	Filter      *Filter // with a filter, the search scans its ranges completely, to count the matches
+	Query       // with a filter, the search scans its ranges completely, to count the matches
 	NewestFirst bool
 	Limit       int
 
@@ -78,7 +75,8 @@ type cursor struct {
 	Range        // remains to be read
 	window int64 // offsets to read next
 	hits   int
-	rank   int64 // of the last hit
+	rank   int64             // of the last hit
+	latest kadm.ListedOffset // the record with the greatest timestamp, if it is known
 }
 
 // Progress may be called while the search runs.
@@ -90,10 +88,15 @@ func (s *Search) Progress() Progress {
 
 // Run scans ranges, at most one for each partition.
 func (s *Search) Run(ctx context.Context, ranges []Range) error {
+	ranges = slices.DeleteFunc(slices.Clone(ranges), func(r Range) bool { return r.Start >= r.End })
+	var latest map[int32]kadm.ListedOffset
+	if s.NewestFirst && len(ranges) > 1 {
+		latest = s.Reader.latest(ctx)
+	}
 	var cursors []*cursor
 	s.mu.Lock()
 	for _, r := range ranges {
-		cursors = append(cursors, &cursor{Range: r, window: int64(s.Limit) + 1, rank: math.MinInt64})
+		cursors = append(cursors, &cursor{Range: r, window: int64(s.Limit) + 1, rank: math.MinInt64, latest: latest[r.Partition]})
 		s.progress.Total += r.End - r.Start
 	}
 	s.mu.Unlock()
@@ -125,24 +128,15 @@ func (s *Search) scanWindow(ctx context.Context, c *cursor) error {
 	}
 	found := Progress{Covered: window.End - window.Start}
 	wanted := s.Limit + 1 - c.hits
-	err := s.Reader.Read(ctx, window, func(r *kgo.Record) error {
-		key, value, size := s.Decoder.Key(ctx, r), s.Decoder.Value(ctx, r), Size(r)
-		found.Records++
-		found.Bytes += size
-		if err := cmp.Or(value.Err, key.Err); err != nil {
-			found.Undecoded++
-			found.DecodeErr = err
-		}
-		if !s.Filter.Match(key.Data, value.Data, r.Headers) {
-			return nil
-		}
-		found.Matches++
+	rank := s.ranking(c)
+	err := s.scan(ctx, window, &found.Tally, func(r Record, d *serde.Decoded) error {
 		if s.NewestFirst && wanted > 0 && len(found.Hits) == wanted {
 			found.Hits = found.Hits[1:]
 		}
 		if len(found.Hits) < wanted {
 			found.Hits = append(found.Hits, Hit{
-				Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: preview(key), Value: preview(value), Size: size,
+				Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: preview(d.Key), Value: preview(d.Value),
+				Size: Size(r.Record), Outcome: r.Outcome, Undecoded: d.Problem() != nil, rank: rank(r),
 			})
 		}
 		return nil
@@ -157,15 +151,33 @@ func (s *Search) scanWindow(ctx context.Context, c *cursor) error {
 	return nil
 }
 
+// ranking returns the function that ranks the hits of one window, in the order of their offsets. Among the newest, a
+// record is as recent as any record before it. Otherwise one old timestamp would hide the rest of its partition.
+func (s *Search) ranking(c *cursor) func(Record) int64 {
+	if !s.NewestFirst {
+		return func(r Record) int64 { return r.Timestamp.UnixMilli() }
+	}
+	const clockSkew = time.Minute
+	plausible, recent := time.Now().Add(clockSkew).UnixMilli(), int64(0)
+	return func(r Record) int64 {
+		own := r.Timestamp.UnixMilli()
+		if c.latest.Err == nil && c.latest.Offset <= r.Offset && c.latest.Timestamp <= plausible {
+			recent = max(recent, c.latest.Timestamp)
+		}
+		if own <= plausible {
+			recent = max(recent, own)
+		}
+		return -max(recent, own)
+	}
+}
+
 // merge adds the result of one window.
 func (s *Search) merge(c *cursor, found Progress) {
-	direction := int64(1)
 	if s.NewestFirst {
-		direction = -1
 		slices.Reverse(found.Hits)
 	}
 	for i, h := range found.Hits {
-		c.rank = max(c.rank, direction*h.Timestamp.UnixMilli())
+		c.rank = max(c.rank, h.rank)
 		found.Hits[i].rank = c.rank
 	}
 	c.hits += len(found.Hits)
@@ -178,12 +190,8 @@ func (s *Search) merge(c *cursor, found Progress) {
 		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.Partition, b.Partition))
 	})
 	p.Hits = hits[:min(len(hits), s.Limit)]
-	p.Matches += found.Matches
-	p.Records += found.Records
-	p.Bytes += found.Bytes
 	p.Covered += found.Covered
-	p.Undecoded += found.Undecoded
-	p.DecodeErr = cmp.Or(p.DecodeErr, found.DecodeErr)
+	p.add(found.Tally)
 }
 
 // Rest returns the ranges of the next page after Run has completed, or nil if there are no more matches.
@@ -238,25 +246,6 @@ func (s *Search) demoteHits() {
 		hits[i].rank = math.MaxInt64 - int64(len(hits)-i)
 	}
 	s.progress.Hits = hits
-}
-
-// Export writes all matching records as JSON lines, partition by partition. It keeps their original bytes, so that
-// they can be produced again.
-func (s *Search) Export(ctx context.Context, w io.Writer, ranges []Range) error {
-	lines := json.NewEncoder(w)
-	lines.SetEscapeHTML(false)
-	for _, span := range ranges {
-		err := s.Reader.Read(ctx, span, func(r *kgo.Record) error {
-			if s.Filter != nil && !s.Filter.Match(s.Decoder.Key(ctx, r).Data, s.Decoder.Value(ctx, r).Data, r.Headers) {
-				return nil
-			}
-			return lines.Encode(JSON(r))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Size returns the uncompressed size of a record's key, value and headers.

@@ -22,10 +22,6 @@ func must[T any](value T, err error) T {
 
 // shuffledTopic has 3 partitions of 40 records with random timestamps. Every fourth record is a needle.
 func shuffledTopic(t *testing.T) (*Reader, []Range) {
-	cluster := must(kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(3, "t")))
-	t.Cleanup(cluster.Close)
-	cl := must(kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner())))
-	t.Cleanup(cl.Close)
 	random := rand.New(rand.NewPCG(3, 4))
 	var records []*kgo.Record
 	for i := range 120 {
@@ -35,6 +31,15 @@ func shuffledTopic(t *testing.T) (*Reader, []Range) {
 		}
 		records = append(records, r)
 	}
+	return topicWith(t, records)
+}
+
+// topicWith writes records to a new topic of 3 partitions.
+func topicWith(t *testing.T, records []*kgo.Record) (*Reader, []Range) {
+	cluster := must(kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(3, "t")))
+	t.Cleanup(cluster.Close)
+	cl := must(kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	t.Cleanup(cl.Close)
 	must(cl.ProduceSync(t.Context(), records...).First())
 	reader := must(NewReader(t.Context(), cl, "t", false))
 	ranges, _, err := reader.Ranges(t.Context(), nil, ops.OffsetSpec{Kind: ops.AtStart}, ops.OffsetSpec{Kind: ops.AtEnd})
@@ -47,7 +52,7 @@ func TestPagesShowEachMatchOnce(t *testing.T) {
 		for _, newestFirst := range []bool{false, true} {
 			last, seen := map[int32]int64{}, 0
 			for ranges := all; ranges != nil; {
-				s := &Search{Reader: reader, Decoder: &serde.Decoder{}, Filter: must(Criteria{Text: term}.Compile()), NewestFirst: newestFirst, Limit: 7}
+				s := &Search{Query: Query{reader, &serde.Decoder{}, must(Criteria{Text: term}.Compile())}, NewestFirst: newestFirst, Limit: 7}
 				if err := s.Run(t.Context(), ranges); err != nil {
 					t.Fatal(err)
 				}
@@ -73,8 +78,27 @@ func TestASearchOutlastsRetention(t *testing.T) {
 	offsets.AddOffset("t", 0, 40, -1)
 	offsets.AddOffset("t", 1, 15, -1)
 	must(kadm.NewClient(reader.client).DeleteRecords(t.Context(), offsets))
-	s := &Search{Reader: reader, Decoder: &serde.Decoder{}, Limit: 200}
+	s := &Search{Query: Query{Reader: reader, Decoder: &serde.Decoder{}}, Limit: 200}
 	if err := s.Run(t.Context(), ranges); err != nil || s.Progress().Records != 65 {
 		t.Errorf("%d records, want 65; error %v", s.Progress().Records, err)
+	}
+}
+
+func TestOldTimestampsDoNotHideAPartition(t *testing.T) {
+	for _, replayed := range []int{1, 30} { // fewer and more than a page
+		var records []*kgo.Record
+		add := func(partition int32, n int, age time.Duration) {
+			for range n {
+				records = append(records, &kgo.Record{Partition: partition, Timestamp: time.Now().Add(-age)})
+			}
+		}
+		add(0, 50, time.Hour)
+		add(1, 10, time.Second)
+		add(1, replayed, 24*time.Hour)
+		reader, ranges := topicWith(t, records)
+		s := &Search{Query: Query{Reader: reader, Decoder: &serde.Decoder{}}, NewestFirst: true, Limit: 11}
+		if err := s.Run(t.Context(), ranges); err != nil || s.Progress().Hits[0].Partition != 1 || s.Progress().Hits[10].Partition != 1 {
+			t.Errorf("%d replayed: got %v, %v", replayed, s.Progress().Hits, err)
+		}
 	}
 }

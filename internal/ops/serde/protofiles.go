@@ -7,12 +7,12 @@ import (
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
-	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	// These register the well-known types that schemas import.
 	_ "google.golang.org/protobuf/types/known/anypb"
+	_ "google.golang.org/protobuf/types/known/apipb"
 	_ "google.golang.org/protobuf/types/known/durationpb"
 	_ "google.golang.org/protobuf/types/known/emptypb"
 	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -36,11 +36,7 @@ func (p *protoFiles) compile(name, source string) (_ linker.File, err error) {
 		}
 	}()
 	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(name, strings.NewReader(source), handler)
-	if err != nil {
-		return nil, err
-	}
-	parsed, err := parser.ResultFromAST(tree, true, handler)
+	parsed, err := parseProto(name, source, handler)
 	if err != nil {
 		return nil, err
 	}
@@ -72,6 +68,9 @@ func (p *protoFiles) load(name string) (linker.File, error) {
 		return linker.NewFileRecursive(known)
 	}
 	source, err := p.read(name)
+	if builtin, ok := builtinProto(name); ok && err != nil {
+		source, err = builtin, nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -20,10 +21,19 @@ const (
 	lookupTimeout = 5 * time.Second
 	// retryAfter is how long failures are remembered, so that a search does not wait for the registry at each record.
 	retryAfter = 30 * time.Second
-	// maxFailures bounds the failed lookups within retryAfter. Binary data may look like any number of schema ids.
+	// maxFailures bounds the failed lookups of one origin within retryAfter. Binary data may look like any number of
+	// schema ids, and must not stop the lookups for other data.
 	maxFailures = 200
 	maxSchemas  = 1000
 )
+
+// schemaKey names a schema by its id or by its GUID.
+type schemaKey struct {
+	id   int
+	guid string
+}
+
+func (k schemaKey) String() string { return "schema " + cmp.Or(k.guid, strconv.Itoa(k.id)) }
 
 // Registry is a caching client of a schema registry.
 type Registry struct {
@@ -33,10 +43,11 @@ type Registry struct {
 	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
 
 	mu       sync.Mutex
-	schemas  map[int]*Schema
-	failures map[int]error
+	schemas  map[schemaKey]*Schema
+	failures map[schemaKey]error
+	misses   map[origin]int
 	down     error     // applies to all ids that are not cached
-	retryAt  time.Time // when failures and down expire
+	retryAt  time.Time // when failures, misses and down expire
 }
 
 // NewRegistry returns a client for a URL, which may contain a user and a password. Errors never quote those.
@@ -52,16 +63,18 @@ func NewRegistry(address string) (*Registry, error) {
 		u.User = nil
 	}
 	client, err := sr.NewClient(append(opts, sr.URLs(strings.TrimRight(u.String(), "/")))...)
-	return &Registry{client: client, host: u.Host, schemas: map[int]*Schema{}, failures: map[int]error{}}, err
+	return &Registry{
+		client: client, host: u.Host, schemas: map[schemaKey]*Schema{}, failures: map[schemaKey]error{}, misses: map[origin]int{},
+	}, err
 }
 
-func (r *Registry) schema(ctx context.Context, id int) (*Schema, error) {
-	if s, err := r.cached(id); s != nil || err != nil {
+func (r *Registry) schema(ctx context.Context, id schemaKey, from origin) (*Schema, error) {
+	if s, err := r.cached(id, from); s != nil || err != nil {
 		return s, err
 	}
 	r.lookups.Lock()
 	defer r.lookups.Unlock()
-	if s, err := r.cached(id); s != nil || err != nil {
+	if s, err := r.cached(id, from); s != nil || err != nil {
 		return s, err
 	}
 	// The result is shared, so one caller's cancellation must not be remembered as a failure.
@@ -72,6 +85,7 @@ func (r *Registry) schema(ctx context.Context, id int) (*Schema, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
+		r.misses[from]++
 		return nil, r.recordFailure(id, err)
 	}
 	if len(r.schemas) >= maxSchemas {
@@ -82,7 +96,7 @@ func (r *Registry) schema(ctx context.Context, id int) (*Schema, error) {
 }
 
 // cached returns neither a schema nor an error if the id needs a lookup.
-func (r *Registry) cached(id int) (*Schema, error) {
+func (r *Registry) cached(id schemaKey, from origin) (*Schema, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.schemas[id]; s != nil {
@@ -90,12 +104,16 @@ func (r *Registry) cached(id int) (*Schema, error) {
 	}
 	if time.Now().After(r.retryAt) {
 		clear(r.failures)
+		clear(r.misses)
 		r.down = nil
+	}
+	if r.misses[from] >= maxFailures && r.failures[id] == nil {
+		return nil, fmt.Errorf("%v was not requested from the registry, after %d failed lookups for similar data within %v", id, maxFailures, retryAfter)
 	}
 	return nil, cmp.Or(r.failures[id], r.down)
 }
 
-func (r *Registry) recordFailure(id int, err error) error {
+func (r *Registry) recordFailure(id schemaKey, err error) error {
 	if len(r.failures) == 0 {
 		r.retryAt = time.Now().Add(retryAfter)
 	}
@@ -106,19 +124,24 @@ func (r *Registry) recordFailure(id int, err error) error {
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its text may be a proxy's whole page
 		err = fmt.Errorf("HTTP %d %s", response.StatusCode, cmp.Or(response.Message, http.StatusText(response.StatusCode)))
 	}
-	r.failures[id] = fmt.Errorf("cannot load schema %d from the registry at %s: %w", id, r.host, err)
-	if len(r.failures) >= maxFailures {
-		r.down = fmt.Errorf("lookups in the schema registry are paused for up to %v after %d unknown schema ids", retryAfter, maxFailures)
-	}
+	r.failures[id] = fmt.Errorf("cannot load %v from the registry at %s: %w", id, r.host, err)
 	return r.failures[id]
 }
 
-func (r *Registry) fetch(ctx context.Context, id int) (*Schema, error) {
-	stored, err := r.client.SchemaByID(ctx, id)
+func (r *Registry) lookup(ctx context.Context, key schemaKey) (sr.Schema, error) {
+	if key.guid == "" {
+		return r.client.SchemaByID(ctx, key.id)
+	}
+	found, err := r.client.SchemaByGUID(ctx, key.guid)
+	return found.Schema, err
+}
+
+func (r *Registry) fetch(ctx context.Context, id schemaKey) (*Schema, error) {
+	stored, err := r.lookup(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{Name: fmt.Sprintf("schema %d", id), Source: stored.Schema}
+	s := &Schema{Name: id.String(), Source: stored.Schema}
 	if stored.Type == sr.TypeJSON {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
@@ -130,7 +153,7 @@ func (r *Registry) fetch(ctx context.Context, id int) (*Schema, error) {
 	if stored.Type == sr.TypeAvro {
 		return s, s.compileAvro(references)
 	}
-	return s, s.compileProtobuf(ctx, "", func(name string) (string, error) {
+	return s, s.compileProtobuf("", func(name string) (string, error) {
 		for _, ref := range references {
 			if ref.name == name {
 				return ref.source, nil

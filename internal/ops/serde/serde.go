@@ -4,9 +4,7 @@ package serde
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,8 +14,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -25,7 +21,7 @@ import (
 // Format is the encoding of a key or value.
 type Format string
 
-// The formats that Detect recognizes, and those that need a schema.
+// The formats that Detect recognizes, those that need a schema, and those that need a choice.
 const (
 	Null   Format = "null"
 	Text   Format = "text"
@@ -35,7 +31,16 @@ const (
 	Avro       Format = "Avro"
 	Protobuf   Format = "Protobuf"
 	JSONSchema Format = "JSON Schema"
+
+	Number    Format = "number"
+	UUID      Format = "UUID"
+	HexDigits Format = "hex digits"
 )
+
+// IsJSON reports whether payloads of a format are decoded to JSON.
+func (f Format) IsJSON() bool {
+	return f == JSON || f == Avro || f == Protobuf || f == JSONSchema || f == Number
+}
 
 // Detect returns the format of data that has no schema.
 func Detect(data []byte) Format {
@@ -58,88 +63,60 @@ type Schema struct {
 	Source string
 
 	// decode converts a payload to JSON. A framed payload is what follows the schema id in Confluent's wire format.
-	decode func(payload []byte, framed bool) ([]byte, error)
+	decode func(payload []byte, framed bool) (Payload, error)
 }
 
 // Payload is a key or a value after decoding.
 type Payload struct {
-	Data   []byte  // JSON if a schema has decoded the payload, and otherwise the original bytes
-	Schema *Schema // nil if none applies, or if it is unavailable
-	Err    error   // why a payload that has a schema was not decoded
+	Data []byte // the original bytes unless a schema or a choice has decoded them
+	// Readable is Data with Avro's dates and times as text, and with the names of records in unions. It is nil if it
+	// would equal Data.
+	Readable []byte
+	Schema   *Schema // nil if none applies, or if it is unavailable
+	Err      error   // why Data holds the original bytes, although a decoder applies
+	Warning  error   // why the decoded Data is incomplete or uncertain
+
+	chosen Format
 }
 
 // Format returns the format of the original bytes.
 func (p Payload) Format() Format {
-	if p.Schema != nil && p.Err == nil {
+	switch {
+	case p.chosen != "":
+		return p.chosen
+	case p.Schema != nil && p.Err == nil:
 		return p.Schema.Format
 	}
 	return Detect(p.Data)
 }
 
-// Decoder selects and applies the schemas of records. The zero value decodes nothing. It is safe for concurrent use.
-type Decoder struct {
-	Registry *Registry
-	// Keys and Values hold local schemas by topic, which take precedence over the registry. The schema of "" applies
-	// to all other topics.
-	Keys, Values map[string]*Schema
-}
-
-// Key decodes the key of a record.
-func (d *Decoder) Key(ctx context.Context, r *kgo.Record) Payload {
-	return d.decode(ctx, cmp.Or(d.Keys[r.Topic], d.Keys[""]), r.Key)
-}
-
-// Value decodes the value of a record.
-func (d *Decoder) Value(ctx context.Context, r *kgo.Record) Payload {
-	return d.decode(ctx, cmp.Or(d.Values[r.Topic], d.Values[""]), r.Value)
-}
-
-func (d *Decoder) decode(ctx context.Context, local *Schema, data []byte) Payload {
-	id, framed := SchemaID(data)
-	switch {
-	case local != nil && data != nil:
-		p := local.apply(data, false)
-		if p.Err != nil && framed {
-			return local.apply(data, true)
-		}
-		return p
-	case d.Registry != nil && framed:
-		s, err := d.Registry.schema(ctx, id)
-		if err != nil {
-			return Payload{Data: data, Err: err}
-		}
-		return s.apply(data, true)
+// Shown returns the form of the payload that the console displays.
+func (p Payload) Shown() []byte {
+	if p.Readable != nil {
+		return p.Readable
 	}
-	return Payload{Data: data}
+	return p.Data
 }
 
-// headerSize is the size of the zero byte and the schema id that start Confluent's wire format.
-const headerSize = 5
-
-// SchemaID returns the id in data that looks like Confluent's wire format. Ids are positive, which excludes most
-// big-endian integers.
-func SchemaID(data []byte) (id int, ok bool) {
-	if len(data) < headerSize || data[0] != 0 {
-		return 0, false
-	}
-	id = int(int32(binary.BigEndian.Uint32(data[1:])))
-	return id, id > 0
-}
-
-func (s *Schema) apply(data []byte, framed bool) Payload {
-	payload := data
-	if framed {
-		payload = data[headerSize:]
-	}
-	decoded, err := s.decode(payload, framed)
+// apply decodes the body of data.
+func (s *Schema) apply(data, body []byte, framed bool) Payload {
+	p, err := s.decode(body, framed)
 	if err != nil {
-		return Payload{Data: data, Schema: s, Err: fmt.Errorf("the data does not match %s (%s): %w", s.Name, s.Format, err)}
+		p = Payload{Data: data, Err: fmt.Errorf("the data does not match %s (%s): %w", s.Name, s.Format, err)}
 	}
-	return Payload{Data: decoded, Schema: s}
+	p.Schema = s
+	return p
+}
+
+func decodeJSON(payload []byte, _ bool) (Payload, error) {
+	if !json.Valid(payload) || !utf8.Valid(payload) {
+		return Payload{}, errors.New("invalid JSON")
+	}
+	return Payload{Data: payload}, nil
 }
 
 // Load compiles an .avsc or .proto file. The suffix #Name selects a Protobuf message other than the first.
-func Load(ctx context.Context, name string) (*Schema, error) {
+func Load(_ context.Context, name string) (*Schema, error) {
 	var message string
 	if i := strings.LastIndexByte(name, '#'); i >= 0 && strings.EqualFold(filepath.Ext(name[:i]), ".proto") {
 		name, message = name[:i], name[i+1:]
@@ -153,7 +130,7 @@ func Load(ctx context.Context, name string) (*Schema, error) {
 	case ".avsc":
 		err = s.compileAvro(nil)
 	case ".proto":
-		err = s.compileProtobuf(ctx, message, func(imported string) (string, error) { return readImport(name, imported) })
+		err = s.compileProtobuf(message, func(imported string) (string, error) { return readImport(name, imported) })
 	default:
 		err = errors.New("expected an .avsc or .proto file")
 	}

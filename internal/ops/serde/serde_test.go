@@ -62,7 +62,7 @@ func TestRegistrySchemas(t *testing.T) {
 	d := withRegistry(t, registry.URL())
 	expect(t, d, framed(2, "\x02\x02\x08Lima\x00"), `[{"name":"Lima"}]`)
 	expect(t, d, framed(2, "\xfe\xff\xff\xff\x7f"), "does not match schema 2")
-	expect(t, d, framed(1, "\x00more"), "4 bytes left over")
+	expect(t, d, framed(2, "\x00more"), "4 bytes left over")
 	expect(t, d, framed(4, "\x04\x02\x00"+leg), legJSON)
 	expect(t, d, framed(4, "\x00"+leg), "no field belongs to geo.Wait")
 	expect(t, d, framed(4, "\x02\x0a"), "no message at index [5]")
@@ -89,7 +89,7 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 		t.Errorf("%d lookups, want %d", n, maxFailures)
 	}
 	server.Close()
-	if _, err := withRegistry(t, address).Registry.schema(t.Context(), 1); err == nil || strings.Contains(err.Error(), "s3cret") {
+	if _, err := withRegistry(t, address).Registry.schema(t.Context(), schemaKey{id: 1}, origin{}); err == nil || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
 	}
 }

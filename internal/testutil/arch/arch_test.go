@@ -54,7 +54,7 @@ var levels = map[string]int{
 
 	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 
-	"internal/ops/serde": 2,
+	"internal/ops/serde": 2, "internal/ops/replay": 4,
 
 	"internal/problem": 0, "internal/testutil/wait": 0, "proto/admin/v1": 0,
 

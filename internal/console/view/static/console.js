@@ -226,13 +226,15 @@ function finish(form, outcome) {
 /**
  * @param {string} id
  * @param {string} [values] a query string that replaces the form's input
+ * @param {string} [action] an address that replaces the form's own
  * @returns {HTMLFormElement | undefined}
  */
-function openDialog(id, values) {
+function openDialog(id, values, action) {
   const dialog = byId(id);
   const form = dialog?.querySelector("form");
   if (!(dialog instanceof HTMLDialogElement) || !form) return undefined;
   form.querySelector(".reply")?.replaceChildren();
+  if (action) form.action = action;
   if (values !== undefined) form.reset();
   for (const [name, value] of new URLSearchParams(values)) {
     const field = form.elements.namedItem(name);
@@ -245,10 +247,18 @@ function openDialog(id, values) {
 
 /** @param {string} action the address of an action that responds with a request for confirmation */
 function askToConfirm(action) {
-  const form = openDialog("confirm");
-  if (!form) return;
-  form.action = action;
-  post(form);
+  const form = openDialog("confirm", undefined, action);
+  if (form) post(form);
+}
+
+/**
+ * Closes the dialog around a button, or else the confirmation.
+ * @param {HTMLButtonElement} button
+ */
+function dismiss(button) {
+  const dialog = button.closest("dialog");
+  if (dialog) dialog.close();
+  else button.closest(".reply")?.replaceChildren();
 }
 
 function toggleTheme() {
@@ -290,10 +300,11 @@ document.addEventListener("click", (event) => {
   const button = event.target.closest("button");
   if (!button) return;
   const data = button.dataset;
-  if (data.open) openDialog(data.open, data.fill);
+  if (data.open) openDialog(data.open, data.fill, data.action);
   else if (data.confirm) askToConfirm(data.confirm);
   else if (data.copy) copy(byId(data.copy));
-  else if ("close" in data) button.closest("dialog")?.close();
+  else if ("close" in data) dismiss(button);
+  else if (button.matches(".fold")) button.ariaExpanded = String(button.ariaExpanded !== "true");
   else if (button.id === "stop") stopSearch("Stopped");
   else if (button.id === "theme") toggleTheme();
 });

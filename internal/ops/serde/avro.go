@@ -1,0 +1,252 @@
+package serde
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+)
+
+func (s *Schema) compileAvro(references []reference) error {
+	root, err := parseAvro(s.Source, references)
+	s.Format = Avro
+	s.decode = func(payload []byte, framed bool) (Payload, error) {
+		if framed && root.Type == "bytes" { // Confluent's serializers omit the length
+			payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+		}
+		plain := transcodeAvro(root, payload, false)
+		p := Payload{Data: plain.out, Warning: plain.warning}
+		if plain.err == nil && plain.hasReadable {
+			if readable := transcodeAvro(root, payload, true); readable.err == nil {
+				p.Readable = readable.out
+			}
+		}
+		return p, plain.err
+	}
+	return err
+}
+
+// avroTranscoder converts Avro's binary encoding directly to JSON. Decoding to Go values first would lose the branch
+// of a union and the order of a map, and one bad field would fail the whole record.
+type avroTranscoder struct {
+	jsonWriter
+	in          []byte
+	limit       int   // of the output: empty values occupy no input, so an array can claim any number of them
+	err         error // after which the position in the input is unknown
+	readable    bool  // whether to write Payload.Readable instead of Payload.Data
+	hasReadable bool  // whether the two differ
+}
+
+func transcodeAvro(root *avroType, payload []byte, readable bool) *avroTranscoder {
+	t := &avroTranscoder{in: payload, readable: readable, limit: 1<<20 + 128*len(payload)}
+	t.value(root, 0)
+	switch {
+	case t.err != nil || len(t.in) == 0:
+	case root.isRecord(): // the writer's schema may have more fields
+		t.out = t.out[:len(t.out)-1]
+		t.key("#rest")
+		t.undecoded(ops.Plural(len(t.in), "byte")+" left over after the last field of the schema", t.in)
+		t.raw("}")
+	default:
+		t.err = fmt.Errorf("%s left over", ops.Plural(len(t.in), "byte"))
+	}
+	return t
+}
+
+func (t *avroTranscoder) fail(err error) { t.err, t.in = cmp.Or(t.err, err), nil }
+
+func (t *avroTranscoder) long() int64 {
+	n, size := binary.Varint(t.in)
+	if size <= 0 {
+		t.fail(errors.New("a number is truncated or too long"))
+		return 0
+	}
+	t.in = t.in[size:]
+	return n
+}
+
+func (t *avroTranscoder) take(n int64) (data []byte) {
+	if n < 0 || n > int64(len(t.in)) {
+		t.fail(io.ErrUnexpectedEOF)
+		return nil
+	}
+	data, t.in = t.in[:n], t.in[n:]
+	return data
+}
+
+func (t *avroTranscoder) value(of *avroType, depth int) {
+	if depth > maxDepth || len(t.out) > t.limit {
+		t.fail(errors.New("the decoded value is too large or too deeply nested"))
+	}
+	if t.err != nil {
+		return
+	}
+	switch of.Type {
+	case "null":
+		t.raw("null")
+	case "boolean":
+		if b := t.take(1); t.err == nil && b[0] <= 1 {
+			t.out = strconv.AppendBool(t.out, b[0] == 1)
+		} else {
+			t.fail(errors.New("invalid boolean"))
+		}
+	case "int", "long":
+		t.integer(of, t.long())
+	case "float":
+		if b := t.take(4); t.err == nil {
+			t.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32)
+		}
+	case "double":
+		if b := t.take(8); t.err == nil {
+			t.float(math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
+		}
+	case "string":
+		t.text(t.take(t.long()))
+	case "bytes":
+		t.bytes(of, t.take(t.long()))
+	case "fixed":
+		t.bytes(of, t.take(int64(of.Size)))
+	case "enum":
+		if i := t.long(); i >= 0 && i < int64(len(of.Symbols)) {
+			t.string(of.Symbols[i])
+		} else {
+			t.undecodedNumber("enum "+of.Name+" has no symbol at this index", i)
+		}
+	case "array":
+		t.raw("[")
+		t.blocks(t.comma, of.children[0], depth)
+		t.raw("]")
+	case "map":
+		t.raw("{")
+		t.blocks(t.mapKey, of.children[0], depth)
+		t.raw("}")
+	case "union":
+		t.union(of, depth)
+	default:
+		t.record(of, false, depth)
+	}
+}
+
+func (t *avroTranscoder) union(of *avroType, depth int) {
+	switch i := t.long(); {
+	case i < 0 || i >= int64(len(of.children)):
+		t.fail(fmt.Errorf("a union has no branch %d", i))
+	case of.ambiguous && of.children[i].isRecord():
+		t.hasReadable = true
+		t.record(of.children[i], t.readable, depth)
+	default:
+		t.value(of.children[i], depth)
+	}
+}
+
+func (t *avroTranscoder) record(of *avroType, named bool, depth int) {
+	t.raw("{")
+	if named {
+		t.key("@type")
+		t.string(fullName(of.Namespace, of.Name))
+	}
+	for i, field := range of.children {
+		t.key(of.Fields[i].Name)
+		t.value(field, depth+1)
+	}
+	t.raw("}")
+}
+
+// blocks writes the elements of an array or map, each after a call of prefix.
+func (t *avroTranscoder) blocks(prefix func(), element *avroType, depth int) {
+	for n := t.long(); n != 0; n = t.long() {
+		if n < 0 {
+			n = -n
+			t.long() // the block's size in bytes
+		}
+		for ; n > 0 && t.err == nil; n-- {
+			prefix()
+			t.value(element, depth+1)
+		}
+	}
+}
+
+func (t *avroTranscoder) mapKey() {
+	key := t.take(t.long())
+	if !utf8.Valid(key) {
+		t.warn("a map key is not valid UTF-8")
+	}
+	t.key(string(key))
+}
+
+func (t *avroTranscoder) integer(of *avroType, n int64) {
+	if of.Type == "int" && n != int64(int32(n)) {
+		t.undecodedNumber("the number is too large for an int", n)
+		return
+	}
+	at, layout := avroTime(of.logical, n)
+	if layout != "" && at.Year() >= 1 && at.Year() <= 9999 {
+		if t.hasReadable = true; t.readable {
+			t.string(at.Format(layout))
+			return
+		}
+	}
+	t.out = strconv.AppendInt(t.out, n, 10)
+}
+
+// avroTime interprets a number by its logical type. The layout is empty if the number is not a valid date or time.
+func avroTime(logical string, n int64) (at time.Time, layout string) {
+	const day = 24 * 60 * 60
+	logical, local := strings.CutPrefix(logical, "local-")
+	kind, unit, _ := strings.Cut(logical, "-")
+	switch unit {
+	case "millis":
+		at, layout = time.UnixMilli(n), "15:04:05.000"
+	case "micros":
+		at, layout = time.UnixMicro(n), "15:04:05.000000"
+	case "nanos":
+		at, layout = time.Unix(0, n), "15:04:05.000000000"
+	}
+	switch {
+	case kind == "date":
+		at, layout = time.Unix(n*day, 0), time.DateOnly
+	case kind == "timestamp" && local:
+		layout = "2006-01-02T" + layout
+	case kind == "timestamp":
+		layout = "2006-01-02T" + layout + "Z"
+	case n < 0 || at.Unix() >= day:
+		layout = ""
+	}
+	return at.UTC(), layout
+}
+
+func (t *avroTranscoder) bytes(of *avroType, data []byte) {
+	if t.err != nil {
+		return
+	}
+	switch of.logical {
+	case "decimal":
+		t.decimal(data, int64(of.Scale))
+	case "big-decimal":
+		inner := avroTranscoder{in: data}
+		if unscaled, scale := inner.take(inner.long()), inner.long(); inner.err == nil && len(inner.in) == 0 {
+			t.decimal(unscaled, scale)
+		} else {
+			t.undecoded("invalid big-decimal", data)
+		}
+	case "uuid":
+		t.string(formatUUID(data))
+	case "duration":
+		part := binary.LittleEndian.Uint32
+		t.out = fmt.Appendf(t.out, `{"months":%d,"days":%d,"milliseconds":%d}`, part(data), part(data[4:]), part(data[8:]))
+	default: // Avro's JSON encoding has one code point for each byte
+		t.raw(`"`)
+		for _, b := range data {
+			t.char(rune(b), b > '~')
+		}
+		t.raw(`"`)
+	}
+}

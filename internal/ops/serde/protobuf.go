@@ -1,0 +1,172 @@
+package serde
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/bufbuild/protocompile/linker"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// maxProtoDepth is the nesting that Protobuf's Java and C++ parsers accept.
+const maxProtoDepth = 100
+
+// compileProtobuf compiles a file for the named message. Without a name, a framed payload selects the message, and
+// other payloads are of the first one.
+func (s *Schema) compileProtobuf(message string, readImport func(string) (string, error)) error {
+	files := protoFiles{read: readImport, imported: map[string]linker.File{}}
+	file, err := files.compile(s.Name, s.Source)
+	if err != nil {
+		return err
+	}
+	chosen := messageAt(file, []int{0}, true)
+	if message != "" {
+		found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(message)),
+			file.FindDescriptorByName(file.Package()+"."+protoreflect.FullName(message)))
+		chosen, _ = found.(protoreflect.MessageDescriptor)
+	}
+	if chosen == nil {
+		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
+	}
+	d := protoDecoder{file, linker.ResolverFromFile(file)}
+	s.Format = Protobuf
+	s.decode = func(payload []byte, framed bool) (Payload, error) {
+		if !framed {
+			return d.decode(payload, chosen)
+		}
+		index, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, maxProtoDepth)
+		switch {
+		case err != nil:
+			return Payload{}, err
+		case message != "":
+			return d.decode(payload, chosen)
+		}
+		return d.decodeIndexed(payload, index)
+	}
+	return nil
+}
+
+// messageAt follows a path of indexes through nested messages. It returns nil unless that leads to a declared message.
+func messageAt(file protoreflect.FileDescriptor, index []int, countMapEntries bool) (m protoreflect.MessageDescriptor) {
+	list := file.Messages()
+	for _, i := range index {
+		for j := 0; !countMapEntries && j <= i && i < list.Len(); j++ {
+			if list.Get(j).IsMapEntry() {
+				i++
+			}
+		}
+		if i < 0 || i >= list.Len() || list.Get(i).IsMapEntry() {
+			return nil
+		}
+		m = list.Get(i)
+		list = m.Messages()
+	}
+	return m
+}
+
+// protoDecoder decodes the messages of one schema.
+type protoDecoder struct {
+	file  protoreflect.FileDescriptor
+	types linker.Resolver
+}
+
+// decodeIndexed decodes the message at an index. Most serializers count the synthetic entry types of map fields, but
+// Java's skips them in a normalized schema. Where the two readings differ, the data decides.
+func (d protoDecoder) decodeIndexed(payload []byte, index []int) (Payload, error) {
+	usual, normalized := messageAt(d.file, index, true), messageAt(d.file, index, false)
+	if usual == nil && normalized == nil {
+		return Payload{}, fmt.Errorf("the schema has no message at index %v", index)
+	}
+	if usual == nil || normalized == nil || usual == normalized {
+		return d.decode(payload, cmp.Or(usual, normalized))
+	}
+	p, err := d.decode(payload, usual)
+	other, otherErr := d.decode(payload, normalized)
+	otherFits := otherErr == nil && other.Warning == nil
+	switch {
+	case err != nil, otherFits && p.Warning != nil:
+		return other, otherErr
+	case otherFits:
+		p.Warning = fmt.Errorf("message index %v was read as %s, but can also mean %s", index, usual.FullName(), normalized.FullName())
+	}
+	return p, nil
+}
+
+func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDescriptor) (Payload, error) {
+	m := dynamicpb.NewMessage(descriptor)
+	if err := d.unmarshal(payload, m); err != nil {
+		return Payload{}, err
+	}
+	// Protobuf accepts a message of another type, and would show nothing but defaults.
+	if len(payload) > 0 && len(m.GetUnknown()) == len(payload) {
+		return Payload{}, fmt.Errorf("no field belongs to %s", descriptor.FullName())
+	}
+	w := protoWriter{protoDecoder: d}
+	w.message(m)
+	return Payload{Data: w.out, Warning: w.warning}, nil
+}
+
+func (d protoDecoder) merge(data []byte, m protoreflect.Message) error {
+	return proto.UnmarshalOptions{Merge: true, AllowPartial: true, Resolver: d.types, RecursionLimit: maxDepth}.Unmarshal(data, m.Interface())
+}
+
+// unmarshal fills an empty message. It fails only if data is not a sequence of fields.
+func (d protoDecoder) unmarshal(data []byte, m protoreflect.Message) error {
+	if d.merge(data, m) == nil {
+		return nil
+	}
+	fields, err := splitFields(data)
+	proto.Reset(m.Interface())
+	d.salvage(fields, m, 0)
+	return err
+}
+
+// salvage merges fields one by one, and keeps the invalid ones as unknown fields.
+func (d protoDecoder) salvage(fields []wireField, m protoreflect.Message, depth int) {
+	for _, f := range fields {
+		field := m.Descriptor().Fields().ByNumber(f.number)
+		if field != nil && field.Kind() == protoreflect.MessageKind && !field.IsMap() && f.kind == protowire.BytesType && depth < maxProtoDepth {
+			if nested, err := splitFields(f.value); err == nil {
+				child := m.Mutable(field)
+				if field.IsList() {
+					child = child.List().AppendMutable()
+				}
+				d.salvage(nested, child.Message(), depth+1)
+				continue
+			}
+		}
+		// A failed merge can leave part of a value behind, so the first one is a trial.
+		if d.merge(f.encoded, m.New()) != nil || d.merge(f.encoded, m) != nil {
+			m.SetUnknown(append(m.GetUnknown(), f.encoded...))
+		}
+	}
+}
+
+// wireField is one occurrence of a field.
+type wireField struct {
+	number  protowire.Number
+	kind    protowire.Type
+	encoded []byte
+	value   []byte // without the tag and the length
+}
+
+func splitFields(data []byte) (fields []wireField, _ error) {
+	for len(data) > 0 {
+		number, kind, size := protowire.ConsumeField(data)
+		if size < 0 {
+			return nil, protowire.ParseError(size)
+		}
+		_, _, tagSize := protowire.ConsumeTag(data)
+		f := wireField{number, kind, slices.Clip(data[:size]), data[tagSize:size]}
+		if kind == protowire.BytesType {
+			f.value, _ = protowire.ConsumeBytes(f.value)
+		}
+		fields, data = append(fields, f), data[size:]
+	}
+	return fields, nil
+}
