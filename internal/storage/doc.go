@@ -13,7 +13,7 @@
 // An append is one write under the log's lock: it patches the base offset and leader epoch into the batches,
 // checks the producer sequences, and writes the bytes to the page cache with one pwritev. Readers do not wait
 // for appends. The segment list, the epochs and the offsets are immutable values behind atomics, and a Slice
-// keeps its file open even if the log is truncated or deleted.
+// keeps its file open even if the log is truncated or deleted. A Snapshot does the same for a range of segments.
 //
 // # Durability
 //

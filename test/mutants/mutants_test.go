@@ -36,6 +36,7 @@ var all = slices.Concat(
 	shareDeliveryMutants,
 	metadataMutants,
 	raftMutants,
+	readMutants,
 	replicaMutants,
 	rpcMutants,
 	securityMutants,

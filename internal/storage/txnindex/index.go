@@ -358,3 +358,22 @@ func (x *Index) DropCache() {
 	defer x.mu.Unlock()
 	x.cache = [cachedBlocks]cached{}
 }
+
+// Entries returns a copy of all entries. After ErrInvalid the index is Invalid.
+func (x *Index) Entries() ([]Entry, error) {
+	x.mu.Lock()
+	blocks, pending, version, invalid := x.blocks, x.pending, x.version, x.invalid
+	x.mu.Unlock()
+	if invalid {
+		return nil, errRebuilding
+	}
+	all := make([]Entry, 0, digestOf(blocks).Entries+len(pending))
+	for i := range blocks {
+		entries, err := x.block(blocks, i, version)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, entries...)
+	}
+	return append(all, pending...), nil
+}

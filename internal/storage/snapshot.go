@@ -1,0 +1,201 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
+)
+
+// Snapshot is a committed range of a log at one moment, with the state that a copy of it needs.
+//
+// It keeps its segment files open until Release, so appends, retention, compaction and the deletion of the log
+// neither change it nor wait for it. Only a truncation, or the recovery of a failed log, changes files in place.
+// After a truncation or a failure, reads return an error.
+type Snapshot struct {
+	// Start and End bound the offsets. The first segment may have records below Start.
+	Start, End int64
+	// Segments is never empty. Each segment starts where the previous one ends.
+	Segments []SnapshotSegment
+	// Epochs has the leader epochs of the records from Start to End.
+	Epochs []Epoch
+	// Aborted has the aborted transactions that overlap the segments, in the order of their markers. A marker is
+	// committed, but may be at or above End.
+	Aborted []txnindex.Entry
+	// BaseProducers is the producer state before the first segment, and EndProducers the state at End, both in
+	// the format of a .snapshot file.
+	BaseProducers, EndProducers []byte
+	// Gaps reports that compaction may have removed offsets between batches. A copy then needs a clean point.
+	Gaps bool
+	// PurgeOffset is Log.PurgeOffset.
+	PurgeOffset int64
+}
+
+// SnapshotSegment is a segment of a Snapshot. The checksums of its batches have not been verified.
+type SnapshotSegment struct {
+	segment.Reader
+	End int64 // the offset after its last batch
+
+	file *snapshotFile
+}
+
+// Snapshot captures the whole batches from one offset up to, but excluding, another. It limits the range to the
+// log start and the high watermark, and returns an OutOfRangeError if from is then above below. The caller
+// releases the snapshot, which holds one file descriptor per segment.
+//
+// If below is less than the high watermark, compaction may have removed records in favor of later ones that the
+// snapshot lacks.
+func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
+	l.maint.Lock() // excludes truncation, retention and the cleaner's replacements
+	defer l.maint.Unlock()
+	if err := l.Err(); err != nil {
+		return nil, err
+	}
+	start := l.Start()
+	committed := max(start, min(l.RetentionBound(), l.End()))
+	if from, below = max(from, start), min(below, committed); from > below {
+		return nil, &OutOfRangeError{Offset: from, Start: start, End: below}
+	}
+	snap := &Snapshot{Gaps: l.cleaning.point.Load() >= 0, PurgeOffset: l.PurgeOffset()}
+	if err := snap.capture(l, from, below, committed); err != nil {
+		snap.Release()
+		return nil, fmt.Errorf("snapshot of %s: %w", l.id, err)
+	}
+	return snap, nil
+}
+
+func (snap *Snapshot) capture(l *Log, from, below, committed int64) error {
+	segments := *l.segments.Load()
+	segments = segments[findSegment(segments, from):]
+	for _, s := range segments[:findSegment(segments, below-1)+1] {
+		part, err := s.snapshot(below)
+		if err != nil {
+			return err
+		}
+		snap.Segments, snap.End = append(snap.Segments, part), part.End
+	}
+	snap.Start = min(from, snap.End)
+	snap.Epochs = cutEpochs(trimEpochs(*l.epochs.Load(), snap.Start), snap.End)
+
+	atBase, err := l.producersAt(segments[0].base)
+	if err != nil {
+		return err
+	}
+	atEnd, err := l.producersAt(snap.End)
+	if err != nil {
+		return err
+	}
+	snap.BaseProducers, snap.EndProducers = atBase.Encode(), atEnd.Encode()
+
+	snap.Aborted, err = abortedEntries(segments, snap.End, committed)
+	if errors.Is(err, txnindex.ErrInvalid) { // a later snapshot finds it rebuilt
+		l.checkpointing.brokenIndex.Store(true)
+		l.dir.checkpoints.enqueue(l)
+	}
+	return err
+}
+
+// abortedEntries returns the segments' aborted transactions that start below end and have committed markers.
+func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.Entry, error) {
+	var all []txnindex.Entry
+	for _, s := range segments {
+		x := s.aborted.Load()
+		if x == nil {
+			continue
+		}
+		entries, err := x.Entries()
+		if err != nil {
+			return nil, err
+		}
+		done := len(entries) > 0 && entries[len(entries)-1].Stable >= end
+		all = append(all, slices.DeleteFunc(entries, func(e txnindex.Entry) bool { return e.First >= end || e.Last >= committed })...)
+		if done {
+			break
+		}
+	}
+	return all, nil
+}
+
+// snapshot opens the segment's batches that end below an offset. The caller holds maint.
+func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
+	s.mu.Lock()
+	size, end, view := s.size, s.end, s.index.view()
+	s.mu.Unlock()
+	s.doubtsTimes() // Indexes needs the result, and the segment may be deleted by then
+	f := &snapshotFile{source: s, truncations: s.log.tail.truncations.Load()}
+	if size > 0 { // an empty segment may have no file
+		h, err := s.acquire()
+		if err != nil {
+			return SnapshotSegment{}, s.openFailed(err)
+		}
+		if below < end {
+			if size, end, err = s.boundary(h, view, size, below); err != nil {
+				h.release()
+				return SnapshotSegment{}, err
+			}
+		}
+		f.handle = h
+	}
+	return SnapshotSegment{Reader: segment.Reader{Base: s.base, File: io.NewSectionReader(f, 0, size), Size: size}, End: end, file: f}, nil
+}
+
+// boundary returns the position and the offset after the last batch that ends below an offset of the segment.
+func (s *logSegment) boundary(f io.ReaderAt, v indexView, size, below int64) (pos, end int64, err error) {
+	w, b, err := s.seek(f, v, size, below-1)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer w.Close()
+	if b.NextOffset() == below {
+		return b.End(), below, nil
+	}
+	return b.Pos, b.After, nil
+}
+
+// Indexes returns the segment's offset and time indexes. It builds them from the batch headers, because the
+// log's index files have no checksums, lag behind the data, and are rewritten in place.
+func (s SnapshotSegment) Indexes() ([]segment.OffsetEntry, []segment.TimeEntry, error) {
+	x, budget := newIndex(), unpackedBySearch+unpackedByteOfFile*s.Size
+	if err := s.file.source.walkIndex(s.File, &x, 0, s.Size, &budget, false); err != nil {
+		return nil, nil, err
+	}
+	x.addTime()
+	return x.offsets, x.times, nil
+}
+
+// Release closes the snapshot's files. No read may be in progress, and later reads return ErrClosed.
+func (snap *Snapshot) Release() {
+	for _, s := range snap.Segments {
+		if f := s.file; f.handle != nil {
+			f.handle.release()
+			f.handle = nil
+		}
+	}
+}
+
+// snapshotFile reads a segment file for as long as its bytes cannot have changed.
+type snapshotFile struct {
+	source      *logSegment
+	handle      *handle
+	truncations uint64
+}
+
+// ReadAt implements io.ReaderAt.
+func (f *snapshotFile) ReadAt(p []byte, pos int64) (int, error) {
+	if f.handle == nil {
+		return 0, ErrClosed
+	}
+	n, err := f.handle.ReadAt(p, pos)
+	l := f.source.log
+	// Both are set before a file changes, so they are checked after the read.
+	if failure := l.health.failure.Load(); failure != nil {
+		return 0, failure
+	}
+	if l.tail.truncations.Load() != f.truncations {
+		return 0, ErrTruncating
+	}
+	return n, err
+}
