@@ -37,11 +37,11 @@ func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, answer *clust
 	case answer != nil:
 		s.changed(a, changes(cmd, answer)...)
 	case repeats:
-		for _, c := range changes(cmd, assumed(cmd)) {
+		for _, c := range possibleChanges(cmd) {
 			s.b.o.Audit.UnansweredAgain(s.who(), c.action, c.name, s.rule(a, c))
 		}
 	default:
-		s.unanswered(a, changes(cmd, assumed(cmd))...)
+		s.unanswered(a, possibleChanges(cmd)...)
 	}
 }
 

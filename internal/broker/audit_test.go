@@ -19,7 +19,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // withAudit has the audit log written to a buffer, without times.
@@ -219,25 +218,6 @@ func TestUnansweredChangesAreAudited(t *testing.T) {
 		}
 		wantEqual(t, "the log", out.String(), strings.Repeat(`msg="perhaps accepted" action="create topic" on=t user=ANONYMOUS address=10.0.0.2 listener=PLAINTEXT partitions=1`+"\n", 2))
 	}, withAudit(&out))
-	for _, cmd := range []*clusterv1.Command{
-		{Kind: &clusterv1.Command_CreateTopics{CreateTopics: &clusterv1.CreateTopics{Topics: []*clusterv1.CreateTopics_Topic{{Name: "x"}}}}},
-		{Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: &clusterv1.DeleteTopics{Topics: []*clusterv1.DeleteTopics_Topic{{Name: "x"}}}}},
-		{Kind: &clusterv1.Command_CreatePartitions{CreatePartitions: &clusterv1.CreatePartitions{Topics: []*clusterv1.CreatePartitions_Topic{{Name: "x"}}}}},
-		{Kind: &clusterv1.Command_AlterConfigs{AlterConfigs: &clusterv1.AlterConfigs{Resources: []*clusterv1.AlterConfigs_Resource{{Name: "x", Replace: true}}}}},
-		{Kind: &clusterv1.Command_AlterClientQuotas{AlterClientQuotas: &clusterv1.AlterClientQuotas{Entries: []*clusterv1.AlterClientQuotas_Entry{{Entity: &clusterv1.QuotaEntity{}, Changes: []*clusterv1.QuotaValue{{Key: "x"}}}}}}},
-		{Kind: &clusterv1.Command_AlterScramCredentials{AlterScramCredentials: &clusterv1.AlterScramCredentials{Removals: []*clusterv1.AlterScramCredentials_Removal{{User: "x"}}}}},
-		{Kind: &clusterv1.Command_CreateAcls{CreateAcls: &clusterv1.CreateAcls{Acls: []*clusterv1.Acl{{Name: "x"}}}}},
-		{Kind: &clusterv1.Command_DeleteAcls{DeleteAcls: &clusterv1.DeleteAcls{Filters: []*clusterv1.DeleteAcls_Filter{{}}}}},
-		{Kind: &clusterv1.Command_UpdateFeatures{UpdateFeatures: &clusterv1.UpdateFeatures{Updates: []*clusterv1.UpdateFeatures_Update{{Name: "x"}}}}},
-		{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: &clusterv1.AlterPartitionReassignments{
-			Topics: []*clusterv1.AlterPartitionReassignments_Topic{{Name: "x", Partitions: []*clusterv1.AlterPartitionReassignments_Partition{{}}}},
-		}}},
-		{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: &clusterv1.ElectLeaders{Topics: []*clusterv1.ElectLeaders_Topic{{Name: "x", Partitions: []int32{0}}}}}},
-	} {
-		if n := len(changes(cmd, assumed(cmd))); n != 1 {
-			t.Errorf("%T: %d changes", cmd.GetKind(), n)
-		}
-	}
 }
 
 // Clients that ask again and again for a topic, which no controller creates, do not fill the log.

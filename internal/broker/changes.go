@@ -179,6 +179,14 @@ func userChanges(cmd *clusterv1.AlterScramCredentials, answer *clusterv1.AlterSc
 	return list
 }
 
+// possibleChanges lists what a command without a response may have changed.
+func possibleChanges(cmd *clusterv1.Command) []change {
+	if e := cmd.GetElectLeaders(); e.GetAll() { // only the response names the partitions
+		return []change{{action: "elect leader", name: "all partitions", more: []string{"unclean", strconv.FormatBool(e.GetUnclean())}, op: acl.Alter, on: acl.Cluster}}
+	}
+	return changes(cmd, assumed(cmd))
+}
+
 // assumed is the answer to a command of which all was done.
 func assumed(cmd *clusterv1.Command) *clusterv1.Answer {
 	switch k := cmd.GetKind().(type) {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -115,44 +115,15 @@ func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 // Submit is answered by the controller. It refuses the commands that only the controller
 // itself may issue. The node that sends a command vouches for the user in it, and speaks for no other node.
 func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
-	if caller, ok := rpc.CallerFrom(ctx); ok && !slices.Contains([]int32{NoNode, caller.NodeID}, sender(cmd)) {
-		return nil, status.Errorf(codes.PermissionDenied, "node %d sent a command on behalf of node %d", caller.NodeID, sender(cmd))
+	sender, named := controller.Sender(cmd)
+	if caller, ok := rpc.CallerFrom(ctx); ok && named && sender != caller.NodeID {
+		return nil, status.Errorf(codes.PermissionDenied, "node %d sent a command on behalf of node %d", caller.NodeID, sender)
 	}
-	if !takesFromNodes(cmd) {
+	if !controller.TraitsOf(cmd).Forwarded {
 		return nil, status.Errorf(codes.InvalidArgument, "node %d does not accept this kind of command from another node", s.c.o.NodeID)
 	}
 	a, err := s.c.ctl.Decide(ctx, cmd)
 	return a, unavailable(err)
-}
-
-// sender returns the node that a command says it comes from, NoNode if it does not say it.
-func sender(cmd *clusterv1.Command) int32 {
-	switch k := cmd.GetKind().(type) {
-	case *clusterv1.Command_AssignDirectories:
-		return k.AssignDirectories.GetBrokerId()
-	case *clusterv1.Command_AlterPartition:
-		return k.AlterPartition.GetBrokerId()
-	case *clusterv1.Command_FailReplicas:
-		return k.FailReplicas.GetBrokerId()
-	}
-	if id := cmd.GetRequestId(); id != nil {
-		return id.GetNode()
-	}
-	return NoNode
-}
-
-// takesFromNodes reports whether the controller takes a command from other nodes. Registrations and what follows from heartbeats have calls of their own.
-func takesFromNodes(cmd *clusterv1.Command) bool {
-	switch cmd.GetKind().(type) {
-	case *clusterv1.Command_CreateTopics, *clusterv1.Command_DeleteTopics, *clusterv1.Command_CreatePartitions,
-		*clusterv1.Command_AllocateProducerIds, *clusterv1.Command_AssignDirectories, *clusterv1.Command_AlterPartition, *clusterv1.Command_FailReplicas,
-		*clusterv1.Command_AlterConfigs,
-		*clusterv1.Command_AlterClientQuotas, *clusterv1.Command_UpdateFeatures, *clusterv1.Command_ElectLeaders,
-		*clusterv1.Command_AlterPartitionReassignments, *clusterv1.Command_AlterScramCredentials,
-		*clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls, *clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:
-		return true
-	}
-	return false
 }
 
 // Probe answers when this node's disk has completed a small write.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -53,11 +54,11 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 		ans, err := c.submitOnce(ctx, cmd)
 		if err == nil {
 			c.m.submitSeconds.Observe(time.Since(start).Seconds())
-			if changesRights(cmd) && c.images.awaitIndex(ctx, ans.GetIndex()) != nil {
+			if controller.TraitsOf(cmd).ChangesAccess && c.images.awaitIndex(ctx, ans.GetIndex()) != nil {
 				return nil, c.unanswered(ctx, errImageLate)
 			}
 			c.catchUp(ctx, ans.GetIndex())
-			if createsPartitions(cmd) {
+			if controller.CreatesPartitions(cmd) {
 				c.awaitBrokers(ctx, ans.GetIndex())
 			}
 			return ans, nil
@@ -109,28 +110,6 @@ func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 	if c.images.awaitIndex(ctx, index) != nil {
 		c.m.catchUpMissed.Inc()
 	}
-}
-
-// changesRights reports whether a command may take a right away. Its answer is a promise that this node lets nobody pass by that
-// right any more, so there is none before the node's image has the change.
-func changesRights(cmd *clusterv1.Command) bool {
-	switch cmd.GetKind().(type) {
-	case *clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls, *clusterv1.Command_AlterScramCredentials:
-		return true
-	}
-	return false
-}
-
-// createsPartitions reports whether a command creates partitions, for which clients will go
-// to other brokers.
-func createsPartitions(cmd *clusterv1.Command) bool {
-	switch k := cmd.GetKind().(type) {
-	case *clusterv1.Command_CreateTopics:
-		return !k.CreateTopics.GetValidateOnly()
-	case *clusterv1.Command_CreatePartitions:
-		return !k.CreatePartitions.GetValidateOnly()
-	}
-	return false
 }
 
 // awaitBrokers waits until all live brokers have the entry at index in their images, but not

@@ -258,24 +258,11 @@ func (d *decision) fits(r *metadatav1.Record) bool {
 // ok is the answer to a command whose answer has no content.
 func (d *decision) ok() *clusterv1.Answer { return &clusterv1.Answer{More: d.more} }
 
-// onceOnly reports whether a command must not be carried out twice, so that its answer is kept for retries.
-func onceOnly(cmd *clusterv1.Command) bool {
-	switch cmd.GetKind().(type) {
-	case *clusterv1.Command_CreateTopics, *clusterv1.Command_DeleteTopics,
-		*clusterv1.Command_CreatePartitions, *clusterv1.Command_AllocateProducerIds, *clusterv1.Command_AlterConfigs,
-		*clusterv1.Command_AlterPartitionReassignments, *clusterv1.Command_AlterScramCredentials,
-		*clusterv1.Command_CreateAcls, *clusterv1.Command_DeleteAcls,
-		*clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:
-		return true
-	}
-	return false
-}
-
 // retryAnswer returns the answer to a command that was carried out before, or a refusal if that is not known. It returns
 // nil for a new command.
 func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer {
 	id := cmd.GetRequestId()
-	if !onceOnly(cmd) || id == nil {
+	if !TraitsOf(cmd).Once || id == nil {
 		return nil
 	}
 	incarnation, ok := toID(id.GetIncarnation())
@@ -306,7 +293,7 @@ func (d *decision) finish(cmd *clusterv1.Command, answer *clusterv1.Answer) *met
 	if len(d.records) == 0 {
 		return nil
 	}
-	if onceOnly(cmd) && cmd.GetRequestId() != nil && !answer.GetMore() {
+	if TraitsOf(cmd).Once && cmd.GetRequestId() != nil && !answer.GetMore() {
 		// A copy: the caller writes the entry's index into the answer it gives.
 		d.emit(metadata.NewResult(cmd.GetRequestId(), withNewIndex(answer, 0)))
 	}

@@ -49,7 +49,7 @@ func (l *Loop) gather(lead *leadership) *batch {
 	if j := l.queue.popPostponed(); j != nil {
 		l.decide(lead, b, draft, env, j) // an empty entry has room for it
 	}
-	for c := range classes {
+	for c := range controller.Classes {
 		l.m.queueDepth.WithLabelValues(c.String()).Set(float64(l.queue.depth(c)))
 		for len(b.jobs) < batchCommands {
 			j := l.queue.pop(c)
@@ -106,8 +106,8 @@ func entering(cmd *clusterv1.Command) (node int32, ok bool) {
 
 // fits reports whether an entry of at most limit bytes has room for the records of one more job.
 // The first ones always fit: no decision makes more than an entry may have.
-func (b *batch) fits(c class, size, limit int) bool {
-	return len(b.records) == 0 || size == 0 || b.bytes+size <= limit && (c != classClient || b.clients+size <= clientBytes)
+func (b *batch) fits(c controller.Class, size, limit int) bool {
+	return len(b.records) == 0 || size == 0 || b.bytes+size <= limit && (c != controller.ClassClient || b.clients+size <= clientBytes)
 }
 
 // mutations is the client's quota for changes of partitions; nil if the command has no
@@ -135,7 +135,7 @@ func (b *batch) add(j *job, records []*metadatav1.Record, size int, answer *clus
 	b.jobs = append(b.jobs, decided{j, answer, len(records)})
 	b.records = append(b.records, records...)
 	b.bytes += size
-	if j.class == classClient {
+	if j.class == controller.ClassClient {
 		b.clients += size
 	}
 	if r, ok := j.cmd.Kind.(*clusterv1.Command_RegisterBroker); ok && len(records) > 0 {

@@ -86,7 +86,7 @@ func TestLogEndsOfThoseWhoAnswer(t *testing.T) {
 		if got := e.inquire(false, 1, 2); got != "map[1:{3 100 0 false false}] true" {
 			t.Errorf("when both were asked: %s", got)
 		}
-		if e.queue.pop(classUrgent).cmd.GetRepairPartitions() == nil || !e.queue.empty() {
+		if e.queue.pop(controller.ClassUrgent).cmd.GetRepairPartitions() == nil || !e.queue.empty() {
 			t.Error("the controller was not asked once to decide again")
 		}
 		e.img, _ = e.img.Apply(2, []*metadata.Record{metadata.BrokerRecord(&metadata.Broker{ // broker 1 runs in another process
@@ -126,13 +126,13 @@ func TestUncleanElectionOfAUserWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		e.answer(1, &clusterv1.LogEndsResponse_LogEnd{Epoch: 3, Offset: 100})
-		e.queue.pop(classClient)
+		e.queue.pop(controller.ClassClient)
 		e.inquire(false, 1)
 		if !e.hold(j) {
 			t.Fatal("it is decided without the log ends")
 		}
 		synctest.Wait()
-		if e.queue.pop(classClient) != j {
+		if e.queue.pop(controller.ClassClient) != j {
 			t.Fatal("it has not come back")
 		}
 		if e.inquire(false, 1); e.hold(j) {

@@ -120,7 +120,7 @@ func TestAFullQueueRejectsOnlyClients(t *testing.T) {
 				t.Errorf("%v: %v, %v", cmd, a, err)
 			}
 		}
-		for n := range queueBounds[classClient] {
+		for n := range queueBounds[controller.ClassClient] {
 			callers.Go(func() { decide(createTopic(fmt.Sprint("t", n))) })
 		}
 		synctest.Wait()
@@ -133,7 +133,7 @@ func TestAFullQueueRejectsOnlyClients(t *testing.T) {
 		synctest.Wait()
 		release()
 		callers.Wait()
-		if n := log.Image().TopicCount(); n != queueBounds[classClient] {
+		if n := log.Image().TopicCount(); n != queueBounds[controller.ClassClient] {
 			t.Errorf("%d topics, want those that were queued", n)
 		}
 	})

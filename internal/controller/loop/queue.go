@@ -4,43 +4,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-)
-
-// class is the priority of a command, the lowest value first: a flood of clients' commands
-// must not delay the fencing of a dead broker.
-type class int
-
-const (
-	// classUrgent: fencing, and the repair of what a fenced broker led.
-	classUrgent class = iota
-	// classBroker: registrations, and the requests of brokers and their heartbeats.
-	classBroker
-	// classClient: the requests of users.
-	classClient
-	classes
 )
 
 // queueBounds is how many commands of a class may wait. Urgent commands come from the
 // controller itself, at most one for each broker.
-var queueBounds = [classes]int{classUrgent: 1 << 16, classBroker: 4096, classClient: 1000}
-
-func (c class) String() string { return [classes]string{"urgent", "broker", "client"}[c] }
-
-// classOf returns the class of a command.
-func classOf(cmd *clusterv1.Command) class {
-	switch cmd.Kind.(type) {
-	case *clusterv1.Command_FenceBroker, *clusterv1.Command_RepairPartitions, *clusterv1.Command_AlterPartition,
-		*clusterv1.Command_FailReplicas, *clusterv1.Command_SetStorage, *clusterv1.Command_FormCluster, *clusterv1.Command_ActivateController:
-		return classUrgent
-	case *clusterv1.Command_RegisterBroker, *clusterv1.Command_UnfenceBroker,
-		*clusterv1.Command_ShutdownBroker, *clusterv1.Command_AssignDirectories,
-		*clusterv1.Command_AllocateProducerIds:
-		return classBroker
-	default:
-		return classClient
-	}
-}
+var queueBounds = [controller.Classes]int{controller.ClassUrgent: 1 << 16, controller.ClassBroker: 4096, controller.ClassClient: 1000}
 
 // requestKey is a RequestId as a map key.
 type requestKey struct {
@@ -63,7 +33,7 @@ func keyOf(cmd *clusterv1.Command) (requestKey, bool) {
 // waits for done and reads ans and err afterwards.
 type job struct {
 	cmd   *clusterv1.Command
-	class class
+	class controller.Class
 
 	done chan struct{}
 	ans  *clusterv1.Answer // set before done is closed; nil with an error
@@ -79,7 +49,7 @@ type queue struct {
 
 	mu        sync.Mutex
 	accepting bool
-	waiting   [classes][]*job
+	waiting   [controller.Classes][]*job
 	postponed *job // one of those that wait
 	// byRequest has every job with a RequestId, from put to finish. A retry that arrives
 	// while the first try is queued or proposed waits for the same outcome.
@@ -93,7 +63,7 @@ func newQueue() *queue {
 // put queues cmd and returns the job to wait for: a new one, or that of an
 // earlier try of the same command.
 func (q *queue) put(cmd *clusterv1.Command) (*job, error) {
-	c := classOf(cmd)
+	c := controller.TraitsOf(cmd).Class
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.accepting {
@@ -123,7 +93,7 @@ func (q *queue) repair() {
 }
 
 // pop takes the first job of class c, nil if none waits.
-func (q *queue) pop(c class) *job {
+func (q *queue) pop(c controller.Class) *job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting[c]) == 0 {
@@ -185,7 +155,7 @@ func (q *queue) finish(j *job, ans *clusterv1.Answer, err error) {
 }
 
 // depth returns how many jobs of class c wait.
-func (q *queue) depth(c class) int {
+func (q *queue) depth(c controller.Class) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting[c])
@@ -209,16 +179,16 @@ func (q *queue) onlyReports() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for c, w := range q.waiting {
-		if class(c) != classBroker && len(w) > 0 {
+		if controller.Class(c) != controller.ClassBroker && len(w) > 0 {
 			return false
 		}
 	}
-	for _, j := range q.waiting[classBroker] {
+	for _, j := range q.waiting[controller.ClassBroker] {
 		if _, ok := j.cmd.Kind.(*clusterv1.Command_AssignDirectories); !ok {
 			return false
 		}
 	}
-	return len(q.waiting[classBroker]) > 0
+	return len(q.waiting[controller.ClassBroker]) > 0
 }
 
 // open lets the queue accept commands.

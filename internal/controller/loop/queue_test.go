@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -23,7 +24,7 @@ func TestQueue(t *testing.T) {
 		t.Fatalf("a closed queue took a command: %v", err)
 	}
 	q.open()
-	for n := range queueBounds[classClient] {
+	for n := range queueBounds[controller.ClassClient] {
 		if _, err := q.put(createTopic(fmt.Sprint(n))); err != nil {
 			t.Fatal(err)
 		}
@@ -34,23 +35,23 @@ func TestQueue(t *testing.T) {
 	if _, err := q.put(fence(1)); err != nil {
 		t.Errorf("clients' commands kept an urgent one out: %v", err)
 	}
-	first := q.pop(classClient)
+	first := q.pop(controller.ClassClient)
 	if name := first.cmd.GetCreateTopics().Topics[0].Name; name != "0" {
 		t.Errorf("the first out is %q", name)
 	}
 	q.pushFront(first)
-	if again := q.pop(classClient); again != first {
+	if again := q.pop(controller.ClassClient); again != first {
 		t.Error("what was put back is not the first out")
 	}
-	second := q.pop(classClient)
+	second := q.pop(controller.ClassClient)
 	q.postpone(first)
 	q.pushFront(second)
-	if q.popPostponed() != first || q.popPostponed() != nil || q.pop(classClient) != second {
+	if q.popPostponed() != first || q.popPostponed() != nil || q.pop(controller.ClassClient) != second {
 		t.Error("what was postponed is not taken once, before all others")
 	}
 	q.finish(second, nil, nil)
 	q.finish(first, nil, nil)
-	for j := q.pop(classClient); j != nil; j = q.pop(classClient) {
+	for j := q.pop(controller.ClassClient); j != nil; j = q.pop(controller.ClassClient) {
 		q.finish(j, nil, nil)
 	}
 	a, err := q.put(named(createTopic("named"), 1))
@@ -63,14 +64,14 @@ func TestQueue(t *testing.T) {
 	if b, err := q.put(named(fence(3), 2)); err != nil || b == a {
 		t.Errorf("another sequence did not: %v", err)
 	}
-	if q.pop(classClient) != a {
+	if q.pop(controller.ClassClient) != a {
 		t.Error("another job came out")
 	}
 	q.finish(a, &clusterv1.Answer{Index: 7}, nil)
 	if <-a.done; a.ans.GetIndex() != 7 {
 		t.Error("the answer is not there")
 	}
-	held := q.pop(classUrgent)
+	held := q.pop(controller.ClassUrgent)
 	q.close(ErrNotController)
 	if !q.empty() {
 		t.Error("a refused queue still holds something")

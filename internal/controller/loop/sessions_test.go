@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -45,25 +46,25 @@ func TestSessionWatch(t *testing.T) {
 	t.Run("one of five is fenced once", func(t *testing.T) {
 		e := begin(t, 1, 2, 3, 4, 5)
 		run(e, 425*time.Millisecond, 1, 2, 3, 4)
-		if e.q.depth(classUrgent) != 0 {
+		if e.q.depth(controller.ClassUrgent) != 0 {
 			t.Error("fenced before 450 ms")
 		}
 		run(e, 500*time.Millisecond, 1, 2, 3, 4)
-		if n := e.q.depth(classUrgent); n != 1 {
+		if n := e.q.depth(controller.ClassUrgent); n != 1 {
 			t.Errorf("%d commands to fence one broker", n)
 		}
-		if j := e.q.pop(classUrgent); j.cmd.GetFenceBroker().GetBrokerId() != 5 || j.cmd.GetFenceBroker().GetBrokerEpoch() != 5 {
+		if j := e.q.pop(controller.ClassUrgent); j.cmd.GetFenceBroker().GetBrokerId() != 5 || j.cmd.GetFenceBroker().GetBrokerEpoch() != 5 {
 			t.Errorf("fenced %v", j.cmd)
 		}
 	})
 	t.Run("most at once have one more heartbeat", func(t *testing.T) {
 		e := begin(t, 1, 2, 3)
 		run(e, 475*time.Millisecond, 1)
-		if e.q.depth(classUrgent) != 0 {
+		if e.q.depth(controller.ClassUrgent) != 0 {
 			t.Error("two of three were fenced at once")
 		}
 		run(e, 125*time.Millisecond, 1, 2)
-		if n := e.q.depth(classUrgent); n != 1 {
+		if n := e.q.depth(controller.ClassUrgent); n != 1 {
 			t.Errorf("%d fenced after one more heartbeat, want the one that stays silent", n)
 		}
 	})
@@ -72,11 +73,11 @@ func TestSessionWatch(t *testing.T) {
 		run(e, 200*time.Millisecond)
 		tick(e, 10*time.Second)
 		run(e, 200*time.Millisecond)
-		if e.q.depth(classUrgent) != 0 {
+		if e.q.depth(controller.ClassUrgent) != 0 {
 			t.Error("brokers were fenced for a pause of the controller")
 		}
 		run(e, 400*time.Millisecond, 1, 2, 3)
-		if n := e.q.depth(classUrgent); n != 2 {
+		if n := e.q.depth(controller.ClassUrgent); n != 2 {
 			t.Errorf("%d fenced, want the two that are silent after the pause", n)
 		}
 	})
@@ -85,11 +86,11 @@ func TestSessionWatch(t *testing.T) {
 		known.silent = map[int32]time.Duration{4: 300 * time.Millisecond, 5: time.Hour}
 		e := begin(t, 1, 2, 3, 4, 5)
 		run(e, 200*time.Millisecond)
-		if e.q.depth(classUrgent) != 0 {
+		if e.q.depth(controller.ClassUrgent) != 0 {
 			t.Error("a broker had no time for its first heartbeat")
 		}
 		run(e, 200*time.Millisecond)
-		if n := e.q.depth(classUrgent); n != 2 {
+		if n := e.q.depth(controller.ClassUrgent); n != 2 {
 			t.Errorf("%d fenced within a session, want the two that were silent before", n)
 		}
 	})
@@ -98,7 +99,7 @@ func TestSessionWatch(t *testing.T) {
 		known.gone = []int32{2, 3}
 		e := begin(t, 1, 2, 3)
 		tick(e, 0)
-		if n := e.q.depth(classUrgent); n != 2 {
+		if n := e.q.depth(controller.ClassUrgent); n != 2 {
 			t.Errorf("%d fenced, want the two that are gone", n)
 		}
 	})
@@ -106,11 +107,11 @@ func TestSessionWatch(t *testing.T) {
 		e := begin(t, 1, 2, 3)
 		e.s.gone(2, metadata.ID{9})
 		e.s.gone(7, metadata.ID{7})
-		if e.q.depth(classUrgent) != 0 {
+		if e.q.depth(controller.ClassUrgent) != 0 {
 			t.Error("fenced for the end of another process")
 		}
 		e.s.gone(2, metadata.ID{2})
-		if j := e.q.pop(classUrgent); j == nil || j.cmd.GetFenceBroker().GetBrokerId() != 2 {
+		if j := e.q.pop(controller.ClassUrgent); j == nil || j.cmd.GetFenceBroker().GetBrokerId() != 2 {
 			t.Errorf("not fenced at once: %v", j)
 		}
 	})

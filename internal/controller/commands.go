@@ -1,0 +1,115 @@
+package controller
+
+import (
+	"reflect"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Class is the priority of a command, the lowest value first. A flood of clients' commands must not delay the
+// fencing of a dead broker.
+type Class int
+
+const (
+	// ClassUrgent is for fencing and for changes of leaders and ISRs.
+	ClassUrgent Class = iota
+	// ClassBroker is for registrations and the other requests of brokers.
+	ClassBroker
+	// ClassClient is for the requests of users. The broker that forwards one records it in the audit log.
+	ClassClient
+	// Classes is the number of classes.
+	Classes
+)
+
+// String returns the label of the class in metrics.
+func (c Class) String() string { return [Classes]string{"urgent", "broker", "client"}[c] }
+
+// Traits determine how a kind of command is accepted, queued and retried.
+type Traits struct {
+	Class Class
+	// Forwarded means that the controller accepts the command from other nodes.
+	Forwarded bool
+	// Once means that a retry must not repeat the command, so its response is stored in the metadata.
+	Once bool
+	// ChangesAccess means that the command can revoke a permission or a credential. The broker then responds only
+	// after its own image has the change.
+	ChangesAccess bool
+
+	sender            func(*clusterv1.Command) int32 // see Sender
+	createsPartitions func(*clusterv1.Command) bool  // see CreatesPartitions
+}
+
+// commands has a row for every kind of command.
+var commands = map[reflect.Type]Traits{
+	// Requests of clients.
+	kind[clusterv1.Command_CreateTopics](): {
+		Class: ClassClient, Forwarded: true, Once: true,
+		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreateTopics().GetValidateOnly() },
+	},
+	kind[clusterv1.Command_CreatePartitions](): {
+		Class: ClassClient, Forwarded: true, Once: true,
+		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreatePartitions().GetValidateOnly() },
+	},
+	kind[clusterv1.Command_DeleteTopics]():                {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AlterConfigs]():                {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AlterClientQuotas]():           {Class: ClassClient, Forwarded: true},
+	kind[clusterv1.Command_UpdateFeatures]():              {Class: ClassClient, Forwarded: true},
+	kind[clusterv1.Command_ElectLeaders]():                {Class: ClassClient, Forwarded: true},
+	kind[clusterv1.Command_AlterPartitionReassignments](): {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AlterScramCredentials]():       {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
+	kind[clusterv1.Command_CreateAcls]():                  {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
+	kind[clusterv1.Command_DeleteAcls]():                  {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
+	kind[clusterv1.Command_SetNodeStates]():               {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_SetRebalancing]():              {Class: ClassClient, Forwarded: true, Once: true},
+
+	// Requests of brokers.
+	kind[clusterv1.Command_AllocateProducerIds](): {Class: ClassBroker, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AssignDirectories](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetAssignDirectories().GetBrokerId() },
+	},
+	kind[clusterv1.Command_AlterPartition](): {
+		Class: ClassUrgent, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetAlterPartition().GetBrokerId() },
+	},
+	kind[clusterv1.Command_FailReplicas](): {
+		Class: ClassUrgent, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetFailReplicas().GetBrokerId() },
+	},
+
+	// Commands that the controller issues, on its own or for a registration, heartbeat or membership RPC.
+	kind[clusterv1.Command_RegisterBroker]():     {Class: ClassBroker},
+	kind[clusterv1.Command_UnfenceBroker]():      {Class: ClassBroker},
+	kind[clusterv1.Command_ShutdownBroker]():     {Class: ClassBroker},
+	kind[clusterv1.Command_FenceBroker]():        {Class: ClassUrgent},
+	kind[clusterv1.Command_SetStorage]():         {Class: ClassUrgent},
+	kind[clusterv1.Command_FormCluster]():        {Class: ClassUrgent},
+	kind[clusterv1.Command_ActivateController](): {Class: ClassUrgent},
+	kind[clusterv1.Command_RepairPartitions]():   {Class: ClassUrgent},
+	kind[clusterv1.Command_AdmitNode]():          {Class: ClassClient},
+	kind[clusterv1.Command_UnregisterBroker]():   {Class: ClassClient},
+}
+
+func kind[T any]() reflect.Type { return reflect.TypeFor[*T]() }
+
+// TraitsOf returns the traits of a command. A kind from a newer version has the lowest priority and no other trait.
+func TraitsOf(cmd *clusterv1.Command) Traits {
+	if t, ok := commands[reflect.TypeOf(cmd.GetKind())]; ok {
+		return t
+	}
+	return Traits{Class: ClassClient}
+}
+
+// Sender returns the node that a command claims to come from, if it names one.
+func Sender(cmd *clusterv1.Command) (node int32, ok bool) {
+	if sender := TraitsOf(cmd).sender; sender != nil {
+		return sender(cmd), true
+	}
+	return cmd.GetRequestId().GetNode(), cmd.GetRequestId() != nil
+}
+
+// CreatesPartitions reports whether a command creates partitions, for which clients will contact other brokers.
+func CreatesPartitions(cmd *clusterv1.Command) bool {
+	creates := TraitsOf(cmd).createsPartitions
+	return creates != nil && creates(cmd)
+}
