@@ -26,9 +26,15 @@ func (m *member) loadCommitted() {
 	if err != nil {
 		return
 	}
-	if index, err := strconv.ParseUint(string(text), 10, 64); err == nil {
-		m.committed.Store(index)
+	index, err := strconv.ParseUint(string(text), 10, 64)
+	if err != nil {
+		return
 	}
+	last, _ := m.stores.Log.LastIndex()
+	if snapshots, _ := m.stores.Snapshots.List(); len(snapshots) > 0 {
+		last = max(last, snapshots[0].Index)
+	}
+	m.committed.Store(min(index, last)) // the file has no checksum, and must not protect entries that are yet to come
 }
 
 // keepCommitted notes up to where the log of an instance is committed, until ctx ends.

@@ -150,7 +150,11 @@ func (c *Cluster) form(ctx context.Context) error {
 	if err != nil {
 		return fatalf(ReasonStorage, "read the metadata log: %w", err)
 	}
+	term, _ := stores.Stable.GetUint64([]byte("CurrentTerm")) // 0 if there is none
 	switch known := c.ClusterID() != ""; {
+	case len(snapshots) > 0 && last == 0 && term == 0: // on its snapshot alone, the node would reuse terms and delete newer topics
+		return fatalf(ReasonStorage, "the metadata log (%s) has snapshots, but its raft.db is missing or empty; restore that file or, "+
+			"in a cluster, move the data directory away and start the node with --replace-disk", c.o.Path)
 	case has && known:
 		return nil
 	case !known && last == 0 && (c.o.joins() || has && len(snapshots) == 0 && c.o.RaftListen != ""): // an interrupted join leaves a term
