@@ -31,8 +31,9 @@ type diskSpace struct {
 	node     int32
 	state    atomic.Pointer[error] // the lack of space; points to nil if there is enough
 	full     atomic.Bool           // followers are refused, too
-	lacking  bool                  // there was too little at the last check
-	loggedAt time.Time             // when that was last logged
+	noInodes atomic.Bool
+	lacking  bool      // there was too little at the last check
+	loggedAt time.Time // when that was last logged
 
 	// Set before Run.
 	reserve  *datadir.Reserve
@@ -61,14 +62,16 @@ func (d *diskSpace) Run(ctx context.Context) error {
 
 // Advice for the operator. It is right to delete topics, because file.delete.delay.ms does not apply while the disk is full.
 const (
-	whenFull = "when it is full, produce requests are rejected; " + relief
-	relief   = "delete topics, lower retention.ms or retention.bytes, or add space"
+	whenFull    = "when it is full, produce requests are rejected; " + relief
+	relief      = "delete topics, lower retention.ms or retention.bytes, or add space"
+	inodeRelief = "delete topics or other files, or enlarge the file system"
 )
 
 // check compares the free space with 5 % of the disk, or with 5 GiB if that is less. Below that the heartbeats say so, and others lead the partitions that
 // they can lead. What clients send for the rest is refused from the next check on, if the partition has several replicas. Below 1 %, or 512 MiB, followers are
 // refused too. After a lack of space, there must be a fifth more than that, so that the state does not flap.
 func (d *diskSpace) check() {
+	d.checkInodes()
 	total, free, err := d.fs.Usage(d.path)
 	if err != nil || total == 0 {
 		return // not known; reads and writes report errors of the disk
@@ -106,6 +109,17 @@ func (d *diskSpace) check() {
 	}
 }
 
+// checkInodes treats a disk that is running out of inodes as full.
+func (d *diskSpace) checkInodes() {
+	lacks := d.reserve.LacksInodes()
+	if before := d.noInodes.Swap(lacks); lacks && !before {
+		d.log.Error("disk is out of inodes", "data_dir", d.path, "advice", inodeRelief)
+	}
+	if lacks {
+		d.reserve.ReportFull()
+	}
+}
+
 // refusal is what clients and leaders are told whose records are refused.
 func (d *diskSpace) refusal(free, total uint64) error {
 	return fmt.Errorf("the disk of node %d is nearly full, with %s free of %s; writes are rejected until you delete topics or add space: %w",
@@ -115,7 +129,7 @@ func (d *diskSpace) refusal(free, total uint64) error {
 // storage returns the state that the heartbeats report.
 func (d *diskSpace) storage() clusterv1.Storage {
 	switch {
-	case d.full.Load(), d.reserve.Full(): // the second also for lack of a quota, which the free space does not show
+	case d.full.Load(), d.noInodes.Load(), d.reserve.Full(): // the last also for lack of a quota, which the free space does not show
 		return clusterv1.Storage_STORAGE_FULL
 	case *d.state.Load() != nil:
 		return clusterv1.Storage_STORAGE_LOW
@@ -125,6 +139,9 @@ func (d *diskSpace) storage() clusterv1.Storage {
 
 // err returns the lack of space; nil if there is enough.
 func (d *diskSpace) err() error {
+	if d.noInodes.Load() {
+		return fmt.Errorf("the disk of %s is full: it is out of inodes, and produce requests are rejected; %s", d.path, inodeRelief)
+	}
 	if d.reserve.Full() {
 		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, relief)
 	}

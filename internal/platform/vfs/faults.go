@@ -374,6 +374,14 @@ func (f *Faults) Lock(name string) (io.Closer, error) {
 	return f.fs.Lock(name)
 }
 
+// Inodes implements FS.
+func (f *Faults) Inodes(name string) (total, free uint64, err error) {
+	if v := f.call(OpUsage, 0, name); v.err != nil {
+		return 0, 0, pathError("usage", name, v.err)
+	}
+	return f.fs.Inodes(name)
+}
+
 // Usage implements FS.
 func (f *Faults) Usage(name string) (total, free uint64, err error) {
 	if v := f.call(OpUsage, 0, name); v.err != nil {

@@ -545,6 +545,16 @@ func (l *memLock) Close() error {
 	return nil
 }
 
+// Inodes implements FS: zeros unless SetCapacity gave a limit.
+func (m *Mem) Inodes(name string) (total, free uint64, err error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if _, err := m.node(split(name)); err != nil {
+		return 0, 0, pathError("usage", name, err)
+	}
+	return uint64(m.maxFiles), uint64(max(0, m.maxFiles-m.files)), nil
+}
+
 // Usage implements FS: zeros unless SetCapacity gave a limit.
 func (m *Mem) Usage(name string) (total, free uint64, err error) {
 	m.mu.RLock()

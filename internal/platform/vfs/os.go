@@ -123,6 +123,15 @@ func (OS) Usage(name string) (total, free uint64, err error) {
 	return total, free, nil
 }
 
+// Inodes implements FS.
+func (OS) Inodes(name string) (total, free uint64, err error) {
+	total, free, err = inodes(name)
+	if err != nil {
+		return 0, 0, &fs.PathError{Op: "usage", Path: name, Err: err}
+	}
+	return total, free, nil
+}
+
 // InUse reports whether a rename or a removal may have failed because a file is open. Windows refuses to rename a directory
 // that holds one, and so do some network file systems.
 func InUse(err error) bool {

@@ -38,14 +38,21 @@ func lockFile(f *os.File) error {
 	}
 }
 
-func usage(name string) (total, free uint64, err error) {
-	var s unix.Statfs_t
+func statfs(name string) (s unix.Statfs_t, err error) {
 	for {
-		err = unix.Statfs(name, &s)
-		if !errors.Is(err, unix.EINTR) {
-			break
+		if err = unix.Statfs(name, &s); !errors.Is(err, unix.EINTR) {
+			return s, err
 		}
 	}
+}
+
+func inodes(name string) (total, free uint64, err error) {
+	s, err := statfs(name)
+	return s.Files, uint64(s.Ffree), err
+}
+
+func usage(name string) (total, free uint64, err error) {
+	s, err := statfs(name)
 	if err != nil {
 		return 0, 0, err
 	}

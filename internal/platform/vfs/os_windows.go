@@ -60,6 +60,8 @@ func lockFile(f *os.File) error {
 	return err
 }
 
+func inodes(string) (total, free uint64, err error) { return 0, 0, nil }
+
 func usage(name string) (total, free uint64, err error) {
 	p, err := windows.UTF16PtrFromString(name)
 	if err != nil {

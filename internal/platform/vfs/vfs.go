@@ -121,6 +121,8 @@ type FS interface {
 
 	// Usage returns total and free bytes of the file system that holds name; zeros where unknown.
 	Usage(name string) (total, free uint64, err error)
+	// Inodes is Usage for the number of files.
+	Inodes(name string) (total, free uint64, err error)
 }
 
 // ReadNamed returns the content of a file that a person has named, if it is a file and has at most that many bytes.

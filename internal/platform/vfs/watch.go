@@ -372,6 +372,15 @@ func (w *Watch) Usage(name string) (total, free uint64, err error) {
 	return total, free, err
 }
 
+// Inodes implements FS.
+func (w *Watch) Inodes(name string) (total, free uint64, err error) {
+	err = w.do(callRead, name, func(string) error {
+		total, free, err = w.fs.Inodes(name)
+		return err
+	})
+	return total, free, err
+}
+
 // Volume implements FS.
 func (w *Watch) Volume(name string) (Volume, error) {
 	v, err := w.fs.Volume(name)

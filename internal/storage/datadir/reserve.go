@@ -42,6 +42,8 @@ type Reserve struct {
 	low    atomic.Bool // and half of it is used up
 	wanted atomic.Bool // a write has found no space
 
+	inodesUnknown atomic.Bool // the file system does not count its free inodes
+
 	mu   sync.Mutex // held across changes of the file
 	held bool
 	// stuck is set while the file cannot be given up; that is logged once.
@@ -213,7 +215,7 @@ func (r *Reserve) take() bool {
 		return true // nothing is known of the disk's space
 	}
 	r.low.Store(free < size/2)
-	if free < max(size, r.left)+size/8 {
+	if free < max(size, r.left)+size/8 || r.LacksInodes() {
 		return false
 	}
 	if err := r.write(int64(size), int64(size/8)); err != nil {
