@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	commands "github.com/chronik-stream/chronik/internal/controller"
+	decisions "github.com/chronik-stream/chronik/internal/controller"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -40,7 +40,7 @@ func TestEveryClientCommandIsAudited(t *testing.T) {
 	for i := range kinds.Len() {
 		cmd := new(clusterv1.Command)
 		cmd.ProtoReflect().Mutable(kinds.Get(i))
-		if traits := commands.TraitsOf(cmd); traits.Forwarded && traits.Class == commands.ClassClient && !covered[reflect.TypeOf(cmd.GetKind())] {
+		if traits := decisions.TraitsOf(cmd); traits.Forwarded && traits.Class == decisions.ClassClient && !covered[reflect.TypeOf(cmd.GetKind())] {
 			t.Errorf("%s is not audited: add it to changes, assumed and auditExamples", kinds.Get(i).Name())
 		}
 	}
