@@ -64,7 +64,6 @@ func OpenBolt(o Options) (*Stores, error) {
 	if err != nil {
 		return nil, err
 	}
-	allocatePages(o.FS, o.Dir)
 	var b *raftboltdb.BoltStore
 	err = catchDamage(path, func() error {
 		options := raftboltdb.Options{Path: path, BoltOptions: boltOptions(false)}
@@ -76,7 +75,9 @@ func OpenBolt(o Options) (*Stores, error) {
 	if err != nil {
 		return nil, err
 	}
-	return open(o, &boltBackend{store: b, path: path, fs: o.FS, pinned: vfs.PinFile(path, pinnedBytes)}, run)
+	backend := &boltBackend{store: b, path: path, fs: o.FS, pinned: vfs.PinFile(path, pinnedBytes)}
+	backend.allocatePages()
+	return open(o, backend, run)
 }
 
 // create makes an empty bolt file. It renames the complete file to its name, so that a crash never

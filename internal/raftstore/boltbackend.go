@@ -26,6 +26,8 @@ type boltBackend struct {
 	fs     vfs.FS
 	pinned *vfs.PinnedFile
 	broken atomic.Pointer[error]
+
+	allocatedAt atomic.Int64 // the file size at the last successful allocatePages
 }
 
 var _ backend = (*boltBackend)(nil)
@@ -86,6 +88,7 @@ func (m *boltBackend) Get(key []byte) (value []byte, err error) {
 // write implements backend. Each value is a transaction of its own, and so are all entries together.
 func (m *boltBackend) write(b batch) error {
 	defer m.pinned.Extend()
+	defer m.allocatePages()
 	return m.guard(func() error {
 		for _, v := range b.values {
 			if err := m.store.Set([]byte(v.key), v.data); err != nil {

@@ -34,16 +34,29 @@ func outOfSpace(err error) bool {
 	return strings.HasPrefix(err.Error(), "file resize error") && strings.HasSuffix(err.Error(), syscall.ENOSPC.Error())
 }
 
-// allocatePages allocates disk space for every page of the bolt file. Bolt grows the file in large
-// steps, and a page that was never written has no space on the disk yet. If the system cannot
-// allocate it, the file stays as it was.
-func allocatePages(f vfs.FS, dir string) {
-	file, err := f.OpenReadWrite(filepath.Join(dir, boltFile))
+// The bolt file has 1/headroomDiskShare of the disk allocated beyond its end, within these bounds.
+const (
+	headroomDiskShare = 256
+	minHeadroom       = 256 << 10
+	maxHeadroom       = 8 << 20
+)
+
+// allocatePages allocates disk space for the sparse pages of the bolt file and for its growth, unless it has done so
+// at this size. Unlike a released reserve, no other writer can take that space, so a node can still register and
+// delete topics on a full disk. After a failure, the next call retries.
+func (m *boltBackend) allocatePages() {
+	info, err := m.fs.Stat(m.path)
+	if err != nil || info.Size == m.allocatedAt.Load() {
+		return
+	}
+	file, err := m.fs.OpenReadWrite(m.path)
 	if err != nil {
 		return
 	}
 	defer file.Close()
-	if size, err := file.Size(); err == nil {
-		_ = file.Preallocate(0, size)
+	total, _, _ := m.fs.Usage(filepath.Dir(m.path))
+	headroom := int64(min(max(total/headroomDiskShare, minHeadroom), maxHeadroom))
+	if file.Preallocate(0, info.Size) == nil && file.Preallocate(info.Size, headroom) == nil {
+		m.allocatedAt.Store(info.Size)
 	}
 }

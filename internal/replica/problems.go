@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // Problems implements problem.Source.
@@ -19,7 +21,7 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 
 func (p *Partition) appendProblems(problems []problem.Problem) []problem.Problem {
 	if p.Offline() {
-		problems = append(problems, p.byRole(problem.OfflineLog(p.Topic, p.Index), "with an offline replica"))
+		problems = append(problems, p.byRole(p.offlineProblem(), "with an offline replica"))
 	}
 	if p.Unreadable() != nil {
 		problems = append(problems, p.byRole(problem.UnreadableRecords(p.Topic, p.Index), "with unreadable records"))
@@ -28,6 +30,15 @@ func (p *Partition) appendProblems(problems []problem.Problem) []problem.Problem
 		problems = append(problems, problem.OverdueTransaction(p.Topic, p.Index, t.First, t.Age))
 	}
 	return problems
+}
+
+func (p *Partition) offlineProblem() problem.Problem {
+	offline := problem.OfflineLog(p.Topic, p.Index)
+	if errors.Is(p.view.Load().err, storage.ErrIncomplete) {
+		offline.Message = fmt.Sprintf("offline because the write-ahead log of node %d has lost records; "+
+			"stop that node and run 'chronik-server repair-log DATA-DIR' to list the offsets", p.m.o.NodeID)
+	}
+	return offline
 }
 
 // byRole rewords a problem of the leader if this broker is not the leader.
