@@ -60,7 +60,7 @@ func ValidateAcks(acks []Ack, renewing bool) error {
 }
 
 // Acknowledge applies all acks, or none. They must have passed ValidateAcks. It reports whether they depend on
-// the next write; renewals do not. Offsets that the log no longer has are ignored.
+// the next write; renewals do not.
 func (p *Partition) Acknowledge(now time.Duration, owner Owner, acks []Ack) (needsWrite bool, err error) {
 	for _, a := range acks {
 		if err := p.checkAck(now, owner, a); err != nil {
@@ -68,7 +68,7 @@ func (p *Partition) Acknowledge(now time.Duration, owner Owner, acks []Ack) (nee
 		}
 	}
 	apply := func(first, last int64, t AckType) {
-		p.update(max(first, p.logStart), last, func(s *span) {
+		p.update(max(first, p.acksFrom()), last, func(s *span) {
 			if t == Renew {
 				s.deadline = now + p.Rules.LockDuration
 				return
@@ -91,8 +91,17 @@ func (p *Partition) Acknowledge(now time.Duration, owner Owner, acks []Ack) (nee
 	return needsWrite, nil
 }
 
+// acksFrom returns the offset below which acknowledgements are ignored. The verdict on a deleted record matters
+// only with a dead-letter topic.
+func (p *Partition) acksFrom() int64 {
+	if p.Rules.DeadLetters {
+		return 0
+	}
+	return p.logStart
+}
+
 func (p *Partition) checkAck(now time.Duration, owner Owner, a Ack) error {
-	first := max(a.First, p.logStart)
+	first := max(a.First, p.acksFrom())
 	switch {
 	case first > a.Last:
 		return nil
@@ -139,7 +148,7 @@ func (p *Partition) Expire(now time.Duration) (records int64) {
 			records += s.Len()
 		}
 	}
-	p.normalize()
+	p.archiveDeleted()
 	return records
 }
 

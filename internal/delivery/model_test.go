@@ -179,7 +179,7 @@ func (m *model) acknowledge() {
 		if m.intn(4) == 1 {
 			t = []AckType{Gap, Accept, Release, Release, Release, Reject, Renew}[m.intn(7)]
 		}
-		if o >= m.logStart {
+		if o >= m.logStart || m.rules.DeadLetters {
 			chosen[o], valid = t, valid && own && m.now < r.deadline && (t != Renew || m.rules.Renewal)
 		} else {
 			t = Accept
@@ -254,7 +254,7 @@ func (m *model) trim(logStart int) {
 	m.p.Trim(int64(logStart))
 	m.logStart, m.end = logStart, max(m.end, logStart)
 	for o := range logStart {
-		if r := &m.records[o]; r.state == Available || r.held() {
+		if r := &m.records[o]; r.state == Available || r.held() && !m.rules.DeadLetters {
 			r.state = Archived
 		}
 	}
@@ -291,6 +291,7 @@ func (m *model) expire(owner Owner) {
 			r.expiryWrite = m.writes + 1
 		}
 	}
+	m.trim(m.logStart)
 }
 
 func (m *model) deadLetters() {

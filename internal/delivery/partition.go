@@ -181,8 +181,8 @@ func (p *Partition) EndWrite(committed bool) {
 	p.archiveDeleted()
 }
 
-// Trim archives the records below the log start offset, even if they are locked. Records that are owed to the
-// dead-letter topic remain so. Trim reports whether the log start offset has advanced.
+// Trim archives the records below the log start offset, and reports whether that offset has advanced. It spares
+// records that are owed to the dead-letter topic, and locked ones that a consumer can still send there.
 func (p *Partition) Trim(logStart int64) bool {
 	if logStart <= p.logStart {
 		return false
@@ -194,7 +194,7 @@ func (p *Partition) Trim(logStart int64) bool {
 
 func (p *Partition) archiveDeleted() {
 	p.update(p.start, p.logStart-1, func(s *span) {
-		if s.State == Available || s.held() {
+		if s.State == Available || s.held() && !p.Rules.DeadLetters {
 			p.archive(s)
 		}
 	})
