@@ -46,7 +46,7 @@ func (b *box) newShares(live *config.Live, replicas *replica.Manager, state *bin
 	log := slog.New(slog.DiscardHandler)
 	b.shareStore = &faultyShareStore{ShareState: state}
 	m := fetch.New(fetch.Options{
-		Replicas: replicas, Store: b.shareStore, Image: b.ctl.Image, Settings: live.Config().ShareGroup,
+		NodeID: 1, Replicas: replicas, Store: b.shareStore, Image: b.ctl.Image, Settings: live.Config().ShareGroup,
 		MaxSessions: int(live.Config().ShareMaxSessions), Clock: b.clock, Logger: log, Registerer: b.reg,
 		DeadLetters: deadletter.New(deadletter.Options{
 			NodeID: 1, Image: b.ctl.Image, Config: live.Config, Replicas: replicas, Memory: memory.New(listener.DefaultMemory),

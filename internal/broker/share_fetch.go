@@ -68,6 +68,9 @@ func (b *Broker) shareFetchLimits(c *call, req *kmsg.ShareFetchRequest) (*fetch.
 		MaxWait: min(millis(req.MaxWaitMillis), maxFetchWait), MaxBytes: min(int(max(req.MaxBytes, 0)), b.s.FetchMaxBytes),
 		MaxRecords: int(req.MaxRecords), BatchSize: int(req.BatchSize), Strict: req.ShareAcquireMode == acquireRecordLimit,
 	}
+	if req.MaxBytes <= 0 { // unlike in Fetch, not even the first batch is returned
+		f.MaxRecords = 0
+	}
 	// The quota is checked before the acquisition: records that were withheld afterward would stay locked.
 	if c.quota != nil {
 		if left, rate, limited := c.quota.Left(quota.Fetch); limited && left < 0 {

@@ -247,6 +247,46 @@ func TestShareFetchPassesDeletedRecords(t *testing.T) {
 	})
 }
 
+func TestDeletedRecordsGetDeadLetters(t *testing.T) {
+	inQueue(t, func(q queueBox, a, b *shareConsumer) {
+		q.topicOf("dlq.jobs", 1, "errors.deadletterqueue.group.enable=true")
+		q.configure("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
+		q.produce(10)
+		q.want(a.fetch(), "0-9#1")
+		deleted(q.dial(), 2, deleteRecordsOf("jobs", 5))
+		q.want(a.ack(1, 1, delivery.Release), "ok")
+		q.want(a.ack(2, 9, delivery.Reject), "ok")
+		time.Sleep(time.Minute)
+		q.want(a.ack(0, 0, delivery.Reject), "ack 121") // the lock has expired
+		q.want(b.fetch(), "none")
+		q.want(q.storedStart(), "10")
+		q.want(q.counter("chronik_share_dead_letters_total", "rejected"), "8")
+	})
+}
+
+func TestShareFetchOfZeroBytesOnlyAcknowledges(t *testing.T) {
+	inQueue(t, func(q queueBox, a, _ *shareConsumer) {
+		q.produce(5, 5)
+		q.want(a.fetch(aboutRecords(1)), "0-4#1")
+		q.want(a.fetch(acking(0, 4, delivery.Accept), func(r *kmsg.ShareFetchRequest) { r.MaxBytes = 0 }), "none")
+		q.want(q.storedStart(), "5")
+		q.want(a.fetch(), "5-9#1")
+	})
+}
+
+// Version 0.3.0 stores no epoch bound.
+func TestShareStateWithoutAnEpochBound(t *testing.T) {
+	for start, want := range map[int64]string{3: "3-9#1", 7: "7-9#1", 100: "5-9#1"} {
+		inQueue(t, func(q queueBox, _, _ *shareConsumer) {
+			q.produce(5)
+			q.must(q.shareStore.Write(q.t.Context(), q.key(0), 0, 1, delivery.Snapshot{StartOffset: start}))
+			q.restart()
+			q.produce(5)
+			q.want(q.consumer("a").fetch(), want)
+		})
+	}
+}
+
 func TestShareStartOffsetIsCommittedBeforeDelivery(t *testing.T) {
 	inQueue(t, func(q queueBox, a, _ *shareConsumer) {
 		q.configure("share.auto.offset.reset=latest")

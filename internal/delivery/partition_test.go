@@ -49,6 +49,21 @@ func TestGapsInLoadedStateAreDelivered(t *testing.T) {
 	}
 }
 
+func TestTruncate(t *testing.T) {
+	s := Snapshot{StartOffset: 10, Batches: []Batch{{12, 15, Acknowledged, 1}, {18, 18, Archiving, 2}}}
+	for end, want := range map[int64]string{
+		4:  "4 []",
+		12: "10 []",
+		14: "10 [{12 13 acknowledged 1}]",
+		18: "10 [{12 15 acknowledged 1}]",
+		19: "10 [{12 15 acknowledged 1} {18 18 archiving 2}]",
+	} {
+		if got := s.Truncate(end); fmt.Sprint(got.StartOffset, got.Batches) != want || got.End() > end {
+			t.Errorf("at %d: got %v, want %s", end, got, want)
+		}
+	}
+}
+
 func TestHugeBatchIsDeliveredInParts(t *testing.T) {
 	a := Load(Snapshot{}, defaults).Acquire(0, Demand{Owner: 1, MaxRecords: 1}, []Extent{{First: 0, Last: math.MaxInt32}})
 	if a.Records != defaults.MaxLocks+maxOvershoot {

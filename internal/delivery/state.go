@@ -1,6 +1,9 @@
 package delivery
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // State is the delivery state of a record. The values are the ones that Kafka stores.
 type State int8
@@ -48,6 +51,32 @@ type Snapshot struct {
 	StartOffset int64
 	// Batches are ascending and disjoint. An offset from StartOffset on that is in no batch is available.
 	Batches []Batch
+	// EpochBound is the first leader epoch whose records the snapshot cannot describe, or 0 if that is unknown. A
+	// log that has lost its tail reuses the offsets, but only in a later epoch.
+	EpochBound int32
+}
+
+// Predates reports whether the snapshot is known to be from before a leader epoch.
+func (s Snapshot) Predates(leaderEpoch int32) bool {
+	return s.EpochBound > 0 && s.EpochBound <= leaderEpoch
+}
+
+// End returns the offset from which on all records are available and were never delivered.
+func (s Snapshot) End() int64 {
+	if n := len(s.Batches); n > 0 {
+		return max(s.StartOffset, s.Batches[n-1].Last+1)
+	}
+	return s.StartOffset
+}
+
+// Truncate returns the snapshot without the state of the offsets from end on.
+func (s Snapshot) Truncate(end int64) Snapshot {
+	s.StartOffset = min(s.StartOffset, end)
+	s.Batches = slices.DeleteFunc(slices.Clone(s.Batches), func(b Batch) bool { return b.First >= end })
+	if n := len(s.Batches); n > 0 {
+		s.Batches[n-1].Last = min(s.Batches[n-1].Last, end-1)
+	}
+	return s
 }
 
 // Completed returns the number of offsets from StartOffset on whose delivery is complete. They do not count as lag.

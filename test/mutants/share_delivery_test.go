@@ -47,8 +47,8 @@ var shareDeliveryMutants = []mutant{
 		Tests: tests{"internal/broker": "TestShareStartOffsetIsCommittedBeforeDelivery"},
 		Edits: []edit{{
 			File: "internal/share/fetch/store.go",
-			Old:  `return snapshot, p.m.o`,
-			New:  `if MUTATED { return snapshot, nil }; return snapshot, p.m.o`,
+			Old:  `return snapshot, p.write`,
+			New:  `if MUTATED { return snapshot, nil }; return snapshot, p.write`,
 		}},
 	},
 	{
@@ -69,6 +69,46 @@ var shareDeliveryMutants = []mutant{
 			File: "internal/share/fetch/partition.go",
 			Old:  `ok && first <`,
 			New:  `ok && !MUTATED && first <`,
+		}},
+	},
+	{
+		Name:  "share-state-outlives-lost-tail",
+		Bug:   "a share group skips new records at the offsets of lost ones",
+		Tests: tests{"test/sim": "TestQueueAfterALostTail"},
+		Edits: []edit{{
+			File: "internal/share/fetch/reconcile.go",
+			Old:  `end < s.End():`,
+			New:  `end < s.End() && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "share-write-keeps-epoch-bound",
+		Bug:   "records that were accepted after a follower moved count as lost",
+		Tests: tests{"test/sim": "TestShareLocksSurviveAFollowerMove"},
+		Edits: []edit{{
+			File: "internal/share/fetch/store.go",
+			Old:  `return p.m.o.Store.Write(`,
+			New:  `if MUTATED { snapshot.EpochBound = p.fenceEpoch + 1 }; return p.m.o.Store.Write(`,
+		}},
+	},
+	{
+		Name:  "share-restores-deleted-state",
+		Bug:   "a fetch creates state that its group does not have",
+		Tests: tests{"test/sim": "TestQueueWithoutItsState"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/share_restore.go",
+			Old:  `err == nil && !slices`,
+			New:  `err == nil && !MUTATED && !slices`,
+		}},
+	},
+	{
+		Name:  "share-drops-deleted-rejection",
+		Bug:   "the rejection of a deleted record is confirmed without a dead letter",
+		Tests: tests{"internal/broker": "TestDeletedRecordsGetDeadLetters"},
+		Edits: []edit{{
+			File: "internal/delivery/acknowledge.go",
+			Old:  `if p.Rules.DeadLetters {`,
+			New:  `if p.Rules.DeadLetters && !MUTATED {`,
 		}},
 	},
 }

@@ -72,6 +72,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		Metrics:               group.NewMetrics(o.Registerer),
 	}
 	g.Coordinator = New(o, group.Topic, func(int32) *group.Machine { return group.New(machine) })
+	s.ShareState.groups = g
 	return g
 }
 

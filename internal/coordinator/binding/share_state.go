@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
@@ -23,7 +24,9 @@ type ShareState struct {
 	peers  *sharerpc.Client
 	minISR int
 	resume func(sharestate.Key)
+	groups *Groups // set by NewGroups
 
+	warnings  logging.Limiter
 	sequence  atomic.Uint64  // of the last write
 	creating  chan struct{}  // has a token while a call creates the topic
 	reminders sync.WaitGroup // the goroutines of remind; Run waits for them
@@ -90,9 +93,14 @@ func (s *ShareState) Serve(ctx context.Context, req *sharev1.Request) *sharev1.R
 
 // serve needs no timeout: a shard fails the events that it cannot commit in time.
 func (s *ShareState) serve(ctx context.Context, r *shareRequest) *sharev1.Response {
-	if r.op == sharev1.Operation_OPERATION_RESUME {
+	switch r.op {
+	case sharev1.Operation_OPERATION_RESUME:
 		s.resume(r.key)
 		return r.response(sharestate.State{}, nil)
+	case sharev1.Operation_OPERATION_EPOCH_END:
+		return s.epochEnd(r)
+	case sharev1.Operation_OPERATION_RESTORE:
+		return r.response(sharestate.State{}, s.groups.restoreShareState(ctx, r.key))
 	}
 	submit := s.SubmitWrite
 	if r.op == sharev1.Operation_OPERATION_SUMMARY {
@@ -110,7 +118,7 @@ func (r *shareRequest) run(m *sharestate.Machine, now coordinator.Now, done shar
 	case sharev1.Operation_OPERATION_SUMMARY:
 		return m.Describe(r.key, done)
 	case sharev1.Operation_OPERATION_INITIALIZE:
-		return m.Initialize(now, r.key, r.fence.StateEpoch, r.snapshot.StartOffset, done)
+		return m.Initialize(now, r.key, r.fence.StateEpoch, r.snapshot, done)
 	case sharev1.Operation_OPERATION_DELETE:
 		return m.Delete(r.key, r.fence.StateEpoch, done)
 	default:

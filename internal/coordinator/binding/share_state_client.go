@@ -20,16 +20,24 @@ import (
 
 // Initialize starts a state epoch at an offset, or at delivery.NoOffset. It creates __share_group_state if necessary.
 func (s *ShareState) Initialize(ctx context.Context, key sharestate.Key, stateEpoch int32, start int64) error {
+	_, leaderEpoch := s.leadership(key)
 	_, err := s.call(ctx, &shareRequest{
 		op: sharev1.Operation_OPERATION_INITIALIZE, key: key,
-		fence: sharestate.Fence{StateEpoch: stateEpoch}, snapshot: delivery.Snapshot{StartOffset: start},
+		fence: sharestate.Fence{StateEpoch: stateEpoch}, snapshot: delivery.Snapshot{StartOffset: start, EpochBound: leaderEpoch + 1},
 	})
 	return err
 }
 
-// Read returns the snapshot and its state epoch, and fences the partition's earlier leaders.
+// Read returns the snapshot and its state epoch, and fences the partition's earlier leaders. If the state is
+// lost, Read has the group's coordinator initialize it again.
 func (s *ShareState) Read(ctx context.Context, key sharestate.Key, leaderEpoch int32) (delivery.Snapshot, int32, error) {
-	resp, err := s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_READ, key: key, fence: sharestate.Fence{LeaderEpoch: leaderEpoch}})
+	read := &shareRequest{op: sharev1.Operation_OPERATION_READ, key: key, fence: sharestate.Fence{LeaderEpoch: leaderEpoch}}
+	resp, err := s.call(ctx, read)
+	if errors.Is(err, sharestate.ErrNotInitialized) {
+		if _, err = s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_RESTORE, key: key}); err == nil {
+			resp, err = s.call(ctx, read)
+		}
+	}
 	if err != nil {
 		return delivery.Snapshot{}, 0, err
 	}
@@ -60,19 +68,12 @@ func (s *ShareState) Delete(ctx context.Context, key sharestate.Key, stateEpoch 
 	return err
 }
 
-// Summary returns the progress of a share partition. Without state, its start offset is delivery.NoOffset.
-func (s *ShareState) Summary(ctx context.Context, key sharestate.Key) (sharestate.Summary, error) {
-	switch resp, err := s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_SUMMARY, key: key}); {
-	case errors.Is(err, sharestate.ErrNotInitialized):
-		return sharestate.Summary{StartOffset: delivery.NoOffset}, nil
-	case err != nil:
-		return sharestate.Summary{StartOffset: delivery.NoOffset}, err
-	default:
-		return sharestate.Summary{
-			StartOffset: resp.GetSnapshot().GetStartOffset(), Completed: resp.GetCompleted(),
-			StateEpoch: resp.GetStateEpoch(), LeaderEpoch: resp.GetLeaderEpoch(),
-		}, nil
+// leadership returns the leader of a key's partition and its epoch.
+func (s *ShareState) leadership(key sharestate.Key) (leader, epoch int32) {
+	if p := s.ctl.Image().Partition(key.Topic, key.Partition); p != nil {
+		return p.Leader, p.LeaderEpoch
 	}
+	return metadata.NoLeader, -1
 }
 
 func (s *ShareState) call(ctx context.Context, r *shareRequest) (*sharev1.Response, error) {
@@ -98,7 +99,10 @@ func (s *ShareState) call(ctx context.Context, r *shareRequest) (*sharev1.Respon
 // coordinatorOf returns the node that coordinates the key of a request.
 func (s *ShareState) coordinatorOf(ctx context.Context, r *shareRequest) (int32, error) {
 	img := s.ctl.Image() // the caller may know an image that OnImage has yet to see
-	topic := img.TopicByName(sharestate.Topic)
+	topic, key := img.TopicByName(sharestate.Topic), r.key.String()
+	if r.op == sharev1.Operation_OPERATION_RESTORE {
+		topic, key = img.TopicByName(metadata.OffsetsTopic), r.key.Group
+	}
 	switch {
 	case img.Partition(r.key.Topic, r.key.Partition) == nil:
 		return 0, sharestate.ErrUnknownPartition
@@ -110,9 +114,9 @@ func (s *ShareState) coordinatorOf(ctx context.Context, r *shareRequest) (int32,
 			return 0, shareUnavailable(fmt.Sprintf("cannot create %s: %v", sharestate.Topic, err))
 		}
 	}
-	p := topic.Partitions[coordinator.PartitionFor(r.key.String(), int32(len(topic.Partitions)))]
+	p := topic.Partitions[coordinator.PartitionFor(key, int32(len(topic.Partitions)))]
 	if p.Leader == metadata.NoLeader {
-		return 0, shareUnavailable(fmt.Sprintf("partition %d of %s has no leader", p.Index, sharestate.Topic))
+		return 0, shareUnavailable(fmt.Sprintf("partition %d of %s has no leader", p.Index, topic.Name))
 	}
 	return p.Leader, nil
 }

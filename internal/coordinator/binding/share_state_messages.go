@@ -38,7 +38,7 @@ func decodeShareRequest(req *sharev1.Request) *shareRequest {
 }
 
 func encodeSnapshot(s delivery.Snapshot) *sharev1.Snapshot {
-	encoded := &sharev1.Snapshot{StartOffset: s.StartOffset, Batches: make([]*sharev1.Batch, len(s.Batches))}
+	encoded := &sharev1.Snapshot{StartOffset: s.StartOffset, EpochBound: s.EpochBound, Batches: make([]*sharev1.Batch, len(s.Batches))}
 	for i, b := range s.Batches {
 		encoded.Batches[i] = &sharev1.Batch{First: b.First, Last: b.Last, State: int32(b.State), Deliveries: int32(b.Deliveries)}
 	}
@@ -46,7 +46,10 @@ func encodeSnapshot(s delivery.Snapshot) *sharev1.Snapshot {
 }
 
 func decodeSnapshot(encoded *sharev1.Snapshot) delivery.Snapshot {
-	s := delivery.Snapshot{StartOffset: encoded.GetStartOffset(), Batches: make([]delivery.Batch, len(encoded.GetBatches()))}
+	s := delivery.Snapshot{
+		StartOffset: encoded.GetStartOffset(), EpochBound: encoded.GetEpochBound(),
+		Batches: make([]delivery.Batch, len(encoded.GetBatches())),
+	}
 	for i, b := range encoded.GetBatches() {
 		s.Batches[i] = delivery.Batch{First: b.GetFirst(), Last: b.GetLast(), State: delivery.State(b.GetState()), Deliveries: int16(b.GetDeliveries())}
 	}
@@ -78,6 +81,9 @@ func (r *shareRequest) response(s sharestate.State, err error) *sharev1.Response
 		resp.Snapshot, resp.Sequence = encodeSnapshot(s.Snapshot), s.Sequence
 	case sharev1.Operation_OPERATION_SUMMARY:
 		resp.Snapshot, resp.Completed = &sharev1.Snapshot{StartOffset: s.StartOffset}, s.Completed()
+		if s.Predates(r.fence.LeaderEpoch) {
+			resp.Snapshot = encodeSnapshot(s.Snapshot)
+		}
 	}
 	return resp
 }

@@ -44,8 +44,8 @@ type Machine struct {
 // New returns an empty machine.
 func New(o Options) *Machine { return &Machine{o: o, states: map[Key]State{}} }
 
-// Initialize starts a state epoch at an offset. A repeated request keeps the progress since the first one.
-func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, start int64, done Done) coordinator.Result {
+// Initialize starts a state epoch with a snapshot. A repeated request keeps the progress since the first one.
+func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, start delivery.Snapshot, done Done) coordinator.Result {
 	s, found := m.states[key]
 	switch {
 	case len(key.Group) > math.MaxInt16:
@@ -55,7 +55,7 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 	case found && stateEpoch < s.StateEpoch:
 		return reject(key, ErrFencedStateEpoch, done)
 	case !found || stateEpoch > s.StateEpoch:
-		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, delivery.Snapshot{StartOffset: start}, now.Millis
+		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start, now.Millis
 	}
 	return m.store(now, key, s, done)
 }

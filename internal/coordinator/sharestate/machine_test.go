@@ -23,6 +23,8 @@ type rig struct {
 
 var now coordinator.Now
 
+func at(start int64) delivery.Snapshot { return delivery.Snapshot{StartOffset: start} }
+
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, log: map[string][]byte{}}
 	r.failOver()
@@ -82,7 +84,7 @@ func (r *rig) wantStart(want int64) {
 func TestLeadersAreFenced(t *testing.T) {
 	r := newRig(t)
 	r.expect(ErrNotInitialized, r.m.Read(now, key, 0, r.done))
-	r.expect(nil, r.m.Initialize(now, key, 0, delivery.NoOffset, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, at(delivery.NoOffset), r.done))
 	r.expect(nil, r.m.Read(now, key, 4, r.done))
 	r.expect(nil, r.write(Fence{LeaderEpoch: 4}, 10))
 	r.expect(nil, r.m.Read(now, key, 5, r.done))
@@ -91,13 +93,13 @@ func TestLeadersAreFenced(t *testing.T) {
 	r.expect(ErrFencedLeaderEpoch, r.write(Fence{LeaderEpoch: 6}, 20)) // it has not read
 	r.expect(ErrFencedLeaderEpoch, r.m.Read(now, key, 4, r.done))
 	r.wantStart(10)
-	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 1, at(0), r.done))
 	r.expect(ErrFencedLeaderEpoch, r.m.Read(now, key, 4, r.done))
 }
 
 func TestALateWriteIsDropped(t *testing.T) {
 	r := newRig(t)
-	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, at(0), r.done))
 	r.expect(nil, r.write(Fence{Sequence: 2}, 20))
 	r.failOver()
 	r.expect(errSuperseded, r.write(Fence{Sequence: 1}, 10))
@@ -108,15 +110,15 @@ func TestALateWriteIsDropped(t *testing.T) {
 
 func TestStateEpochs(t *testing.T) {
 	r := newRig(t)
-	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 1, at(0), r.done))
 	r.expect(nil, r.write(Fence{StateEpoch: 1}, 10, delivery.Batch{First: 12, Last: 12, State: delivery.Archived}))
-	r.expect(nil, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 1, at(0), r.done))
 	r.wantStart(10)
 
-	r.expect(nil, r.m.Initialize(now, key, 2, 5, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 2, at(5), r.done))
 	r.failOver()
 	r.expect(ErrFencedStateEpoch, r.write(Fence{StateEpoch: 1}, 20))
-	r.expect(ErrFencedStateEpoch, r.m.Initialize(now, key, 1, 0, r.done))
+	r.expect(ErrFencedStateEpoch, r.m.Initialize(now, key, 1, at(0), r.done))
 	r.expect(ErrFencedStateEpoch, r.m.Delete(key, 1, r.done))
 	if r.wantStart(5); len(r.state.Batches) > 0 {
 		t.Errorf("the reset left %v", r.state.Batches)
@@ -131,8 +133,8 @@ func TestStateEpochs(t *testing.T) {
 // A record that cannot be loaded would take all share partitions of its shard offline.
 func TestInvalidStateIsNotStored(t *testing.T) {
 	r := newRig(t)
-	r.expect(errGroupID, r.m.Initialize(now, Key{Group: strings.Repeat("g", 1<<15)}, 0, 0, r.done))
-	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
+	r.expect(errGroupID, r.m.Initialize(now, Key{Group: strings.Repeat("g", 1<<15)}, 0, at(0), r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, at(0), r.done))
 	for i, res := range []coordinator.Result{
 		r.write(Fence{}, -2),
 		r.write(Fence{}, 0, delivery.Batch{First: 2, Last: 1}),
@@ -152,14 +154,14 @@ func TestStateOfDeletedTopicsIsRemoved(t *testing.T) {
 	} {
 		r := newRig(t)
 		for p := range int32(100) { // more than one sweep removes
-			r.expect(nil, r.m.Initialize(now, Key{Group: strings.Repeat("g", 10_000), Partition: p}, 0, 0, r.done))
+			r.expect(nil, r.m.Initialize(now, Key{Group: strings.Repeat("g", 10_000), Partition: p}, 0, at(0), r.done))
 		}
 		r.sweep()
 		r.topicDeleted = true
 		for notice(r); r.timer; {
 			r.sweep()
 		}
-		r.expect(ErrUnknownPartition, r.m.Initialize(now, key, 0, 0, r.done))
+		r.expect(ErrUnknownPartition, r.m.Initialize(now, key, 0, at(0), r.done))
 		if r.failOver(); len(r.m.states) > 0 {
 			t.Errorf("%s: %d states remain", name, len(r.m.states))
 		}
@@ -168,7 +170,7 @@ func TestStateOfDeletedTopicsIsRemoved(t *testing.T) {
 
 func TestLeadersAreRemindedOfDeadLetters(t *testing.T) {
 	r := newRig(t)
-	r.expect(nil, r.m.Initialize(now, key, 0, 0, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 0, at(0), r.done))
 	r.sweep()
 	r.expect(nil, r.write(Fence{}, 0, delivery.Batch{State: delivery.Archiving}))
 	r.sweep()

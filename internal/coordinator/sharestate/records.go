@@ -14,10 +14,12 @@ const (
 	snapshotType = 0
 
 	tagCompleted uint32 = 0
-	tagSequence  uint32 = 0x4348 // Chronik's own, which Kafka ignores
+	// These are Chronik's own. A reader ignores the tags that it does not know.
+	tagSequence   uint32 = 0x4348
+	tagEpochBound uint32 = 0x4349
 
 	keyBytes   = 24 // without the group id
-	valueBytes = 64 // at most, without batches
+	valueBytes = 72 // at most, without batches
 	batchBytes = 20
 )
 
@@ -48,8 +50,11 @@ func ParseValue(b []byte) (State, error) {
 		r.Tags(nil)
 	}
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
-		if tag == tagSequence {
+		switch tag {
+		case tagSequence:
 			s.Sequence = uint64(field.Int64())
+		case tagEpochBound:
+			s.EpochBound = field.Int32()
 		}
 	})
 	err := r.Err()
@@ -106,9 +111,16 @@ func (s *State) Record(k Key) coordinator.Record {
 		w.Int16(b.Deliveries)
 		w.Tags(0)
 	}
-	w.Tags(2)
+	if s.EpochBound == 0 {
+		w.Tags(2)
+	} else {
+		w.Tags(3)
+	}
 	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(s.Completed()) })
 	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(s.Sequence)) })
+	if s.EpochBound != 0 {
+		w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(s.EpochBound) })
+	}
 	r := tombstone(k)
 	r.Value = w.B
 	return r

@@ -28,7 +28,7 @@ const Topic = metadata.ShareGroupStateTopic
 var (
 	ErrFencedLeaderEpoch = errors.New("the share partition belongs to another leader epoch")
 	ErrFencedStateEpoch  = errors.New("the share partition was reset")
-	ErrNotInitialized    = errors.New("the share partition is not initialized")
+	ErrNotInitialized    = errors.New("the group has no state for the partition; join the group and subscribe to the topic first")
 	ErrUnknownPartition  = errors.New("the partition does not exist")
 	ErrUnavailable       = errors.New("the share coordinator is not available")
 )

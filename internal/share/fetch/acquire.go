@@ -31,6 +31,7 @@ type acquired struct {
 type window struct {
 	first, last int64
 	committed   bool
+	leaderEpoch int32
 }
 
 // window reports false if the session can acquire nothing now.
@@ -44,8 +45,8 @@ func (p *partition) window(s *session, maxRecords int) (w window, ok bool) {
 		p.requestReadLocked()
 	}
 	w.first, w.last, ok = p.state.Wanted(maxRecords)
-	w.committed = p.settings.ReadCommitted
-	return w, ok && w.first < p.source.HighWatermark()
+	w.committed, w.leaderEpoch = p.settings.ReadCommitted, p.leaderEpoch.Load()
+	return w, ok && w.first < p.source.HighWatermark() && !p.source.Opening()
 }
 
 // servesLocked reports whether the session may acquire records. A leader that may have been replaced delivers
@@ -57,7 +58,7 @@ func (p *partition) servesLocked(s *session) bool {
 
 func (p *partition) readLog(w window, maxBytes int) (replica.ReadResult, error) {
 	return p.source.ReadLeader(replica.ReadRequest{
-		Offset: w.first, LeaderEpoch: p.leaderEpoch, LastFetchedEpoch: -1, MaxBytes: maxBytes, MinOne: true, Committed: w.committed,
+		Offset: w.first, LeaderEpoch: w.leaderEpoch, LastFetchedEpoch: -1, MaxBytes: maxBytes, MinOne: true, Committed: w.committed,
 	})
 }
 
@@ -89,7 +90,8 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 		return acquired{}, nil
 	}
 	r, err := p.readLog(w, d.maxBytes)
-	if errors.Is(err, storage.ErrOutOfRange) { // the log start offset has just moved
+	if _, epoch := p.source.LeaderEpoch(); errors.Is(err, storage.ErrOutOfRange) || err != nil && epoch != w.leaderEpoch {
+		// The log start offset or the leader epoch has just changed.
 		return acquired{retry: true}, nil
 	}
 	if err != nil || r.Records.Len > d.maxBytes && !d.minOne {

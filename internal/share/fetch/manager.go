@@ -44,6 +44,7 @@ type DeadLetters interface {
 
 // Options are the dependencies of a Manager. All are required.
 type Options struct {
+	NodeID      int32
 	Replicas    *replica.Manager
 	Store       Store
 	DeadLetters DeadLetters

@@ -3,6 +3,7 @@ package fetch
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
@@ -10,13 +11,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
-// partition is a share partition in one leader epoch and one state epoch. It is unloaded when either changes, or
-// when it has no sessions and nothing left to write.
+// partition is a share partition in one state epoch, while this broker leads without interruption. It is
+// unloaded when either ends, or when it has no sessions and nothing left to write.
 type partition struct {
-	m           *Manager
-	key         sharestate.Key
-	source      *replica.Partition
-	leaderEpoch int32
+	m      *Manager
+	key    sharestate.Key
+	source *replica.Partition
+	// fenceEpoch is the leader epoch of the load. It remains valid at the coordinator until another leader reads.
+	fenceEpoch  int32
+	leaderEpoch atomic.Int32 // as of the last call of live
 
 	ctx     context.Context // ends when the partition is unloaded
 	unload  context.CancelFunc
@@ -25,6 +28,7 @@ type partition struct {
 
 	// These belong to run.
 	stateEpoch int32
+	epochBound int32 // of the loaded snapshot
 	resetTo    int64 // the result of share.auto.offset.reset, kept across failed writes
 
 	mu        sync.Mutex
@@ -59,20 +63,35 @@ func (c *commit) finish(err error) {
 
 func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, leaderEpoch int32) *partition {
 	p := &partition{
-		m: m, key: key, source: source, leaderEpoch: leaderEpoch, resetTo: delivery.NoOffset, requested: 1,
+		m: m, key: key, source: source, fenceEpoch: leaderEpoch, resetTo: delivery.NoOffset, requested: 1,
 		work: newSignal(), reading: make(chan struct{}, 1), sessions: map[*session]uint64{},
 	}
+	p.leaderEpoch.Store(leaderEpoch)
 	p.confirmed.L = &p.mu
 	p.ctx, p.unload = context.WithCancel(m.ctx)
 	return p
 }
 
-// live reports whether the partition is still in use. It unloads one whose leader epoch has passed.
+// live reports whether the partition is still in use. It unloads one that another broker may have led. The
+// removal of a follower starts a leader epoch too, which the locks survive.
 func (p *partition) live() bool {
-	if _, epoch := p.source.LeaderEpoch(); epoch != p.leaderEpoch || p.source.Deleted() {
+	known := p.leaderEpoch.Load()
+	switch leader, epoch := p.source.LeaderEpoch(); {
+	case p.source.Deleted(), leader != p.m.o.NodeID, epoch > known+1:
 		p.unload()
+	case epoch > known:
+		p.leaderEpoch.CompareAndSwap(known, epoch)
 	}
 	return p.ctx.Err() == nil
+}
+
+// logError returns why the log of a live partition cannot be used. A new leader epoch is no error: the log opens
+// shortly, and then wakes the sessions.
+func (p *partition) logError() error {
+	if !p.source.Offline() {
+		return nil
+	}
+	return p.source.CheckLeader(-1)
 }
 
 func (p *partition) loadError() error {

@@ -205,14 +205,13 @@ func (s *session) acknowledgeLocked(q *Request, id PartitionID, acks []delivery.
 	if err := q.Authorize(id.Topic); err != nil {
 		return nil, err
 	}
+	if p := s.joined[id]; p != nil && len(acks) > 0 && p.live() && p.logError() == nil {
+		return p.acknowledge(s, acks)
+	}
 	if _, _, err := s.m.leader(id.Topic, id.Index); err != nil || len(acks) == 0 {
 		return nil, err
 	}
-	p := s.joined[id]
-	if p == nil {
-		return nil, delivery.ErrNotLocked
-	}
-	return p.acknowledge(s, acks)
+	return nil, delivery.ErrNotLocked
 }
 
 // partition returns the current share partition for a fetch. It is nil if the session has closed.
@@ -224,7 +223,7 @@ func (s *session) partition(id PartitionID) (*partition, error) {
 	}
 	if p := s.joined[id]; p != nil {
 		if p.live() {
-			return p, p.source.CheckLeader(p.leaderEpoch)
+			return p, p.logError()
 		}
 		delete(s.joined, id)
 		if err := p.loadError(); err != nil {

@@ -37,7 +37,8 @@ func (p *partition) run() {
 
 // retriable reports whether a later read or write in the same epochs can succeed.
 func retriable(err error) bool {
-	return errors.Is(err, sharestate.ErrUnavailable) || errors.Is(err, replica.ErrOffsetNotAvailable)
+	return errors.Is(err, sharestate.ErrUnavailable) || errors.Is(err, replica.ErrOffsetNotAvailable) ||
+		errors.Is(err, replica.ErrOpening)
 }
 
 // settle decides what follows a round of reading and writing: dead letters, or the unload.
@@ -81,7 +82,7 @@ func (p *partition) writeState() error {
 	p.next = nil
 	p.mu.Unlock()
 
-	err := p.m.o.Store.Write(p.ctx, p.key, p.leaderEpoch, p.stateEpoch, snapshot)
+	err := p.write(p.stateEpoch, snapshot)
 	switch {
 	case err == nil:
 	case retriable(err) && p.live():
@@ -100,6 +101,15 @@ func (p *partition) writeState() error {
 	return err
 }
 
+// write stores a snapshot of the log as it is in the current leader epoch.
+func (p *partition) write(stateEpoch int32, snapshot delivery.Snapshot) error {
+	if !p.live() {
+		return replica.ErrNotLeader
+	}
+	snapshot.EpochBound = max(p.epochBound, p.leaderEpoch.Load()+1)
+	return p.m.o.Store.Write(p.ctx, p.key, p.fenceEpoch, stateEpoch, snapshot)
+}
+
 // readState loads the state, or confirms that it has not been replaced, if that was requested.
 func (p *partition) readState() error {
 	p.mu.Lock()
@@ -109,23 +119,21 @@ func (p *partition) readState() error {
 	if !due {
 		return nil
 	}
-	snapshot, epoch, err := p.m.o.Store.Read(p.ctx, p.key, p.leaderEpoch)
+	snapshot, epoch, err := p.m.o.Store.Read(p.ctx, p.key, p.fenceEpoch)
 	switch {
 	case err != nil:
 	case loaded && epoch != p.stateEpoch:
 		err = sharestate.ErrFencedStateEpoch
 	case !loaded && snapshot.StartOffset == delivery.NoOffset:
 		snapshot, err = p.initialize(epoch, settings.Reset)
+	case !loaded:
+		snapshot, err = p.reconcile(epoch, snapshot)
 	}
 	if err != nil {
 		if errors.Is(err, sharestate.ErrUnavailable) && p.live() {
 			p.warn("cannot load share partition state; retrying", err)
 		}
 		return err
-	}
-	if offsets, err := p.source.Offsets(); err == nil && !loaded && snapshot.StartOffset > offsets.End {
-		p.warn("share group will skip new records; reset its offsets",
-			fmt.Errorf("the start offset %d is beyond the log end offset %d", snapshot.StartOffset, offsets.End))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,7 +157,7 @@ func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (deli
 		p.resetTo = offset
 	}
 	snapshot := delivery.Snapshot{StartOffset: p.resetTo}
-	return snapshot, p.m.o.Store.Write(p.ctx, p.key, p.leaderEpoch, stateEpoch, snapshot)
+	return snapshot, p.write(stateEpoch, snapshot)
 }
 
 func (p *partition) resolve(reset config.OffsetReset) (int64, error) {

@@ -35,7 +35,7 @@ const (
 	Operation_OPERATION_READ Operation = 1
 	// From a partition leader: replace the snapshot.
 	Operation_OPERATION_WRITE Operation = 2
-	// From any node: return the state without its batches.
+	// From any node: return the state. The batches are included only if they predate the request's leader epoch.
 	Operation_OPERATION_SUMMARY Operation = 3
 	// From a group coordinator: start the state epoch at the snapshot's start offset.
 	Operation_OPERATION_INITIALIZE Operation = 4
@@ -45,6 +45,10 @@ const (
 	Operation_OPERATION_RESUME Operation = 6
 	// To the leader of a dead-letter partition: append the records, and respond when they have committed.
 	Operation_OPERATION_APPEND Operation = 7
+	// To a partition leader: return the offset at which the leader epoch ends in its log.
+	Operation_OPERATION_EPOCH_END Operation = 8
+	// From a partition leader to a group coordinator: initialize the state if the group has lost it.
+	Operation_OPERATION_RESTORE Operation = 9
 )
 
 // Enum value maps for Operation.
@@ -58,6 +62,8 @@ var (
 		5: "OPERATION_DELETE",
 		6: "OPERATION_RESUME",
 		7: "OPERATION_APPEND",
+		8: "OPERATION_EPOCH_END",
+		9: "OPERATION_RESTORE",
 	}
 	Operation_value = map[string]int32{
 		"OPERATION_UNSPECIFIED": 0,
@@ -68,6 +74,8 @@ var (
 		"OPERATION_DELETE":      5,
 		"OPERATION_RESUME":      6,
 		"OPERATION_APPEND":      7,
+		"OPERATION_EPOCH_END":   8,
+		"OPERATION_RESTORE":     9,
 	}
 )
 
@@ -373,9 +381,11 @@ func (x *Request) GetRecords() []byte {
 }
 
 type Snapshot struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	StartOffset   int64                  `protobuf:"varint,1,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
-	Batches       []*Batch               `protobuf:"bytes,2,rep,name=batches,proto3" json:"batches,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	StartOffset int64                  `protobuf:"varint,1,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
+	Batches     []*Batch               `protobuf:"bytes,2,rep,name=batches,proto3" json:"batches,omitempty"`
+	// The first leader epoch whose records the snapshot cannot describe. 0 if unknown.
+	EpochBound    int32 `protobuf:"varint,3,opt,name=epoch_bound,json=epochBound,proto3" json:"epoch_bound,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -422,6 +432,13 @@ func (x *Snapshot) GetBatches() []*Batch {
 		return x.Batches
 	}
 	return nil
+}
+
+func (x *Snapshot) GetEpochBound() int32 {
+	if x != nil {
+		return x.EpochBound
+	}
+	return 0
 }
 
 type Batch struct {
@@ -503,7 +520,9 @@ type Response struct {
 	Sequence    uint64    `protobuf:"varint,6,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Snapshot    *Snapshot `protobuf:"bytes,7,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// The number of offsets after the start offset whose delivery is complete.
-	Completed     int32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
+	Completed int32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
+	// The result of OPERATION_EPOCH_END.
+	EndOffset     int64 `protobuf:"varint,9,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +613,13 @@ func (x *Response) GetCompleted() int32 {
 	return 0
 }
 
+func (x *Response) GetEndOffset() int64 {
+	if x != nil {
+		return x.EndOffset
+	}
+	return 0
+}
+
 var File_share_v1_share_proto protoreflect.FileDescriptor
 
 const file_share_v1_share_proto_rawDesc = "" +
@@ -616,17 +642,19 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"\bsequence\x18\b \x01(\x04R\bsequence\x126\n" +
 	"\bsnapshot\x18\t \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x18\n" +
 	"\arecords\x18\n" +
-	" \x01(\fR\arecords\"`\n" +
+	" \x01(\fR\arecords\"\x81\x01\n" +
 	"\bSnapshot\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x121\n" +
-	"\abatches\x18\x02 \x03(\v2\x17.chronik.share.v1.BatchR\abatches\"g\n" +
+	"\abatches\x18\x02 \x03(\v2\x17.chronik.share.v1.BatchR\abatches\x12\x1f\n" +
+	"\vepoch_bound\x18\x03 \x01(\x05R\n" +
+	"epochBound\"g\n" +
 	"\x05Batch\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x03R\x04last\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\x05R\x05state\x12\x1e\n" +
 	"\n" +
 	"deliveries\x18\x04 \x01(\x05R\n" +
-	"deliveries\"\x9c\x02\n" +
+	"deliveries\"\xbb\x02\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x18.chronik.share.v1.StatusR\x06status\x12\x18\n" +
@@ -636,7 +664,9 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"stateEpoch\x12\x1a\n" +
 	"\bsequence\x18\x06 \x01(\x04R\bsequence\x126\n" +
 	"\bsnapshot\x18\a \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x1c\n" +
-	"\tcompleted\x18\b \x01(\x05R\tcompleted*\xc2\x01\n" +
+	"\tcompleted\x18\b \x01(\x05R\tcompleted\x12\x1d\n" +
+	"\n" +
+	"end_offset\x18\t \x01(\x03R\tendOffset*\xf2\x01\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eOPERATION_READ\x10\x01\x12\x13\n" +
@@ -645,7 +675,9 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"\x14OPERATION_INITIALIZE\x10\x04\x12\x14\n" +
 	"\x10OPERATION_DELETE\x10\x05\x12\x14\n" +
 	"\x10OPERATION_RESUME\x10\x06\x12\x14\n" +
-	"\x10OPERATION_APPEND\x10\a*\x8a\x01\n" +
+	"\x10OPERATION_APPEND\x10\a\x12\x17\n" +
+	"\x13OPERATION_EPOCH_END\x10\b\x12\x15\n" +
+	"\x11OPERATION_RESTORE\x10\t*\x8a\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNAVAILABLE\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x1e\n" +

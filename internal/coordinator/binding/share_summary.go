@@ -1,0 +1,65 @@
+package binding
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
+)
+
+// epochEndTimeout bounds how long a summary waits for the partition's leader.
+const epochEndTimeout = 500 * time.Millisecond
+
+// Summary returns the progress of a share partition. Without state, its start offset is delivery.NoOffset.
+//
+// The log may have lost its tail since the state was written. The leader corrects the state only when a consumer
+// fetches, so Summary applies the same correction. Otherwise a group without members would show no lag.
+func (s *ShareState) Summary(ctx context.Context, key sharestate.Key) (sharestate.Summary, error) {
+	leader, epoch := s.leadership(key)
+	resp, err := s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_SUMMARY, key: key, fence: sharestate.Fence{LeaderEpoch: epoch}})
+	switch {
+	case errors.Is(err, sharestate.ErrNotInitialized):
+		return sharestate.Summary{StartOffset: delivery.NoOffset}, nil
+	case err != nil:
+		return sharestate.Summary{StartOffset: delivery.NoOffset}, err
+	}
+	snapshot, completed := decodeSnapshot(resp.GetSnapshot()), resp.GetCompleted()
+	if snapshot.Predates(epoch) && snapshot.End() > 0 && leader != metadata.NoLeader {
+		snapshot = s.truncateToLog(ctx, leader, key, snapshot)
+		completed = snapshot.Completed()
+	}
+	return sharestate.Summary{
+		StartOffset: snapshot.StartOffset, Completed: completed, StateEpoch: resp.GetStateEpoch(), LeaderEpoch: resp.GetLeaderEpoch(),
+	}, nil
+}
+
+// truncateToLog removes the state of lost records from a snapshot. It changes nothing if the leader runs an earlier
+// release, which would not correct the state either, or is unavailable, so that the lag is unknown anyway.
+func (s *ShareState) truncateToLog(ctx context.Context, leader int32, key sharestate.Key, snapshot delivery.Snapshot) delivery.Snapshot {
+	ctx, cancel := context.WithTimeout(ctx, epochEndTimeout)
+	defer cancel()
+	resp, err := s.send(ctx, leader, &shareRequest{
+		op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: snapshot.EpochBound - 1},
+	})
+	if err != nil || resp.GetEndOffset() < 0 {
+		return snapshot
+	}
+	return snapshot.Truncate(resp.GetEndOffset())
+}
+
+// epochEnd serves the request of truncateToLog.
+func (s *ShareState) epochEnd(r *shareRequest) *sharev1.Response {
+	p, err := s.o.Replicas.ByID(r.key.Topic, r.key.Partition)
+	if err != nil {
+		return r.response(sharestate.State{}, err)
+	}
+	_, end, err := p.EpochEnd(-1, r.fence.LeaderEpoch)
+	if err != nil {
+		return r.response(sharestate.State{}, err)
+	}
+	return &sharev1.Response{Status: sharev1.Status_STATUS_OK, EndOffset: end}
+}

@@ -1,0 +1,38 @@
+package fetch
+
+import "github.com/chronik-stream/chronik/internal/delivery"
+
+// reconcile returns a stored snapshot without the state of records that the log has lost, as after an unclean
+// election. Their offsets are reused, so the group would otherwise skip the new records.
+func (p *partition) reconcile(stateEpoch int32, s delivery.Snapshot) (delivery.Snapshot, error) {
+	p.epochBound = s.EpochBound
+	end, err := p.commonEnd(s)
+	switch {
+	case err != nil:
+		return s, err
+	case 0 <= end && end < s.End():
+		p.m.o.Logger.Warn("truncating share partition state: log has lost records",
+			"group", p.key.Group, "topic", p.source.Topic, "partition", p.key.Partition, "from", s.End(), "to", end)
+		s = s.Truncate(end)
+	case s.EpochBound > 0: // otherwise the write adds one
+		return s, nil
+	}
+	return s, p.write(stateEpoch, s)
+}
+
+// commonEnd returns the offset at which the log diverges from the log that a snapshot describes, or -1.
+func (p *partition) commonEnd(s delivery.Snapshot) (int64, error) {
+	offsets, err := p.source.Offsets()
+	if err != nil {
+		return 0, err
+	}
+	current := p.leaderEpoch.Load()
+	if s.EpochBound == 0 && s.End() > offsets.End {
+		s.EpochBound = current // earlier releases store no bound, but the loss is evident
+	}
+	if !s.Predates(current) {
+		return -1, nil
+	}
+	_, end, err := p.source.EpochEnd(-1, s.EpochBound-1)
+	return end, err
+}
