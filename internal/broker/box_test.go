@@ -181,7 +181,7 @@ func (b *box) start() {
 	b.must(dir.Recover(b.t.Context()))
 	replicas.Open(dir)
 	coordinators := binding.Options{NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets}
-	shareState := binding.NewShareState(coordinators, 0, b.ctl, sharerpc.NewStateClient(nil))
+	shareState := binding.NewShareState(coordinators, 0, new(memory.Budget), b.ctl, sharerpc.NewStateClient(nil))
 	b.group.Config, b.group.Authorizer, b.group.ShareState = live.Config, b.rights, shareState
 	groups := binding.NewGroups(coordinators, b.group)
 	txns := binding.NewTransactions(coordinators, b.txns, groups, noPeers{})

@@ -193,6 +193,7 @@ var codes = []struct {
 	{delivery.ErrRenewalDisabled, codeInvalidRecordState},
 	{fetch.ErrSessionNotFound, codeShareSessionNotFound},
 	{fetch.ErrSessionEpoch, codeInvalidShareSessionEpoch},
+	{fetch.ErrMemoryLimit, codeReplicaNotAvailable}, // one of the few partition errors that share consumers retry
 	{fetch.ErrSessionLimit, codeShareSessionLimitReached},
 	{errCommitTooLarge, codeInvalidCommitOffsetSize},
 	{errInvalidRequest, codeInvalidRequest},

@@ -48,6 +48,7 @@ func (b *box) newShares(live *config.Live, replicas *replica.Manager, state *bin
 	m := fetch.New(fetch.Options{
 		NodeID: 1, Replicas: replicas, Store: b.shareStore, Image: b.ctl.Image, Settings: live.Config().ShareGroup,
 		MaxSessions: int(live.Config().ShareMaxSessions), Clock: b.clock, Logger: log, Registerer: b.reg,
+		Budget: &memory.Budget{Limit: live.Config().MemoryLimit / 4},
 		DeadLetters: deadletter.New(deadletter.Options{
 			NodeID: 1, Image: b.ctl.Image, Config: live.Config, Replicas: replicas, Memory: memory.New(listener.DefaultMemory),
 			Peers: sharerpc.NewDeadLetterClient(nil), Clock: b.clock, Logger: log,

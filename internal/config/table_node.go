@@ -274,7 +274,8 @@ func memoryProperties() []Property {
 				"collector only. Memory held for client requests is bounded by queued.max.request.bytes, which is capped at a " +
 				"quarter of memory.limit. Consumer group members and committed offsets may each use a further sixteenth of " +
 				"memory.limit (256 MiB without a limit, and at least half of the request memory). Beyond that, new ones are " +
-				"rejected with a retriable error.",
+				"rejected with a retriable error. The same applies to share partitions, which may use a quarter of " +
+				"memory.limit on their leader and a sixteenth on their coordinator.",
 			field: func(s *Settings) any { return &s.MemoryLimit },
 		},
 		{

@@ -130,8 +130,20 @@ func (p *Partition) normalize() {
 			kept = append(kept, s)
 		}
 	}
-	p.spans = kept
+	if p.spans = kept; len(kept) == 0 && cap(kept) > idleSpans {
+		p.spans = nil
+	}
 }
+
+const (
+	// spanBytes is the memory of a span, and of its batch in a write.
+	spanBytes = 80
+	// idleSpans is the capacity that a partition keeps without records in flight.
+	idleSpans = 16
+)
+
+// Bytes estimates the memory for the records in flight.
+func (p *Partition) Bytes() int64 { return int64(cap(p.spans)) * spanBytes }
 
 // Dirty reports whether there are changes that no write contains.
 func (p *Partition) Dirty() bool { return p.dirty }

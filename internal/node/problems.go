@@ -18,6 +18,8 @@ func (n *Node) problems() (all []problem.Problem) {
 		n.cluster,
 		n.replicas,
 		n.deadLetters,
+		n.shares,
+		n.shareState,
 	} {
 		all = append(all, source.Problems()...)
 	}

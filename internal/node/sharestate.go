@@ -21,7 +21,8 @@ func (n *Node) newShareStores() (*binding.ShareState, *deadletter.Writer) {
 		SegmentBytes:      max(c.ShareTopicSegmentBytes, minSegmentBytes),
 		WriteTimeout:      c.ShareWriteTimeout,
 	})
-	state := binding.NewShareState(o, int(c.ShareTopicMinISR), n.cluster, sharerpc.NewStateClient(n.cluster.Conn))
+	budget := n.shareBudget("coordinator", c.MemoryLimit/16)
+	state := binding.NewShareState(o, int(c.ShareTopicMinISR), budget, n.cluster, sharerpc.NewStateClient(n.cluster.Conn))
 	deadLetters := deadletter.New(deadletter.Options{
 		NodeID: c.NodeID, Image: n.cluster.Image, Config: n.live.Config, Replicas: n.replicas, Memory: n.memory,
 		Peers: sharerpc.NewDeadLetterClient(n.cluster.Conn), Clock: n.env.Clock, Logger: o.Logger,

@@ -111,4 +111,14 @@ var shareDeliveryMutants = []mutant{
 			New:  `if p.Rules.DeadLetters && !MUTATED {`,
 		}},
 	},
+	{
+		Name:  "share-partitions-unbounded",
+		Bug:   "loaded share partitions exceed the memory limit",
+		Tests: tests{"internal/broker": "TestSharePartitionsStayWithinTheMemoryLimit"},
+		Edits: []edit{{
+			File: "internal/share/fetch/memory.go",
+			Old:  `Admit(need) {`,
+			New:  `Admit(need) || MUTATED {`,
+		}},
+	},
 }

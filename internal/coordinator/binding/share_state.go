@@ -3,6 +3,7 @@ package binding
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/problem"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
@@ -23,6 +26,7 @@ type ShareState struct {
 	ctl    Controller
 	peers  *sharerpc.Client
 	minISR int
+	budget *memory.Budget
 	resume func(sharestate.Key)
 	groups *Groups // set by NewGroups
 
@@ -33,11 +37,14 @@ type ShareState struct {
 }
 
 // NewShareState returns a share coordinator without shards. A minISR of 0 leaves the broker's default for its topic.
-func NewShareState(o Options, minISR int, ctl Controller, peers *sharerpc.Client) *ShareState {
-	s := &ShareState{ctl: ctl, peers: peers, minISR: minISR, resume: func(sharestate.Key) {}, creating: make(chan struct{}, 1)}
+func NewShareState(o Options, minISR int, budget *memory.Budget, ctl Controller, peers *sharerpc.Client) *ShareState {
+	s := &ShareState{
+		ctl: ctl, peers: peers, minISR: minISR, budget: budget, resume: func(sharestate.Key) {}, creating: make(chan struct{}, 1),
+	}
 	machine := sharestate.Options{
 		Exists: func(key sharestate.Key) bool { return s.Image().Partition(key.Topic, key.Partition) != nil },
 		Resume: s.remind,
+		Budget: budget,
 	}
 	s.Coordinator = New(o, sharestate.Topic, func(int32) *sharestate.Machine { return sharestate.New(machine) })
 	return s
@@ -72,6 +79,18 @@ func (s *ShareState) OnImage(img *metadata.Image, d *metadata.Delta) {
 
 // NewTopic returns the request that creates __share_group_state. An unclean election would bring accepted records back.
 func (s *ShareState) NewTopic() *clusterv1.CreateTopics_Topic { return s.newCleanTopic(s.minISR) }
+
+// Problems implements problem.Source.
+func (s *ShareState) Problems() []problem.Problem {
+	if !s.budget.Exhausted() {
+		return nil
+	}
+	return []problem.Problem{{
+		Kind: problem.Queues, Warning: true,
+		Message: fmt.Sprintf("node %d has no memory for more share group state, so new subscriptions are not assigned; "+
+			"raise memory.limit, or delete unused share groups", s.o.NodeID),
+	}}
+}
 
 // remind notifies the leader of a share partition of its unwritten dead letters.
 func (s *ShareState) remind(key sharestate.Key) {

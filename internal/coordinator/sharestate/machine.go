@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 const (
@@ -20,15 +21,18 @@ const (
 var (
 	errSuperseded = errors.New("a later write has replaced this one")
 	errGroupID    = errors.New("the group id is too long")
+	errNoRoom     = errors.New("the share coordinator is at its memory limit; raise memory.limit, or delete unused share groups")
 )
 
-// Options connect a machine to its node. Both functions are required, and must not block.
+// Options connect a machine to its node. All fields are required, and the functions must not block.
 type Options struct {
 	// Exists reports whether the key's partition is in this node's metadata.
 	Exists func(Key) bool
 	// Resume is called every SweepInterval for a share partition with unwritten dead letters. After a failover, only a
 	// consumer would otherwise make the new leader load them.
 	Resume func(Key)
+	// Budget bounds the state of all machines of the node. Existing state always loads and accepts writes.
+	Budget *memory.Budget
 }
 
 // Done receives the state after a request, once that state is committed.
@@ -38,7 +42,9 @@ type Done = func(State, error)
 type Machine struct {
 	o        Options
 	states   map[Key]State
-	sweepDue bool // the timer is set
+	sweepDue bool  // the timer is set
+	bytes    int64 // of states
+	charged  bool  // bytes is in the budget; a machine that fails to load is dropped without Unload
 }
 
 // New returns an empty machine.
@@ -54,6 +60,8 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 		return reject(key, ErrUnknownPartition, done)
 	case found && stateEpoch < s.StateEpoch:
 		return reject(key, ErrFencedStateEpoch, done)
+	case !found && !m.o.Budget.Admit(s.bytes(key)):
+		return reject(key, errNoRoom, done)
 	case !found || stateEpoch > s.StateEpoch:
 		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start, now.Millis
 	}
@@ -144,6 +152,8 @@ func (m *Machine) TopicsDeleted(coordinator.Now) coordinator.Result {
 
 // Loaded implements coordinator.Machine. The sweep finishes what the previous coordinator left.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
+	m.charged = true
+	m.o.Budget.Charge(m.bytes)
 	return coordinator.Result{Timers: m.sweepAfter(SweepInterval)}
 }
 
@@ -192,19 +202,42 @@ func (m *Machine) Apply(r coordinator.Record) error {
 		return err
 	}
 	if r.Value == nil {
-		delete(m.states, key)
+		m.set(key, nil)
 		return nil
 	}
 	s, err := ParseValue(r.Value)
 	if err != nil {
 		return fmt.Errorf("share partition %q: %w", key, err)
 	}
-	m.states[key] = s
+	m.set(key, &s)
 	return nil
+}
+
+// set replaces the state of a key, or removes it if s is nil.
+func (m *Machine) set(key Key, s *State) {
+	var growth int64
+	if old, found := m.states[key]; found {
+		growth -= old.bytes(key)
+	}
+	if s == nil {
+		delete(m.states, key)
+	} else {
+		m.states[key] = *s
+		growth += s.bytes(key)
+	}
+	if m.bytes += growth; m.charged {
+		m.o.Budget.Charge(growth)
+	}
 }
 
 // Committed implements coordinator.Machine. All replies wait for their commit, so the machine needs no journal.
 func (*Machine) Committed(coordinator.Position) {}
 
 // Unload implements coordinator.Machine.
-func (*Machine) Unload() []coordinator.Reply { return nil }
+func (m *Machine) Unload() []coordinator.Reply {
+	if m.charged {
+		m.charged = false
+		m.o.Budget.Charge(-m.bytes)
+	}
+	return nil
+}

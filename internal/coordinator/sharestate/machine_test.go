@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 // rig runs a machine as a shard would, with a compacted log that commits immediately.
@@ -16,6 +17,7 @@ type rig struct {
 	log                 map[string][]byte
 	timer, topicDeleted bool
 	resumed             int
+	budget              memory.Budget
 
 	state State // of the last reply
 	err   error
@@ -33,7 +35,10 @@ func newRig(t *testing.T) *rig {
 
 func (r *rig) failOver() {
 	r.timer = false
-	r.m = New(Options{Exists: func(Key) bool { return !r.topicDeleted }, Resume: func(Key) { r.resumed++ }})
+	if r.m != nil {
+		r.m.Unload()
+	}
+	r.m = New(Options{Budget: &r.budget, Exists: func(Key) bool { return !r.topicDeleted }, Resume: func(Key) { r.resumed++ }})
 	for k, v := range r.log {
 		r.apply(coordinator.Record{Key: []byte(k), Value: v})
 	}
@@ -180,5 +185,21 @@ func TestLeadersAreRemindedOfDeadLetters(t *testing.T) {
 	r.expect(nil, r.write(Fence{}, 1))
 	if r.sweep(); r.resumed != 3 || r.timer {
 		t.Errorf("%d reminders, want 3; timer still set: %v", r.resumed, r.timer)
+	}
+}
+
+func TestMemoryLimitRejectsOnlyNewState(t *testing.T) {
+	r, other := newRig(t), Key{Group: "h"}
+	r.expect(nil, r.m.Initialize(now, key, 0, at(0), r.done))
+	r.budget.Limit = 2 * r.budget.Used()
+	r.expect(nil, r.write(Fence{}, 0, delivery.Batch{State: delivery.Archiving}))
+	r.failOver()
+	r.expect(errNoRoom, r.m.Initialize(now, other, 0, at(0), r.done))
+	r.expect(nil, r.m.Initialize(now, key, 1, at(5), r.done))
+	r.expect(nil, r.m.Initialize(now, other, 0, at(0), r.done))
+	r.expect(nil, r.m.Delete(key, 1, r.done))
+	r.expect(nil, r.m.Delete(other, 1, r.done))
+	if used := r.budget.Used(); used != 0 {
+		t.Errorf("%d bytes remain charged", used)
 	}
 }

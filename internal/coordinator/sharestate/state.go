@@ -70,3 +70,13 @@ type Summary struct {
 func (s *State) hasDeadLetters() bool {
 	return slices.ContainsFunc(s.Batches, func(b delivery.Batch) bool { return b.State == delivery.Archiving })
 }
+
+// bytes estimates the memory of a key's state. Unwritten dead letters cost a goroutine in every sweep.
+func (s *State) bytes(key Key) int64 {
+	const entry, batch, reminder = 256, 24, 4 << 10
+	n := entry + len(key.Group) + batch*len(s.Batches)
+	if s.hasDeadLetters() {
+		n += reminder
+	}
+	return int64(n)
+}

@@ -70,6 +70,11 @@ func (l *letters) headers() (headers []record.Header, size int) {
 	return headers, size + recordOverhead
 }
 
+// batchLimit returns the size of the largest batch for a dead-letter topic.
+func batchLimit(target config.Topic) int {
+	return min(int(target.MaxMessageBytes), int(target.SegmentBytes), maxLetterBytes)
+}
+
 // build removes at least one letter from l and returns them as a batch for the target topic.
 //
 // A record that can never be copied gets a letter with headers only. Otherwise one record could stall its queue.
@@ -89,7 +94,7 @@ func (w *Writer) build(ctx context.Context, l *letters, target config.Topic) (re
 		read = (&source{partition: p}).read
 	}
 	b, now := record.NewBuilder(), w.o.Clock.NowMillis()
-	limit := min(int(target.MaxMessageBytes), int(target.SegmentBytes), maxLetterBytes)
+	limit := batchLimit(target)
 	for ; l.more(); l.advance() {
 		r, err := read(l.offset())
 		if err != nil {

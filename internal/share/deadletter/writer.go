@@ -16,6 +16,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
@@ -54,7 +56,8 @@ type Options struct {
 // Writer writes dead letters. It is safe for concurrent use.
 type Writer struct {
 	o        Options
-	copying  chan struct{} // has a token while source records are decompressed, which bounds their memory
+	copying  chan struct{}       // has a token while source records are decompressed, which bounds their memory
+	sending  *semaphore.Weighted // bounds the bytes of the batches that are being built or sent
 	warnings logging.Limiter
 
 	mu       sync.Mutex
@@ -63,7 +66,10 @@ type Writer struct {
 
 // New returns a Writer.
 func New(o Options) *Writer {
-	return &Writer{o: o, copying: make(chan struct{}, 1), failures: map[sharestate.Key]failure{}}
+	return &Writer{
+		o: o, copying: make(chan struct{}, 1), failures: map[sharestate.Key]failure{},
+		sending: semaphore.NewWeighted(max(o.Memory.Limit()/4, maxLetterBytes)),
+	}
 }
 
 // Run forgets outdated failures until ctx is done, and then closes the connections to other nodes.
@@ -123,7 +129,15 @@ func (w *Writer) writeBatch(ctx context.Context, name string, l *letters) (int64
 	if p.Leader == metadata.NoLeader {
 		return 0, fmt.Errorf("partition %d has no leader", p.Index)
 	}
-	batch, err := w.build(ctx, l, w.o.Config().Topic(topic.Configs))
+	target := w.o.Config().Topic(topic.Configs)
+	reserved := int64(batchLimit(target))
+	if err := w.sending.Acquire(ctx, reserved); err != nil {
+		return 0, err
+	}
+	batch, err := w.build(ctx, l, target)
+	used := min(reserved, int64(len(batch)))
+	w.sending.Release(reserved - used)
+	defer w.sending.Release(used)
 	if err != nil {
 		return 0, err
 	}

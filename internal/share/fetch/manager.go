@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
@@ -50,7 +51,8 @@ type Options struct {
 	DeadLetters DeadLetters
 	Image       func() *metadata.Image
 	Settings    func(overrides map[string]string) config.ShareGroup
-	MaxSessions int // group.share.max.share.sessions
+	MaxSessions int            // group.share.max.share.sessions
+	Budget      *memory.Budget // of the loaded share partitions
 	Clock       clock.Clock
 	Logger      *slog.Logger
 	Registerer  prometheus.Registerer
@@ -139,6 +141,9 @@ func (m *Manager) open(key sharestate.Key, s *session) (*partition, error) {
 	}
 	if p := m.partitions[key]; p != nil && p.live() && p.join(s) {
 		return p, nil
+	}
+	if err := m.admit(s != nil); err != nil {
+		return nil, err
 	}
 	p := newPartition(m, key, source, epoch)
 	p.join(s)

@@ -37,6 +37,8 @@ type partition struct {
 	settings  groupSettings
 	next      *commit // of the acknowledgements that wait for the next write
 	archiving bool    // writeDeadLetters is running
+	closed    bool    // run has returned
+	charged   int64   // to the budget
 	timer     *time.Timer
 	timerAt   time.Duration // 0 while the timer is not running
 
@@ -69,6 +71,7 @@ func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, lea
 	p.leaderEpoch.Store(leaderEpoch)
 	p.confirmed.L = &p.mu
 	p.ctx, p.unload = context.WithCancel(m.ctx)
+	p.chargeLocked()
 	return p
 }
 
@@ -166,6 +169,9 @@ func (p *partition) refreshLocked() bool {
 	}
 	p.settings.refresh(&p.m.o, p.key.Group)
 	p.state.Rules = p.settings.rules
+	if p.m.o.Budget.Overdrawn() {
+		p.state.Rules.MaxLocks = min(p.state.Rules.MaxLocks, overdrawnLocks)
+	}
 	if offsets, err := p.source.Offsets(); err == nil && p.state.Trim(offsets.Start) {
 		p.changedLocked()
 	}
@@ -182,6 +188,7 @@ func (p *partition) changedLocked() {
 
 // scheduleLocked starts the write and the lock timer that the state needs.
 func (p *partition) scheduleLocked() {
+	p.chargeLocked()
 	if p.state.Dirty() {
 		p.work.notify()
 	}

@@ -26,9 +26,6 @@ const (
 	CloseEpoch = -1
 )
 
-// maxSessionPartitions bounds the partitions of all sessions together. Clients can name ones that do not exist.
-const maxSessionPartitions = 250_000
-
 // Conn is a client connection. The sessions that it opens end with it.
 type Conn struct {
 	// Expired reports whether the client's authentication has expired. A waiting fetch then gets no records.
@@ -164,8 +161,8 @@ func (s *session) advanceLocked(q *Request) error {
 			added++
 		}
 	}
-	if added > 0 && s.m.sessionPartitions.Load()+added > maxSessionPartitions {
-		return fmt.Errorf("%w: a broker's sessions can have %d partitions in total", ErrSessionLimit, maxSessionPartitions)
+	if limit := s.m.sessionPartitionLimit(); added > 0 && s.m.sessionPartitions.Load()+added > limit {
+		return fmt.Errorf("%w: a broker's sessions can have %d partitions in total", ErrSessionLimit, limit)
 	}
 	s.epoch = q.Epoch%math.MaxInt32 + 1
 	return nil

@@ -59,11 +59,14 @@ func (p *partition) settle(err error) {
 	case len(p.sessions) == 0 && (p.state == nil || !p.state.Dirty()):
 		p.unload()
 	}
+	p.chargeLocked()
 }
 
 func (p *partition) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.closed = true
+	p.chargeLocked()
 	if p.timer != nil {
 		p.timer.Stop()
 	}
