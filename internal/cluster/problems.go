@@ -7,5 +7,5 @@ func (c *Cluster) Problems() (problems []problem.Problem) {
 	if change := c.pendingVoterChange(); change != "" {
 		problems = append(problems, problem.VoterChange(change))
 	}
-	return problems
+	return append(problems, c.balancer.Problems()...)
 }

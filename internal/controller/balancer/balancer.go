@@ -76,10 +76,11 @@ type Options struct {
 
 // Balancer runs drains and rebalances while this node is the controller.
 type Balancer struct {
-	o        Options
-	started  *prometheus.CounterVec
-	plan     atomic.Pointer[plan] // nil without work
-	progress atomic.Pointer[progress]
+	o            Options
+	started      *prometheus.CounterVec
+	plan         atomic.Pointer[plan] // nil without work
+	progress     atomic.Pointer[progress]
+	reviewedWork atomic.Pointer[clusterv1.BalanceStatus_Work] // for Problems, which must not block
 
 	nodes       []nodeView // as of the last step
 	nodesSince  time.Time

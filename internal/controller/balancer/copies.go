@@ -83,6 +83,7 @@ func (b *Balancer) review(ctx context.Context, img *metadata.Image, now activity
 	u := b.measureCopies(ctx, img, now)
 	b.reviewed, b.room = time.Now(), headroomOf(now, u)
 	b.progress.Store(b.progress.Load().next(now, u))
+	b.reviewedWork.Store(b.report(img, now, b.plan.Load(), u).allWork())
 	excess := overflowing(img, now, u)
 	requests := make([]*clusterv1.AlterPartitionReassignments_Topic, len(excess))
 	for i, c := range excess {

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/controller/planner"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -20,17 +21,28 @@ func (b *Balancer) Status(ctx context.Context) (*clusterv1.BalanceStatus, error)
 		return nil, ErrNotController
 	}
 	now := survey(img)
-	r := report{img, now, p, b.measureCopies(ctx, img, now), b.progress.Load().lagging, b.o.Nodes.PendingVoterChange()}
+	r := b.report(img, now, p, b.measureCopies(ctx, img, now))
 	s := &clusterv1.BalanceStatus{
 		Nodes: r.nodes(), Rebalancing: img.Balancer().Rebalancing, Auto: controller.AutoBalance(img, b.o.Auto), CopyRate: b.o.CopyRate(),
 	}
 	s.Drains = r.work(replicasToDrain(img) > 0, img.Drains)
-	s.All = r.work(replicasToDrain(img) > 0 || s.Rebalancing, func([]int32) bool { return true })
-	if len(now.short) > 0 {
-		s.All.Waiting = append(s.All.Waiting, fmt.Sprintf(
-			"the rebalance is paused while partitions are below their min ISR: %s; %s", some(now.short), seeStatus))
-	}
+	s.All = r.allWork()
 	return s, nil
+}
+
+// Problems implements problem.Source. A move that waits leaves the cluster healthy.
+func (b *Balancer) Problems() (problems []problem.Problem) {
+	if b.plan.Load() == nil {
+		return nil
+	}
+	for _, why := range b.reviewedWork.Load().GetWaiting() {
+		problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: "a drain or rebalance is waiting: " + why})
+	}
+	return problems
+}
+
+func (b *Balancer) report(img *metadata.Image, now activity, p *plan, u usage) report {
+	return report{img, now, p, u, b.progress.Load().lagging, b.o.Nodes.PendingVoterChange()}
 }
 
 // report holds what a status is derived from.
@@ -56,6 +68,16 @@ func (r report) nodes() (nodes []*clusterv1.BalanceStatus_Node) {
 	}
 	slices.SortFunc(nodes, func(a, b *clusterv1.BalanceStatus_Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	return nodes
+}
+
+// allWork sums up the drains and the rebalance.
+func (r report) allWork() *clusterv1.BalanceStatus_Work {
+	w := r.work(replicasToDrain(r.img) > 0 || r.img.Balancer().Rebalancing, func([]int32) bool { return true })
+	if len(r.now.short) > 0 {
+		w.Waiting = append(w.Waiting, fmt.Sprintf(
+			"the rebalance is paused while partitions are below their min ISR: %s; %s", some(r.now.short), seeStatus))
+	}
+	return w
 }
 
 // work sums up the moves of the partitions whose replicas match. pending is whether any moves are called for.
