@@ -85,7 +85,6 @@ chronik_sharegroup_members{sharegroup="unstarted"} 1`)
 		wantEqual(t, "resets", []any{partial.reset(0, 0), partial.reset(1, 0)}, "[p0 p0]")
 		wantSeries(t, b.scrape("chronik_sharegroup_lag"), `
 chronik_sharegroup_lag_records{sharegroup="g",topic="x"} 6
-chronik_sharegroup_lag_records{sharegroup="partial",topic="y"} 0
 chronik_sharegroup_lag_unknown{} 1`)
 	})
 }
