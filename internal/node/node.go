@@ -46,6 +46,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
+	"github.com/chronik-stream/chronik/internal/replication/repair"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
@@ -94,6 +95,7 @@ type Node struct {
 	cluster  *cluster.Cluster
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
+	repairer *repair.Repairer
 	groups   *binding.Groups
 	txns     *binding.Transactions
 	broker   *broker.Broker
@@ -353,6 +355,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("storage", n.storage.Run)
 	n.parts.start("replication", n.fetchers.Run)
 	n.parts.start("replicas", n.replicas.Run)
+	n.parts.start("repair", n.repairer.Run)
 	n.parts.start("share state", n.shareState.Run)
 	n.parts.start("dead letters", n.deadLetters.Run)
 	n.parts.start("share delivery", n.shares.Run)

@@ -135,7 +135,7 @@ func (n *Node) storageOptions() storage.DirectoryOptions {
 		Registerer:         n.env.Registry,
 		OnFlush:            n.replicas.OnFlush,
 		OnFail:             n.logFailed,
-		OnDamage:           n.replicas.OnDamage,
+		OnCorruption:       func() { n.repairer.Wake() },
 		Needed:             n.replicas.Needed,
 		Clean:              n.dir.clean,
 		Reserve:            n.disk.reserve,

@@ -17,6 +17,8 @@ func (n *Node) problems() (all []problem.Problem) {
 		n.disk,
 		n.cluster,
 		n.replicas,
+		n.repairer,
+		n.fetchers,
 		n.deadLetters,
 		n.shares,
 		n.shareState,

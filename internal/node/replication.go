@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
+	"github.com/chronik-stream/chronik/internal/replication/repair"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -19,12 +20,16 @@ var errNotRegistered = errors.New("this broker is not registered")
 // replicate connects this node's replicas with those of other nodes.
 func (n *Node) replicate() {
 	logger := n.loggers.Logger("replica")
+	n.repairer = repair.New(repair.Options{
+		NodeID: n.cfg.NodeID, Replicas: n.replicas, Image: n.cluster.Image, Conn: n.cluster.Conn, Logger: logger, Registerer: n.env.Registry,
+	})
+	n.repairer.Register(n.cluster)
 	n.fetchers = replication.NewFetchers(replication.Options{
 		NodeID: n.cfg.NodeID, Replicas: n.replicas, Open: n.cluster.OpenStream, BrokerEpoch: n.brokerEpoch,
 		MaxBytes: int(n.cfg.ReplicaFetchResponseMaxBytes), MaxPartitionBytes: int(n.cfg.ReplicaFetchMaxBytes),
 		Memory: n.cfg.ReplicaFetchMemory, Backoff: n.cfg.ReplicaFetchBackoff,
 		Throttle: quota.NewThrottle(func() int64 { return n.live.Config().FollowerThrottledRate }),
-		CopyRate: n.copyRate, Logger: logger, Registerer: n.env.Registry,
+		CopyRate: n.copyRate, ReadCommitted: n.repairer.ReadCommitted, Logger: logger, Registerer: n.env.Registry,
 	})
 	leader := replication.NewLeader(replication.LeaderOptions{
 		NodeID: n.cfg.NodeID, Replicas: n.replicas,

@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// A log fails: the disk has failed a write or a flush, recovery has found damage, or the files are missing. Or somebody reads damaged records; then the log is
-// used until another replica has taken its place.
+// A log fails: the disk has failed a write or a flush, recovery has found damage, or the files are missing. Or corrupt records cannot be repaired; then the log is
+// used until another replica has taken its place (corrupt.go).
 //
 // Where other brokers have replicas, that is no matter for an operator. This broker tells the controller, another one leads, and Run recovers the log, which then
 // follows the leader. If that fails, or the log fails again before it is in sync, Run makes it anew, to be filled by the leader. The files of the log that has
@@ -109,7 +109,7 @@ func (m *Manager) failedLogs() (list []FailedLog) {
 	replicates := m.img.Load().Replicates()
 	for _, p := range parts {
 		p.mu.Lock()
-		due := replicates && (p.failed != nil || p.damaged != nil) && !p.want.deleted && len(p.want.state.Replicas) > 1 && !p.renewableLocked()
+		due := replicates && (p.failed != nil || p.damaged != nil && p.spareLocked()) && !p.want.deleted && len(p.want.state.Replicas) > 1 && !p.renewableLocked()
 		if due {
 			list = append(list, FailedLog{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, of: p})
 		} else {

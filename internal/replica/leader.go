@@ -87,13 +87,23 @@ func (p *Partition) End() int64 {
 	return 0
 }
 
+// Sparse reports whether the log may have offset gaps; see storage.Log.Sparse.
+func (p *Partition) Sparse() bool {
+	log := p.view.Load().log
+	return log != nil && log.Sparse()
+}
+
 // ReadFollower returns records for a follower, up to the end of the log.
 func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes int, minOne bool) (storage.Slice, error) {
 	v := p.view.Load()
 	if err := v.check(leaderEpoch); err != nil {
 		return storage.Slice{}, err
 	}
-	s, err := v.log.Read(from, v.log.End(), maxBytes, minOne)
+	read := v.log.Read
+	if from < p.hw.Load() { // no write waits for this follower, and it cannot detect every corrupt header
+		read = v.log.ReadVerified
+	}
+	s, err := read(from, v.log.End(), maxBytes, minOne)
 	if errors.Is(err, storage.ErrClosed) {
 		err = ErrNotLeader
 	}

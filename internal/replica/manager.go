@@ -262,22 +262,6 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 	p.fail(err)
 }
 
-// OnDamage is the directory's callback for a log of which records are damaged. The partition goes on with it until another replica can take its place.
-func (m *Manager) OnDamage(l *storage.Log, err error) {
-	m.table.RLock()
-	p := m.byLog[l]
-	m.table.RUnlock()
-	if p == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.failed == nil {
-		p.damaged = err
-		m.enqueueFailed(p)
-	}
-}
-
 // Needed is the directory's callback for the files of a log that was set aside. The log that has taken the place of one that had failed may lack records until
 // it is in sync, and the other replicas may be lost before that.
 func (m *Manager) Needed(id storage.LogID) bool {

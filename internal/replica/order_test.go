@@ -52,7 +52,7 @@ func TestAFollowerDoesNotWaitForOtherLogs(t *testing.T) {
 	for name, work := range map[string]func(*bed, *Partition){
 		"made": func(b *bed, p *Partition) { b.topic("new-" + p.Topic) },
 		"made anew": func(b *bed, p *Partition) {
-			b.m.OnDamage(p.Replica(), storage.ErrCorrupt)
+			p.Recopy(storage.ErrCorrupt)
 			b.change(p, func(part *metadata.Partition) {
 				part.LeaderEpoch++
 				part.ISR, part.Directories = []int32{2}, []metadata.ID{{15: 1}, metadata.LostDirectory}

@@ -30,7 +30,8 @@ type Partition struct {
 
 	opened broadcast // to WaitOpen
 
-	several bool // the partition had other replicas when Run last saw it; Run's alone
+	restored bool // a repair has reopened the log without the controller; Run's alone
+	several  bool // the partition had other replicas when Run last saw it; Run's alone
 
 	mu          sync.Mutex
 	want        want        // by the newest image

@@ -165,8 +165,17 @@ func (m *Manager) reconcile(p *Partition) {
 	w, log, failed, anew := p.want, p.log, p.failed != nil, p.renewableLocked()
 	p.mu.Unlock()
 	_, again := m.unopened[p]
+	repairing, restored := m.repairState(p)
 	switch {
-	case w.deleted, failed && !anew && (!again || log != nil):
+	case w.deleted, failed && repairing:
+		return
+	case restored:
+		if !m.reopenRestored(p) {
+			p.fail(fmt.Errorf("%w: %s-%d cannot be recovered after a repair", storage.ErrStorage, p.Topic, p.Index))
+			return
+		}
+		log = nil
+	case failed && !anew && (!again || log != nil):
 		return
 	case anew && !m.renewalDue(p):
 		if !again {
@@ -179,15 +188,17 @@ func (m *Manager) reconcile(p *Partition) {
 	}
 	if log == nil || anew {
 		var err error
-		if log, again, err = m.open(p, &w, anew); err != nil {
+		if log, again, err = m.open(p, &w, anew, restored); err != nil {
 			m.notOpened(p, again, err)
 			return
 		}
 		m.opened(p, log, anew)
+		p.restored = restored && !anew
 		m.enqueueNew(p, &w)
 	} else {
 		log.SetOptions(m.logOptions(p.Topic, w.topic))
-		if w.directory == (metadata.ID{}) { // the replica was removed and added while this broker was away
+		// The replica was removed and added while this broker was away, or a repair has overtaken the report of a failure.
+		if w.directory == (metadata.ID{}) || p.restored {
 			m.enqueueNew(p, &w)
 		}
 	}
@@ -251,9 +262,9 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 
 // open finds or makes the log of a partition. With anew it recovers one that has failed, or makes a new one in its place. After an error, again tells that another
 // attempt may succeed: nothing of the log is there yet, so nothing is lost if it is made later.
-func (m *Manager) open(p *Partition, w *want, anew bool) (log *storage.Log, again bool, err error) {
+func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage.Log, again bool, err error) {
 	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
-	if anew && !m.reopen(p) {
+	if anew && !restored && !m.reopen(p) {
 		if err := m.setAside(p); err != nil {
 			return nil, true, err
 		}

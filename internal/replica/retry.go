@@ -81,6 +81,6 @@ func (m *Manager) opened(p *Partition, log *storage.Log, anew bool) {
 	case anew:
 		m.renewed(p, log)
 	case failed:
-		m.o.Logger.Info("created partition log after retrying", "topic", p.Topic, "partition", p.Index)
+		m.o.Logger.Info("opened partition log after retrying", "topic", p.Topic, "partition", p.Index)
 	}
 }

@@ -20,9 +20,9 @@
 // for the followers after a leader change. Its responses also show that the link between two brokers works
 // (replica/links.go).
 //
-// The leader sends batches from its files without verifying their checksums. The follower verifies them and
-// reports corrupt batches to the leader. If they are corrupt in the leader's log too, another replica takes
-// over.
+// The leader sends new batches from its files without reading them, and verifies those for replicas that catch up.
+// The follower checks all batches and reports corrupt ones to the leader, which then repairs its log (package
+// repair). A follower that stays stalled reads from another follower (corrupt.go).
 //
 // The leader needs no memory for records. The follower holds the records of one message per stream, all charged
 // to one account (buffers.go), and sizes its requests so that they fit in it together.

@@ -3,7 +3,6 @@ package replication
 import (
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -264,63 +263,4 @@ func TestTheOnlyLogOfAPartitionStays(t *testing.T) {
 			t.Errorf("the only log has failed, and the partition is %+v", p)
 		}
 	})
-}
-
-// Records of a leader's log are damaged on its disk. A follower that needs them brings that to light, also while others read what is written meanwhile.
-// Another replica leads, and the log is copied anew.
-func TestDamagedRecordsAreCopiedAnew(t *testing.T) {
-	for _, busy := range []bool{false, true} {
-		threeBrokers(t, func(t *testing.T, b *brokers) {
-			id := b.topic("orders", map[string]string{"retention.ms": "-1"})
-			b.away(3, func() {
-				b.write(1, "orders", "a", "b")
-				time.Sleep(time.Second)
-				f, err := b.nodes[1].fs.OpenReadWrite("/data/orders-0/00000000000000000000.log")
-				b.must(err)
-				defer f.Close()
-				_, err = f.WriteAt([]byte{0xff}, record.HeaderSize+2)
-				b.must(err)
-			})
-			stop := func() {}
-			if busy {
-				stop = b.writeOn(id, "orders")
-			}
-			if took := b.untilInSync(id); took > time.Minute {
-				t.Errorf("busy %v: the replicas are in sync after %v", busy, took)
-			}
-			if b.leaderOf(id) == 1 {
-				t.Errorf("busy %v: broker 1 still leads", busy)
-			}
-			stop()
-			b.acked(id, "orders", "c")
-			time.Sleep(time.Second)
-			values := b.has(b.leaderOf(id), "orders")
-			if last := len(values) - 1; last < 2 || !busy && last > 2 || values[0] != "a" || values[1] != "b" || values[last] != "c" {
-				t.Errorf("busy %v: the leader has %q", busy, values)
-			}
-			b.equal("orders", values...)
-		}, func(b *brokers) { b.mends = true })
-	}
-}
-
-// writeOn writes to a partition every 100 ms, as far as its leader takes it, until stop is called.
-func (b *brokers) writeOn(topic metadata.ID, name string) (stop func()) {
-	ended := make(chan struct{})
-	var writing sync.WaitGroup
-	writing.Go(func() {
-		for {
-			select {
-			case <-ended:
-				return
-			case <-time.After(100 * time.Millisecond):
-			}
-			if leader := b.image().Partition(topic, 0).Leader; leader != metadata.NoLeader {
-				b.tryToWrite(leader, name, "x")
-			}
-		}
-	})
-	return func() {
-		close(ended)
-		writing.Wait()
-	}
 }

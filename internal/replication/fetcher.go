@@ -77,6 +77,7 @@ type followed struct {
 	early     bool          // it has caught up, but is not in sync yet by the newest image: see place
 	leaderEnd int64         // of the leader's log, at the last answer; 0 before
 	behind    time.Time     // since when an early one has lacked too much; zero if it does not
+	stall     error         // the last failure, unless an election or a full disk explains it
 	pause     time.Duration // after the last failure; 0: it is well
 }
 
@@ -480,7 +481,10 @@ func (f *fetcher) release(p *followed) {
 // failed has a partition fetched again after a pause. It delays no other. damaged says that its records came damaged.
 func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	f.mu.Lock()
-	p.damaged = damaged
+	p.damaged, p.stall = damaged, err
+	if errors.Is(err, errNotLeader) || vfs.OutOfSpace(err) {
+		p.stall = nil
+	}
 	before := p.pause
 	first, longest := firstPause, f.lastPause()
 	if errors.Is(err, errNotLeader) && time.Since(p.since) < openingTime {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/quota"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
@@ -21,6 +22,8 @@ type Options struct {
 	Replicas *replica.Manager
 	// Open opens a stream to a broker.
 	Open func(ctx context.Context, broker int32) (net.Conn, error)
+	// ReadCommitted returns committed batches from a replica other than the leader, or none.
+	ReadCommitted func(ctx context.Context, p *replica.Partition, leaderEpoch int32, from int64) []record.Batch
 	// BrokerEpoch returns the epoch of this broker's registration, 0 before it.
 	BrokerEpoch func() int64
 	// MaxBytes and MaxPartitionBytes are how much is fetched from a leader at a time, in all and of one partition. A larger batch comes whole.

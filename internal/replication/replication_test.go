@@ -56,7 +56,6 @@ type brokers struct {
 
 	opened map[[2]int32]int // how many streams a follower has opened to a leader
 
-	mends                    bool          // damaged records are reported
 	failsOnce                bool          // logs that are made anew do not fail again
 	memory                   int64         // of each broker for records from leaders
 	leaderRate, followerRate int64         // of throttled replicas, bytes a second
@@ -162,12 +161,8 @@ func (b *brokers) start(id int32, fsys *vfs.Mem) {
 	})
 	b.must(err)
 	b.must(fsys.MkdirAll("/data"))
-	onDamage := n.replicas.OnDamage
-	if !b.mends {
-		onDamage = nil
-	}
 	n.dir, err = storage.OpenDirectory(storage.DirectoryOptions{
-		OnDamage: onDamage, Needed: n.replicas.Needed, FS: n.disk, Path: "/data", Clock: b.clock, OnFlush: n.replicas.OnFlush, OnFail: n.replicas.OnFail,
+		Needed: n.replicas.Needed, FS: n.disk, Path: "/data", Clock: b.clock, OnFlush: n.replicas.OnFlush, OnFail: n.replicas.OnFail,
 	})
 	b.must(err)
 	b.must(n.dir.Recover(b.t.Context()))
@@ -175,8 +170,9 @@ func (b *brokers) start(id int32, fsys *vfs.Mem) {
 	throttle := func(rate *int64) *quota.Throttle { return quota.NewThrottle(func() int64 { return *rate }) }
 	n.leader = NewLeader(LeaderOptions{NodeID: id, Replicas: n.replicas, Throttle: throttle(&b.leaderRate), Logger: logger, Registerer: n.registry})
 	n.fetchers = NewFetchers(Options{
-		CopyRate: func() int64 { return 0 },
-		MaxBytes: 4 << 20, MaxPartitionBytes: 1 << 20, Memory: b.memory, Backoff: time.Second, Throttle: throttle(&b.followerRate), Registerer: n.registry,
+		ReadCommitted: func(context.Context, *replica.Partition, int32, int64) []record.Batch { return nil },
+		CopyRate:      func() int64 { return 0 },
+		MaxBytes:      4 << 20, MaxPartitionBytes: 1 << 20, Memory: b.memory, Backoff: time.Second, Throttle: throttle(&b.followerRate), Registerer: n.registry,
 		NodeID: id, Replicas: n.replicas, Logger: logger, BrokerEpoch: func() int64 { return b.image().Broker(id).Epoch },
 		Open: func(ctx context.Context, to int32) (net.Conn, error) { return b.open(ctx, id, to) },
 	})

@@ -237,7 +237,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	if records.Len == 0 && !tell && a.Start == p.start {
 		return nil, records, false
 	}
-	a.Bytes, a.Position = uint32(records.Len), records.Off
+	a.Bytes, a.Position, a.Sparse = uint32(records.Len), records.Off, partition.Sparse()
 	if purged > end {
 		a.PurgeOffset = purged
 	}

@@ -230,7 +230,7 @@ func refusal(err error) replicav1.Records_Refusal {
 		return replicav1.Records_REFUSAL_NONE
 	case errors.Is(err, replica.ErrNotReplica), errors.Is(err, replica.ErrStaleBroker):
 		return replicav1.Records_REFUSAL_NOT_REPLICA
-	case errors.Is(err, storage.ErrStorage):
+	case errors.Is(err, storage.ErrStorage), errors.Is(err, storage.ErrCorrupt):
 		return replicav1.Records_REFUSAL_STORAGE
 	default:
 		return replicav1.Records_REFUSAL_NOT_LEADER

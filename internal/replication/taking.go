@@ -1,12 +1,14 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
@@ -54,15 +56,18 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 		}}
 		err := refused(q.GetRefusal())
 		if err == nil {
-			t.Batches, err = a.parts[i].batches, a.parts[i].err
+			t.Batches, err = plausible(a.parts[i].batches, q, p.Sparse())
+			err = cmp.Or(err, a.parts[i].err)
 		}
 		switch {
 		case err != nil && len(t.Batches) == 0: // else the next fetch begins at the damage
 			if current {
-				if a.parts[i].err != nil {
+				corrupt := !errors.Is(err, errRefused)
+				if corrupt {
 					p.SetStalled(true)
 				}
-				f.failed(p, err, a.parts[i].err != nil)
+				f.failed(p, err, corrupt)
+				f.bypass(ctx, p, t)
 			}
 		case t.Leader.Diverges || t.Leader.OutOfRange:
 			if _, cut := f.all.cut.LoadOrStore(p.Partition, nil); !cut { // else it is fetched again after that
@@ -109,7 +114,10 @@ func (f *fetcher) hand(t *taken, flushed func()) (waiting bool) {
 	for i := range t.fetched {
 		if err := t.fetched[i].Err; err != nil && !errors.Is(err, replica.ErrNotFollower) {
 			t.of[i].SetStalled(true)
-			f.failed(t.of[i], err, false)
+			f.failed(t.of[i], err, errors.Is(err, storage.ErrNotContiguous))
+			if errors.Is(err, storage.ErrCorrupt) { // the truncation point lies in corrupt data
+				t.of[i].Recopy(err)
+			}
 		} else {
 			t.of[i].SetStalled(false)
 			f.well(t.of[i], t.bytes[i], err != nil)
@@ -173,6 +181,8 @@ func refused(r replicav1.Records_Refusal) error {
 		return nil
 	case replicav1.Records_REFUSAL_NOT_LEADER:
 		return errNotLeader
+	case replicav1.Records_REFUSAL_STORAGE:
+		return fmt.Errorf("%w because it cannot read its log", errRefused)
 	}
 	return fmt.Errorf("%w: %s", errRefused, r)
 }

@@ -221,9 +221,6 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 	l.dir.logger.Error("cannot rebuild transaction index; read_committed fetches that need it fail",
 		"segment", s.path(txnIndexSuffix), "error", err, "retry_in", rebuildAgain)
 	l.maint.aborted.rebuildAt = time.Now().Add(rebuildAgain)
-	var damage *CorruptionError
-	if errors.As(err, &damage) {
-		l.suspect(max(damage.Offset, l.Start()), 1) // another replica may have it intact
-	}
+	l.suspectCorrupt(err)
 	return nil, false
 }

@@ -159,11 +159,8 @@ func (c *cleaner) failed(l *Log, err error) {
 		c.dir.logger.Warn("cannot compact log: disk full or too many open files; retrying", "log", l.id.String(), "error", err, "retry_in", c.o.Backoff)
 	default:
 		l.cleaning.failed.Store(true)
-		var damage *CorruptionError
-		if errors.As(err, &damage) {
-			l.suspect(max(damage.Offset, l.Start()), 1) // another replica may have it whole
-		}
-		c.dir.logger.Error("cannot compact log; it grows until the next restart",
+		l.suspectCorrupt(err)
+		c.dir.logger.Error("cannot compact log; it grows until a repair or restart",
 			"log", l.id.String(), "error", err,
 			"advice", "check the disk, and inspect the segments with 'chronik-server dump-log'")
 	}
@@ -175,7 +172,12 @@ func (l *Log) Uncleanable() bool { return l.cleaning.failed.Load() }
 // clean does one pass over a log.
 func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	l, began := p.log, time.Now()
-	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx}
+	l.rewriting.Lock()
+	defer l.rewriting.Unlock()
+	if !l.hasRun(p.segments) {
+		return errLogChanged // a repair may have lowered the clean point
+	}
+	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.o.BufferBytes/2)}
 	if err := r.prepare(); err != nil {
 		return err
 	}

@@ -236,7 +236,7 @@ func TestAFullSegmentIsCleaned(t *testing.T) {
 		{"room that later batches need", 2 * size, size, false},
 	} {
 		r := &cleaning{cleaner: &l.dir.cleaner, log: l.Log, plan: &cleaningPlan{options: l.Options()}}
-		r.source.Reset(nil, tt.unread, 0)
+		r.unread = tt.unread
 		r.pass = compaction.New(compaction.Options{
 			To: 100, Now: l.clock.NowMillis(), DeleteRetention: 24 * time.Hour.Milliseconds(), MapBytes: 1 << 20, LoadFactor: 0.9,
 			Needed: func(record.Batch) bool { return false },
@@ -586,8 +586,6 @@ func TestCleaningDamagedData(t *testing.T) {
 	}
 	l.seal()
 	l.SetReplicated(true)
-	var told error
-	l.dir.onDamage = func(_ *Log, err error) { told = err }
 	first := (*l.segments.Load())[0]
 	s, err := l.Read(1, first.end, 1, true)
 	if err != nil {
@@ -606,8 +604,8 @@ func TestCleaningDamagedData(t *testing.T) {
 	}
 	l.dir.reads.pass(t.Context())
 	var damage *CorruptionError
-	if !errors.As(told, &damage) || damage.Offset != 1 {
-		t.Errorf("for another replica to take over: %v", told)
+	if told := l.Unreadable(); !errors.As(told, &damage) || damage.Offset != 1 {
+		t.Errorf("reported for repair: %v", told)
 	}
 }
 

@@ -25,7 +25,8 @@ type cleaning struct {
 	log    *Log
 	plan   *cleaningPlan
 	pass   *compaction.Pass
-	source segment.Scanner
+	in     []byte // the read buffer
+	unread int64  // bytes of the current segment
 	out    []byte // not written yet
 
 	read, wrote, removed int64
@@ -147,36 +148,44 @@ func (r *cleaning) changed() bool {
 
 // eachBatch calls visit with the batches of a segment, checked, and marks the last one.
 func (r *cleaning) eachBatch(s *logSegment, visit func(b record.Batch, last bool) error) error {
-	h, err := s.acquire()
+	v, done, err := s.verifier()
 	if err != nil {
-		return r.failed(s.openFailed(err))
+		return r.unreadable(s, err)
 	}
-	defer h.release()
-	size, _ := s.extent()
-	r.source.Reset(h, size, r.o.BufferBytes/2)
-	for next := s.base; ; {
-		pos := r.source.Pos
-		b, err := r.source.NextUnchecked()
-		if err == nil {
-			err = b.Check()
-		}
+	defer done()
+	v.UseBuffer(r.in)
+	size, end := s.extent()
+	for {
+		at, err := v.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
+		var b record.Batch
+		if err == nil {
+			b, err = v.Whole(&at)
+		}
 		if err != nil {
-			return r.failed(s.damaged(pos, next, err))
+			return r.unreadable(s, err)
 		}
 		if r.changed() {
 			return errLogChanged
 		}
-		next = b.LastOffset() + 1
 		if err := r.throttle.take(r.ctx, len(b)); err != nil {
 			return err
 		}
-		if err := visit(b, r.source.Pos == size); err != nil {
+		r.unread = size - v.Pos()
+		if err := visit(b, v.Offset() == end); err != nil {
 			return err
 		}
 	}
+}
+
+// unreadable returns the error of a pass that cannot read a segment, and records a corrupt range for repair.
+func (r *cleaning) unreadable(s *logSegment, err error) error {
+	if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+		err = s.noteCorruption(bad, r.plan.truncations).err()
+	}
+	return r.failed(err)
 }
 
 // rewrite writes the segments up to the end of the pass anew, the oldest first, and replaces them group by group. That order
@@ -298,8 +307,7 @@ func (r *cleaning) take(s, old *logSegment, b record.Batch, last bool) error {
 	before := len(r.out)
 	var left record.Left
 	var err error
-	unread := r.source.Remaining()
-	r.pass.PostponeHorizons(s.size+grown(int64(len(b)))+unread > math.MaxInt32)
+	r.pass.PostponeHorizons(s.size+grown(int64(len(b)))+r.unread > math.MaxInt32)
 	if r.out, left, err = r.pass.Append(r.out, b, last); err != nil {
 		return err
 	}

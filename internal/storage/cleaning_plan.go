@@ -29,7 +29,7 @@ func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCl
 // above the recovery point or the last stable offset, and segments with a record younger than
 // min.compaction.lag.ms.
 func (l *Log) planCleaning(now int64) *cleaningPlan {
-	if l.Err() != nil || l.cleaning.failed.Load() {
+	if l.Err() != nil || l.cleaning.failed.Load() || len(l.Corruptions()) > 0 {
 		return nil
 	}
 	if p := l.cleanable(now); p.to > p.from {

@@ -26,16 +26,16 @@ import (
 // Life: OpenDirectory, Recover once, Run in a goroutine; after Run has returned, Close. Logs may
 // be created, appended to and read between Recover and Close, but nothing is flushed without Run.
 type Directory struct {
-	fs       vfs.FS
-	path     string
-	clock    clock.Clock
-	logger   *slog.Logger
-	metrics  *metrics
-	onFlush  func(moved []*Log)
-	onFail   func(*Log, error)
-	onDamage func(*Log, error)
-	needed   func(LogID) bool
-	opened   time.Time // monotonic zero of flushRequest
+	fs           vfs.FS
+	path         string
+	clock        clock.Clock
+	logger       *slog.Logger
+	metrics      *metrics
+	onFlush      func(moved []*Log)
+	onFail       func(*Log, error)
+	onCorruption func()
+	needed       func(LogID) bool
+	opened       time.Time // monotonic zero of flushRequest
 
 	clean      bool
 	bootID     string
@@ -104,7 +104,7 @@ func (d *Directory) SetProducerExpiration(after time.Duration) {
 // nothing and opens no log. The caller holds the directory (datadir.Lock).
 func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d := &Directory{
-		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onDamage: o.OnDamage, needed: o.Needed,
+		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onCorruption: o.OnCorruption, needed: o.Needed,
 		opened: time.Now(), clean: o.Clean, bootID: o.BootID, reserve: o.Reserve, retainNow: make(chan struct{}, 1), defaults: o.Defaults,
 		recoveryThreads: cmp.Or(o.RecoveryThreads, 8), flushThreads: cmp.Or(o.FlushThreads, 8),
 		retentionEvery: cmp.Or(o.RetentionInterval, 5*time.Minute),
@@ -192,12 +192,13 @@ func (d *Directory) loadCheckpoint() error {
 //   - cleaner: compacts logs, one after the other; it alone replaces sealed segments (cleaner.go).
 //   - watermarks: stores the high watermarks of replicated logs (watermarks.go).
 //   - readChecks: reads records again that a consumer could not read (unreadable.go).
-//   - scrub: reads finished segments again, to find damage (scrub.go).
+//   - scrub: rereads all records to find corruption (scrub.go).
+//   - aging: ends the trust in old writes, so that reads verify them (verified_read.go).
 //   - reserve: keeps space for a full disk (datadir.Reserve).
 //   - preallocator: releases preallocated space (preallocate.go).
 func (d *Directory) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
-	for _, run := range []func(context.Context){d.committer.run, d.checkpoints.run, d.runRetention, d.remover.run, d.cleaner.run, d.watermarks.run, d.reads.run, d.runScrub, d.runReserve, d.preallocator.run} {
+	for _, run := range []func(context.Context){d.committer.run, d.checkpoints.run, d.runRetention, d.remover.run, d.cleaner.run, d.watermarks.run, d.reads.run, d.runScrub, d.runAging, d.runReserve, d.preallocator.run} {
 		parts.Go(func() { run(ctx) })
 	}
 	parts.Wait()

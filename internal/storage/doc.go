@@ -34,7 +34,7 @@
 // Recovery trusts the data below the recovery point, and reads and verifies each batch above it. The log ends
 // at the first batch that is not intact or not contiguous. Recovery treats that as a torn write, unless the
 // file of flushed offsets (flushed.go) shows that flushed records are missing. In that case the log is corrupt.
-// It is not truncated, and it stays offline until the operator accepts the loss (repair.go). After a clean
+// It is not truncated, and it stays offline until it is repaired or the operator accepts the loss. After a clean
 // shutdown the recovery point equals the end offset, so no data is read.
 //
 // When the disk is full, appends are rejected. Other writes, which free space, use the data directory's reserve
@@ -43,6 +43,13 @@
 // A failed sync is permanent: the kernel marks the lost pages as clean, so a second sync would succeed. The log
 // is fenced in the same critical section, and other logs continue. An append that runs out of space leaves the
 // log unchanged.
+//
+// # Corruption
+//
+// Reads verify all but recent batches (verified_read.go), and the scrub reads the rest. Both record corrupt ranges
+// (corruption.go). Log.Repair replaces a range with a patch from other replicas (repair_source.go, package patch),
+// in an open log (repair_range.go) or in the files of an offline one (repair_files.go). If no replica has the
+// range, the operator can accept its loss on a stopped node (repair.go).
 //
 // # Goroutines
 //
@@ -53,7 +60,7 @@
 //
 // The lock order is:
 //
-//  1. A log's indexing and maint locks. They are channels because they are held across I/O. Several logs are
+//  1. A log's rewriting, indexing and maint locks. They are channels because they are held across I/O. Several logs are
 //     locked in name order.
 //  2. The log's mu, which is held across the write of an append but never across a sync.
 //  3. A segment's mu, which is never held across I/O.

@@ -54,8 +54,9 @@ func (l *Log) EpochEnd(epoch int32) (int32, int64) {
 }
 
 // EpochAt returns the leader epoch of the record at offset, -1 if it is not known.
-func (l *Log) EpochAt(offset int64) int32 {
-	all := *l.epochs.Load()
+func (l *Log) EpochAt(offset int64) int32 { return epochAt(*l.epochs.Load(), offset) }
+
+func epochAt(all []Epoch, offset int64) int32 {
 	i := sort.Search(len(all), func(i int) bool { return all[i].Start > offset })
 	if i == 0 {
 		return -1

@@ -14,7 +14,7 @@ import (
 // Log is the log of one partition: segments in a dedicated directory.
 //
 // Its fields are grouped by the lock that guards them. The state that readers need is atomic or immutable, so
-// a fetch never waits for an append. Lock order: indexing, maint, mu, segment.mu.
+// a fetch never waits for an append. Lock order: rewriting, indexing, maint, mu, segment.mu.
 type Log struct {
 	id  LogID
 	dir *Directory
@@ -22,6 +22,7 @@ type Log struct {
 	// recovered is the outcome of recovery. It does not change afterwards.
 	recovered struct {
 		intact   bool             // see Intact
+		flushed  int64            // the flushed offset that recovery expected
 		unopened *checkpointEntry // the recovery point entry of a log that could not be opened; otherwise nil
 	}
 
@@ -47,6 +48,7 @@ type Log struct {
 	cleaning struct {
 		point  atomic.Int64 // compaction has seen all records below it; -1 if it has never seen the log
 		holes  atomic.Bool  // the clean point is durable: recovery expects missing offsets between batches
+		empty  atomic.Bool  // a read has found a batch without records
 		failed atomic.Bool  // see Uncleanable
 
 		// See purges.go.
@@ -61,7 +63,11 @@ type Log struct {
 		closed       atomic.Bool                // closed, deleted or set aside
 		unreadable   atomic.Pointer[unreadable] // records that a consumer could not read; nil if none
 		suspectAfter atomic.Int64               // see Suspect; nanoseconds since the directory was opened
-		readers      readers                    // has its own lock
+		corrupt      corruptions
+		trust        trust
+		files        atomic.Pointer[Log] // the result of survey, for an offline log
+		restored     atomic.Bool         // see Restored
+		readers      readers             // has its own lock
 	}
 
 	flush flushState
@@ -83,6 +89,9 @@ type Log struct {
 
 	// indexing is held while the records of a segment are read to build its time index.
 	indexing ioMutex
+
+	// rewriting is held while compaction or a repair writes replacement segments.
+	rewriting ioMutex
 
 	// maint serializes the work that waits for the disk: truncation, retention, checkpoints and close. It
 	// covers all files except the end of the active segment.
@@ -167,7 +176,7 @@ type sealed struct {
 }
 
 func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
-	l := &Log{id: id, dir: d, indexing: newIOMutex()}
+	l := &Log{id: id, dir: d, indexing: newIOMutex(), rewriting: newIOMutex()}
 	l.maint.ioMutex = newIOMutex()
 	l.mu.checkpoint.savedEpoch = -1
 	l.path.Store(&path)

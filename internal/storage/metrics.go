@@ -20,6 +20,7 @@ type metrics struct {
 	failures        prometheus.Counter
 	readErrors      prometheus.Counter
 	corruptions     prometheus.Counter
+	repairs         prometheus.Counter
 	indexRebuilds   prometheus.Counter
 	cleanings       prometheus.Counter
 	cleanerSeconds  prometheus.Counter
@@ -69,6 +70,7 @@ func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
 		failures:        counter("failures_total", "Logs fenced by a disk failure."),
 		readErrors:      counter("read_errors_total", "Reads that failed with a disk error."),
 		corruptions:     counter("corrupt_batches_total", "Corrupt batches found by reads and by recovery."),
+		repairs:         counter("repaired_ranges_total", "Corrupt or missing offset ranges that were repaired."),
 		indexRebuilds:   counter("index_rebuilds_total", "Indexes rebuilt because they did not match the segment data."),
 		cleanings:       counter("cleanings_total", "Log compaction passes."),
 		cleanerSeconds:  counter("cleaner_seconds_total", "Time spent in compaction passes, including throttling."),
@@ -110,7 +112,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 		}
 	}
 	r.MustRegister(m.fsync, m.volumeSync, m.walSync, m.walFailures, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
-		m.readErrors, m.corruptions, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
+		m.readErrors, m.corruptions, m.repairs, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
 		gauge("partitions", "Logs in the data directory.", sum(func(*Log) int64 { return 1 })),
 		gauge("partitions_offline", "Logs that reject appends because of a disk failure or corrupt data.", sum(func(l *Log) int64 {
 			if l.health.failure.Load() != nil {

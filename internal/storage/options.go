@@ -86,9 +86,9 @@ type DirectoryOptions struct {
 	// must not truncate, trim, delete or close the log itself. It is not called for logs that Recover could not recover: their Err is set.
 	OnFail func(l *Log, err error)
 
-	// OnDamage is called for a log with replicas elsewhere of which records are damaged or cannot be read, every half minute as long as that is so.
-	// Appends go on. Nil: nobody is told.
-	OnDamage func(l *Log, err error)
+	// OnCorruption is called when a log needs a repair (Log.NeedsRepair). It must not block. Without it, nothing
+	// waits for repairs.
+	OnCorruption func()
 
 	// Needed reports whether the files of a log that was set aside are still needed when StrayDelay is over. Then they stay for longer, unless the disk is nearly
 	// full. Nil: they are not.

@@ -134,17 +134,24 @@ func (l *Log) countSlice(s *Slice, below int64) {
 }
 
 func (l *Log) readBatches(from, below int64, maxBytes int, minOne bool) (Slice, error) {
-	careful := l.health.unreadable.Load() != nil
-	if careful {
-		maxBytes = min(maxBytes, carefulBytes)
+	truncations := l.tail.truncations.Load()
+	if s, ok := l.readTrusted(from, below, maxBytes, minOne); ok {
+		s.from, s.truncations = from, truncations
+		return s, nil
 	}
+	s, err := l.ReadVerified(from, below, maxBytes, minOne)
+	if s.Len > 0 {
+		l.health.trust.add(from, s.Next)
+	}
+	return s, err
+}
+
+// ReadVerified is Read, except that it also verifies batches that were written or verified recently.
+func (l *Log) ReadVerified(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	for {
 		truncations := l.tail.truncations.Load()
 		segments := l.segments.Load()
-		s, err := l.read(*segments, from, below, maxBytes, minOne)
-		if err == nil && careful && s.Len > 0 {
-			s, err = s.readable(from)
-		}
+		s, err := l.readVerified(*segments, from, below, maxBytes, minOne)
 		if err == nil {
 			s.from, s.truncations = from, truncations
 			return s, nil
@@ -154,9 +161,6 @@ func (l *Log) readBatches(from, below int64, maxBytes int, minOne bool) (Slice, 
 			return Slice{}, ErrClosed
 		}
 		if l.tail.truncations.Load() == truncations && l.segments.Load() == segments {
-			if errors.Is(err, ErrCorrupt) {
-				l.dir.metrics.corruptions.Inc()
-			}
 			l.cannotRead(from, maxBytes, err)
 			return Slice{}, err
 		}
@@ -167,7 +171,7 @@ func (l *Log) readBatches(from, below int64, maxBytes int, minOne bool) (Slice, 
 // a response begins with one, so it begins behind them, unless they are the last: a consumer that reads up to the end has to get there.
 func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
-	if err == nil && (l.options.Load().Compacted || l.cleaning.point.Load() >= 0) { // 0: a copy of a log that was compacted once
+	if err == nil && (l.Sparse() || l.cleaning.empty.Load()) {
 		s = l.readOn(s, below, maxBytes, minOne)
 	}
 	l.countSlice(&s, below)

@@ -463,6 +463,7 @@ func TestReadsThatFail(t *testing.T) {
 		t.Errorf("read: %v", err)
 	}
 	bad.Heal()
+	d.reads.pass(t.Context())
 	if l.Err() != nil {
 		t.Errorf("the log is fenced: %v", l.Err())
 	}

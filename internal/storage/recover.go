@@ -194,8 +194,8 @@ func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p
 	if err != nil {
 		d.logger.Error("log is offline: recovery failed",
 			"log", name, "directory", l.dirPath(), "error", err, "readable_to", l.End(),
-			"advice", "restore its files from a backup, stop this node and run 'chronik-server repair-log DATA-DIR' to see what can be "+
-				"kept, or delete the topic")
+			"advice", "if the node cannot repair it from other replicas, restore its files from a backup, or stop the node and run "+
+				"'chronik-server repair-log DATA-DIR'")
 	}
 	if !l.recovered.intact {
 		p.scanned.Add(1)
@@ -219,6 +219,8 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	} else if l.cleaning.point.Load() > l.End() { // a truncation was under way
 		l.cleaning.point.Store(l.End())
 	}
+	l.recovered.flushed = r.flushed
+	l.health.trust.reset(l.End())
 	d.watermarks.restore(l)
 	d.restorePurges(l)
 	l.recovered.intact = r.how == recoveredClean

@@ -421,7 +421,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()
 	s.mu.Unlock()
-	if from >= end || to <= s.base || size == 0 {
+	if from >= end || to <= s.base || size == 0 && end <= max(s.base, s.log.Start()) {
 		return nil
 	}
 	h, err := s.acquire()
@@ -434,14 +434,24 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 		return err
 	}
 	defer w.Close()
-	var next int64
-	for ; err == nil && b.Header.BaseOffset() < to; b, err = w.Next() {
-		next = b.NextOffset() // before visit, which may use the scanner's buffer
-		if err := visit(&b, w); err != nil {
+	next := max(from, s.base)
+	for first := true; err == nil; b, err = w.Next() {
+		base := b.Header.BaseOffset()
+		if base < next && !first || b.NextOffset() > end {
+			return s.damaged(b.Pos, next, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, next))
+		}
+		if base >= to {
+			return nil
+		}
+		first, next = false, b.NextOffset() // before visit, which may use the scanner's buffer
+		if err := visit(&b, w); err != nil || next >= to {
 			return err
 		}
 	}
-	if err != nil && !errors.Is(err, io.EOF) {
+	if errors.Is(err, io.EOF) && max(next, s.log.Start()) < end {
+		err = fmt.Errorf("%w %d", segment.ErrMissing, next)
+	}
+	if !errors.Is(err, io.EOF) {
 		return s.damaged(w.Pos, next, err)
 	}
 	return nil

@@ -277,6 +277,9 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 		if err == nil && b.Header.BaseOffset() != end && !s.mayLackOffsets(end, b.Header.BaseOffset()) {
 			w.Pos, err = b.Pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, b.Header.BaseOffset(), end)
 		}
+		if n := len(r.epochs); err == nil && n > 0 && b.Header.LeaderEpoch() < r.epochs[n-1].Epoch {
+			w.Pos, err = b.Pos, fmt.Errorf("%w: leader epoch %d after %d", record.ErrCorrupt, b.Header.LeaderEpoch(), r.epochs[n-1].Epoch)
+		}
 		if errors.Is(err, io.EOF) {
 			s.synced, s.unreleased = s.size, true
 			r.scanned += f.size - pos

@@ -33,6 +33,9 @@ func (d *Directory) Reopen(old *Log) *Log {
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
 	d.flushed.passOn(old, l)
 	r := &recovery{log: l, entry: old.checkpointEntry(), known: true, sameBoot: true, flushed: old.Flushed()}
+	if old.Restored() {
+		r.flushed, r.strict = old.recovered.flushed, d.pointsLost
+	}
 	if opened, err := d.open(r, false); !opened {
 		d.logger.Warn("no data could be recovered from failed log", "log", l.id.String(), "error", err)
 		d.unregister(old)
@@ -55,5 +58,8 @@ func (d *Directory) Reopen(old *Log) *Log {
 		}
 	}
 	d.checkpoints.enqueue(l)
+	if l.NeedsRepair() && d.onCorruption != nil {
+		d.onCorruption()
+	}
 	return l
 }

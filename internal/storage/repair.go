@@ -1,14 +1,17 @@
 package storage
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"math"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -16,29 +19,34 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// cutSuffix is the suffix of a file that holds what a repair has cut off: the bytes of a segment from the offset in the name
-// on.
+// cutSuffix is the suffix of a file with the bytes that Damage.Repair has removed at the offset in its name.
 const cutSuffix = ".cut"
 
-// Damage is a log that is offline because it is damaged, with the records that a repair would cut off.
+// Damage describes a corrupt log of a stopped node.
 type Damage struct {
 	ID         LogID
-	Start, End int64 // the records that stay
-	Lost       int64 // the records from End up to here had been flushed, or are still there: a repair cuts them off
-	Bytes      int64 // the size of the part that is cut off, and kept beside the log
-	Intact     int64 // how many of its records could still be read
+	Start, End int64                // the intact records before the first defect
+	Ranges     []segment.RangeError // the lost offsets
+	Lost       int64                // the end of the last range, or End
+	Bytes      int64                // the size of the corrupt data
+	Intact     int64                // the number of intact records after End
 	Reason     error
 
-	files []segmentFiles
-	bad   int // the index in files of the damaged segment; len(files) if only the end is missing
-	pos   int64
-	holes point // below it compaction may have left holes
-	leaps bool  // and above it, inside a segment
+	layout *Layout
+	edits  map[int64][]edit // by segment
+	epochs []Epoch
+	next   int64 // the end of the log after the repair
 }
 
-// FindDamage looks for the damaged logs of a data directory that no process uses: the logs that the last run has found damaged,
-// or all logs if the recovery points are lost. It changes nothing.
-func FindDamage(fsys vfs.FS, dir string) ([]*Damage, error) {
+// edit replaces the bytes of a corrupt range.
+type edit struct {
+	*segment.RangeError
+	with []byte
+}
+
+// FindDamage inspects a data directory that no process uses, and changes nothing. It verifies the named logs and
+// those that the last run could not open, or all logs if the recovery points are lost.
+func FindDamage(fsys vfs.FS, dir string, names ...string) ([]*Damage, error) {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return nil, err
@@ -47,14 +55,10 @@ func FindDamage(fsys vfs.FS, dir string) ([]*Damage, error) {
 	if points != nil {
 		maps.Copy(entries, points.entries)
 		maps.DeleteFunc(entries, func(name string, e checkpointEntry) bool {
-			return !e.corrupt && checkComplete(fsys, filepath.Join(dir, name)) == nil
+			return !slices.Contains(names, name) && !e.corrupt && checkComplete(fsys, filepath.Join(dir, name)) == nil
 		})
 	} else if err := allLogs(fsys, dir, entries); err != nil {
 		return nil, err
-	}
-	cleaned := map[string]int64{}
-	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, cleanPointsName)); err == nil {
-		cleaned, _ = decodeOffsets(p)
 	}
 	flushed := &flushedOffsets{}
 	if there, err := vfs.Exists(fsys, filepath.Join(dir, flushedName)); err != nil {
@@ -69,11 +73,8 @@ func FindDamage(fsys vfs.FS, dir string) ([]*Damage, error) {
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[name]
 		e.id = points.identify(fsys, dir, e.id)
-		d := &Damage{ID: e.id, Start: e.start, Lost: max(e.point.offset, flushed.previous[e.id.flushedKey()].offset), holes: e.point}
-		if _, d.leaps = cleaned[name]; d.leaps && points == nil {
-			d.holes.base = math.MaxInt64
-		}
-		if err := d.scan(fsys, filepath.Join(dir, name), points != nil); err != nil {
+		d := &Damage{ID: e.id, Start: e.start, edits: map[int64][]edit{}}
+		if err := d.scan(fsys, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset)); err != nil {
 			return nil, fmt.Errorf("read log %s: %w", name, err)
 		}
 		if d.Reason = cmp.Or(checkComplete(fsys, filepath.Join(dir, name)), d.Reason); d.Reason != nil {
@@ -99,126 +100,93 @@ func allLogs(fsys vfs.FS, dir string, entries map[string]checkpointEntry) error 
 	return nil
 }
 
-// scan reads the log up to the first damaged place, and counts the intact records behind it. known says that the start of the
-// log is known.
-func (d *Damage) scan(fsys vfs.FS, dir string, known bool) error {
-	infos, err := fsys.ReadDir(dir)
-	if err != nil {
+// scan verifies a log whose records were flushed up to an offset.
+func (d *Damage) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
+	if d.layout, err = ReadLayout(fsys, dir); err != nil {
 		return err
 	}
-	for _, info := range infos {
-		if base, ok := parseOffsetName(info.Name, logSuffix); ok {
-			d.files = append(d.files, segmentFiles{base: base, size: info.Size})
-		}
+	d.next, d.epochs = d.Start, cutEpochs(d.layout.epochs, d.layout.entry.point.offset)
+	if head := d.layout.MissingHead(); head != nil {
+		d.lose(*head)
 	}
-	slices.SortFunc(d.files, func(a, b segmentFiles) int { return cmp.Compare(a.base, b.base) })
-	d.End, d.bad = d.Start, len(d.files)
-	if len(d.files) > 0 {
-		d.End = d.files[0].base
-		if known && d.Start < d.End {
-			d.Reason = fmt.Errorf("the records from offset %d to %d are missing", d.Start, d.End)
-		}
-		d.Start = max(d.Start, d.End)
+	if files := d.layout.files; len(files) > 0 {
+		d.Start, d.next = max(d.Start, files[0].base), files[0].base
 	}
-	for i, s := range d.files {
-		if d.intact() && s.base != d.End && (s.base < d.End || s.base > d.holes.base) {
-			d.damaged(i, 0, fmt.Errorf("%s starts at offset %d, but the previous segment ends at %d", s.name(), s.base, d.End))
-		}
-		if err := d.scanSegment(fsys, filepath.Join(dir, s.name()), i); err != nil {
+	d.End = d.next
+	for _, s := range d.layout.files {
+		if err := d.scanSegment(fsys, dir, s); err != nil {
 			return err
 		}
 	}
-	if d.intact() && max(d.End, d.Start) < d.Lost {
-		d.Reason = cmp.Or(d.Reason, fmt.Errorf("records up to offset %d had been flushed, but the log ends at %d", d.Lost, d.End))
-	}
+	d.lose(segment.RangeError{From: d.next, To: flushed, Err: fmt.Errorf("they had been flushed, but the log ends at offset %d", d.next)})
+	d.Lost = max(d.Lost, d.End)
 	return nil
 }
 
-// intact reports whether no damage has been found so far.
-func (d *Damage) intact() bool { return d.bad == len(d.files) }
-
-func (d *Damage) damaged(i int, pos int64, why error) {
-	d.bad, d.pos, d.Reason = i, pos, cmp.Or(d.Reason, why)
+func (d *Damage) lose(r segment.RangeError) {
+	if r.From = max(r.From, d.Start); r.From < r.To {
+		d.Ranges, d.Lost, d.Reason = append(d.Ranges, r), r.To, cmp.Or[error](d.Reason, &r)
+	}
 }
 
-// scanSegment reads a segment.
-func (d *Damage) scanSegment(fsys vfs.FS, path string, i int) error {
-	f, err := fsys.Open(path)
+func (d *Damage) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error {
+	f, err := fsys.Open(filepath.Join(dir, s.name()))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	s := d.files[i]
-	pos := int64(0)
-	if d.intact() {
-		w := segment.NewScanner(f, 0, s.size, segment.Checksums)
-		defer w.Close()
-		for {
-			b, err := w.Next()
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err == nil {
-				mayLeap := d.leaps || s.base < d.holes.base || s.base == d.holes.base && b.Pos < d.holes.pos
-				if base := b.Header.BaseOffset(); base != d.End && (base < d.End || !mayLeap) {
-					w.Pos, err = b.Pos, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, d.End)
-				}
-			}
-			if err != nil && !segment.IsCorrupt(err) {
-				return err
-			}
-			if err != nil {
-				pos = w.Pos
-				d.damaged(i, pos, fmt.Errorf("%s, position %d: %w", s.name(), pos, err))
-				break
-			}
-			d.End = b.NextOffset()
+	r, last := segment.Reader{Base: s.base, File: f, Size: s.size}, s == d.layout.files[len(d.layout.files)-1]
+	intact := func(h record.Batch) {
+		if d.next = h.LastOffset() + 1; len(d.edits) == 0 {
+			d.End = d.next
+		} else {
+			d.Intact += int64(h.Count())
+		}
+		if h.LeaderEpoch() > epochAt(d.epochs, math.MaxInt64) {
+			d.epochs = addEpoch(d.epochs, h.LeaderEpoch(), h.BaseOffset())
 		}
 	}
-	d.Bytes += s.size - pos
-	d.count(f, pos, s.size)
-	return nil
+	return d.layout.Verify(r, intact, func(bad *segment.RangeError) {
+		d.Reason = cmp.Or(d.Reason, fmt.Errorf("%s, position %d: %w", s.name(), bad.Pos, bad.Err))
+		d.Bytes += bad.EndPos - bad.Pos
+		e := edit{RangeError: bad, with: r.Reframe(bad, epochAt(d.epochs, bad.To-1))}
+		switch {
+		case e.with != nil:
+			defer intact(e.with)
+		case !last || bad.EndPos < s.size: // otherwise the log ends here
+			e.with, d.next = d.placeholders(bad.From, bad.To), bad.To
+			d.lose(*bad)
+		}
+		d.edits[s.base] = append(d.edits[s.base], e)
+	})
 }
 
-// count counts the intact records from pos on.
-func (d *Damage) count(f io.ReaderAt, pos, size int64) {
-	for pos < size {
-		w := segment.NewScanner(f, pos, size, segment.Checksums)
-		b, err := w.Next()
-		w.Close()
-		if err == nil {
-			d.Intact += int64(b.Header.Count())
-			d.Lost = max(d.Lost, b.NextOffset())
-			pos = b.End()
-			continue
+// placeholders returns empty batches that occupy a range, one for each leader epoch.
+func (d *Damage) placeholders(from, to int64) (p []byte) {
+	for _, e := range append(cutEpochs(d.epochs, to), Epoch{Start: to}) {
+		if e.Start > from {
+			p = append(p, record.Empty(from, e.Start-1, max(0, epochAt(d.epochs, from)))...)
+			from = e.Start
 		}
-		at, _, ok := segment.Resync(f, pos+1, size, d.End)
-		if !ok {
-			return
-		}
-		pos = at
 	}
+	return p
 }
 
-// Repair cuts off the log from the damage on, and keeps that part in files beside the log. The next start opens the log. If
-// Repair fails the log is as damaged as before, and can be repaired again. ReplayWAL must precede FindDamage and Repair.
+// Repair accepts the loss of the ranges, and keeps every intact record at its offset. Empty batches replace the
+// ranges inside the log, and those at its ends are cut off. The corrupt bytes move to files beside the log.
+//
+// After a failure, FindDamage and Repair can be repeated. ReplayWAL must precede both.
 func (d *Damage) Repair(fsys vfs.FS, dir string) error {
 	at := filepath.Join(dir, d.ID.String())
-	for i := len(d.files) - 1; i >= d.bad; i-- { // the newest first: what is left is a prefix
-		name, offset, move := filepath.Join(at, d.files[i].name()), d.files[i].base, fsys.Rename
-		if i == d.bad && d.pos > 0 {
-			offset, move = d.End, func(from, to string) error { return cutTail(fsys, from, to, d.pos) }
-		}
-		to, err := freeName(fsys, at, offset)
-		if err == nil {
-			err = move(name, to)
-		}
-		if err != nil {
-			return fmt.Errorf("truncate %s: %w", name, err)
-		}
-	}
-	if err := fsys.SyncDir(at); err != nil {
+	if err := d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt = true; d.lowerPoint(e) }); err != nil {
 		return err
+	}
+	for _, s := range d.layout.files {
+		if edits := d.edits[s.base]; len(edits) > 0 {
+			if err := editSegment(fsys, at, s, edits); err != nil {
+				return fmt.Errorf("rewrite %s: %w", s.name(), err)
+			}
+		}
 	}
 	if err := d.forgetFlushed(fsys, dir); err != nil {
 		return err
@@ -226,39 +194,73 @@ func (d *Damage) Repair(fsys vfs.FS, dir string) error {
 	if err := clearIncomplete(fsys, at); err != nil {
 		return err
 	}
+	// A failed log is opened as after a crash.
+	return d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt, e.failed = false, true })
+}
+
+// changeEntry updates the log's recovery point.
+func (d *Damage) changeEntry(fsys vfs.FS, dir string, change func(*checkpointEntry)) error {
 	points, err := loadCheckpoint(fsys, dir)
-	if points == nil || errors.Is(err, ErrCorrupt) {
-		return nil // the next start reads all of the log
+	if err == nil && points == nil || errors.Is(err, ErrCorrupt) {
+		return nil // the next start reads the whole log
 	}
 	if err != nil {
 		return err
 	}
 	e := points.entries[d.ID.String()]
-	d.accept(&e)
+	change(&e)
 	points.entries[d.ID.String()] = e
 	return vfs.ReplaceFileDurable(fsys, filepath.Join(dir, checkpointName), points.encode(slices.Sorted(maps.Keys(points.entries))))
 }
 
-// accept changes the log's recovery point so that the next start expects no more than is left. It lowers the point no further
-// than that: a scan above it would take the holes of compaction for the end of the log.
-func (d *Damage) accept(e *checkpointEntry) {
-	e.start, e.corrupt, e.failed = d.Start, false, true // failed: to be opened as after a crash
-	left := slices.Clone(d.files[:d.bad])
-	if d.pos > 0 {
-		left = append(left, segmentFiles{base: d.files[d.bad].base, size: d.pos})
+// lowerPoint moves the recovery point to the start of a segment, because the repair changes positions.
+func (d *Damage) lowerPoint(e *checkpointEntry) {
+	first, base := d.Start, d.Start
+	for i, s := range d.layout.files {
+		if i == 0 {
+			first = s.base
+		}
+		if i == 0 || s.base <= e.point.base {
+			base = s.base
+		}
 	}
-	if len(left) == 0 {
-		left = append(left, segmentFiles{base: d.Start})
-		d.End = d.Start
+	e.start, e.point, e.nOffset, e.nTime = d.Start, point{offset: base, base: base}, 0, 0
+	e.producers, e.snapshot = first, false // the offset may be from a start that had not read their records
+}
+
+// editSegment saves the corrupt bytes of a segment, and durably replaces them.
+func editSegment(fsys vfs.FS, dir string, s segmentFiles, edits []edit) error {
+	name := filepath.Join(dir, s.name())
+	f, err := fsys.OpenReadWrite(name)
+	if err != nil {
+		return err
 	}
-	first, last := left[0], left[len(left)-1]
-	e.producers, e.snapshot = first.base, false // the offset may be from a start that had not read their records
-	switch p := e.point; {
-	case p.base < first.base:
-		e.point, e.nOffset, e.nTime = point{offset: first.base, base: first.base}, 0, 0
-	case p.base > last.base || p.base == last.base && p.pos > last.size:
-		e.point, e.nOffset, e.nTime = point{offset: d.End, base: last.base, pos: last.size}, 0, 0
+	defer f.Close()
+	var parts []io.Reader
+	pos := int64(0)
+	for _, e := range edits {
+		parts, pos = append(parts, io.NewSectionReader(f, pos, e.Pos-pos), bytes.NewReader(e.with)), e.EndPos
+		if e.Pos == e.EndPos || errors.Is(e.Err, syscall.EIO) {
+			continue
+		}
+		cut, err := freeName(fsys, dir, e.From)
+		if err == nil {
+			err = writeFile(fsys, cut, io.NewSectionReader(f, e.Pos, e.EndPos-e.Pos))
+		}
+		if err != nil {
+			return err
+		}
 	}
+	if err := removeFiles(fsys, dir, offsetName(s.base, indexSuffix), offsetName(s.base, timeIndexSuffix), s.name()+tmpSuffix); err != nil {
+		return err
+	}
+	if e := edits[0]; e.with == nil { // only the end is cut off, which needs no space for a copy
+		return cmp.Or(f.Truncate(e.Pos), f.Datasync())
+	}
+	if err := writeFile(fsys, name+tmpSuffix, io.MultiReader(append(parts, io.NewSectionReader(f, pos, s.size-pos))...)); err != nil {
+		return err
+	}
+	return cmp.Or(fsys.Rename(name+tmpSuffix, name), fsys.SyncDir(dir))
 }
 
 // freeName returns an unused name for the part of a log that is cut off from an offset on.
@@ -292,32 +294,27 @@ func (d *Damage) forgetFlushed(fsys vfs.FS, dir string) error {
 	return o.sync()
 }
 
-// cutTail moves the content of a file from pos on to another file.
-func cutTail(fsys vfs.FS, name, to string, pos int64) error {
-	f, err := fsys.OpenReadWrite(name)
+// writeFile creates and syncs a file. After a failure, the file does not exist.
+func writeFile(fsys vfs.FS, name string, content io.Reader) error {
+	f, err := fsys.Create(name)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return err
+	if _, err = io.Copy(io.NewOffsetWriter(f, 0), content); err == nil {
+		err = f.Datasync()
 	}
-	kept, err := fsys.Create(to)
-	if err != nil {
-		return err
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, fsys.Remove(name))
 	}
-	if _, err = io.Copy(io.NewOffsetWriter(kept, 0), io.NewSectionReader(f, pos, size-pos)); err == nil {
-		err = kept.Datasync()
+	return nil
+}
+
+// removeFiles removes those of the files that exist, and syncs their directory.
+func removeFiles(fsys vfs.FS, dir string, names ...string) error {
+	for _, name := range names {
+		if err := fsys.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
-	if err = errors.Join(err, kept.Close()); err == nil {
-		err = fsys.SyncDir(filepath.Dir(to))
-	}
-	if err != nil {
-		return errors.Join(err, fsys.Remove(to))
-	}
-	if err := f.Truncate(pos); err != nil {
-		return err
-	}
-	return f.Datasync()
+	return fsys.SyncDir(dir)
 }

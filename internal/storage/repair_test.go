@@ -18,7 +18,7 @@ func TestRepair(t *testing.T) {
 		end, lost, bytes, intact int64
 		kept                     string
 	}{
-		{"a bad batch", func(t *testing.T, fsys vfs.FS) { flip(t, fsys, at(0, logSuffix), 7*tenSize+100) }, 14, 20, 3 * size, 4, offsetName(14, cutSuffix)},
+		{"a bad batch", func(t *testing.T, fsys vfs.FS) { flip(t, fsys, at(0, logSuffix), 7*tenSize+100) }, 14, 16, size, 4, offsetName(14, cutSuffix)},
 		{"a shorter file", func(t *testing.T, fsys vfs.FS) { cutFile(t, fsys, at(0, logSuffix), 3*size+18) }, 6, 20, 18, 0, offsetName(6, cutSuffix)},
 		{"no file", func(t *testing.T, fsys vfs.FS) {
 			if err := fsys.Remove(at(0, logSuffix)); err != nil {
@@ -30,7 +30,7 @@ func TestRepair(t *testing.T) {
 			if err := fsys.Remove("data/recovery-point"); err != nil {
 				t.Fatal(err)
 			}
-		}, 14, 20, 3 * size, 4, offsetName(14, cutSuffix)},
+		}, 14, 16, size, 4, offsetName(14, cutSuffix)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fsys := tenBatches(t)
@@ -56,16 +56,20 @@ func TestRepair(t *testing.T) {
 			if err := x.Repair(fsys, dataDir); err != nil {
 				t.Fatal(err)
 			}
+			end, batches := c.end, c.end/2
+			if c.intact > 0 {
+				end, batches = 20, 10
+			}
 			for range 2 { // starts
 				d = memDirectory(t, fsys)
 				l := d.Log("orders", 0)
-				if l.Err() != nil || l.End() != c.end {
+				if l.Err() != nil || l.End() != end {
 					t.Fatalf("after the repair it ends at %d, %v", l.End(), l.Err())
 				}
-				if all, err := readAll(l, 0); err != nil || int64(len(all)) != c.end/2 {
+				if all, err := readAll(l, 0); err != nil || int64(len(all)) != batches {
 					t.Errorf("%d batches, %v", len(all), err)
 				}
-				if p := l.Producers(); c.end > 0 && (len(p) != 1 || p[0].LastSequence != int32(c.end-1)) {
+				if p := l.Producers(); c.end > 0 && (len(p) != 1 || p[0].LastSequence != int32(end-1)) {
 					t.Errorf("producers %v", p)
 				}
 				if err := d.Close(t.Context()); err != nil {
@@ -156,7 +160,7 @@ func TestRepairWithoutFirstSegment(t *testing.T) {
 	}
 }
 
-// All that is cut off is kept, also where several pieces begin at the same offset.
+// Surplus bytes after a segment are moved aside, and cost no record.
 func TestRepairKeepsAll(t *testing.T) {
 	fsys := vfs.NewMem()
 	d := memDirectory(t, fsys)
@@ -180,8 +184,8 @@ func TestRepairKeepsAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	after, found := repaired(t, fsys, "orders")
-	if after.End() != segments[1].base {
-		t.Errorf("the log ends at %d, want %d", after.End(), segments[1].base)
+	if after.End() != 30 || len(found.Ranges) > 0 {
+		t.Errorf("the log ends at %d and has lost %v, want 30 and nothing", after.End(), found.Ranges)
 	}
 	var kept int64
 	infos, err := fsys.ReadDir(after.dirPath())
@@ -193,7 +197,7 @@ func TestRepairKeepsAll(t *testing.T) {
 			kept += info.Size
 		}
 	}
-	if kept != found.Bytes || kept <= int64(len(nonsense)) {
+	if kept != found.Bytes || kept != int64(len(nonsense)) {
 		t.Errorf("%d bytes are kept, %d were cut off", kept, found.Bytes)
 	}
 }

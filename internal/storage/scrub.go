@@ -2,62 +2,86 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// Most records are read soon after they were written, and then never again. Damage to them has to be found while other replicas are whole, and not all
-// consumers make it known: some ask for a damaged batch only once. So all that is finished is read again, with its checksums, so slowly that nobody notices.
+// Most records are read soon after they are written, and never again. The scrub rereads them slowly, to find
+// corruption while other replicas are still intact.
 const (
-	scrubAfter = time.Hour          // from the start to the first round
-	scrubEvery = 7 * 24 * time.Hour // from the begin of a round to the next, if it does not take longer
-	scrubBytes = 256 << 10          // of one read
-	scrubPause = time.Second / 4    // after each read, at least
-	scrubShare = 20                 // the pause is at least so many times as long as the read: a busy disk is left alone
+	probeAfter = 10 * time.Second   // from startup to the check for missing and truncated segments
+	scrubAfter = time.Hour          // from that check to the first round
+	scrubEvery = 7 * 24 * time.Hour // between the starts of two rounds, unless a round takes longer
+	scrubBytes = 256 << 10          // per read
+	scrubPause = time.Second / 4    // the minimum pause after each read
+	scrubShare = 20                 // a pause is at least this many times as long as its read, to spare a busy disk
 )
 
-// runScrub reads the finished segments of all logs, round after round, until ctx ends.
+// runScrub verifies all logs, round after round, until ctx ends.
 func (d *Directory) runScrub(ctx context.Context) {
-	timer := time.NewTimer(scrubAfter)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	if !sleep(ctx, probeAfter) {
+		return
+	}
+	for _, l := range d.Logs() {
+		l.probe(ctx)
+	}
+	for pause := scrubAfter; sleep(ctx, pause); {
 		began, logs := time.Now(), d.Logs()
-		first := rand.IntN(len(logs) + 1) // the process may end before the round does, each time
+		first := rand.IntN(len(logs) + 1) // the process may exit before every round ends
 		for i := range logs {
 			logs[(first+i)%len(logs)].scrub(ctx)
 		}
-		timer.Reset(scrubEvery - time.Since(began))
+		pause = scrubEvery - time.Since(began)
 	}
 }
 
-// scrub reads the finished segments of a log, up to the first damage.
-func (l *Log) scrub(ctx context.Context) {
-	for from := l.Start(); ctx.Err() == nil; from = max(from, l.Start()) {
+// probe reads the last batch before each segment boundary. Recovery does not, so it cannot notice that a sealed
+// segment is truncated or missing.
+func (l *Log) probe(ctx context.Context) {
+	for _, s := range (*l.segments.Load())[1:] {
+		if s.base > l.health.trust.written.Load() || l.Err() != nil {
+			return
+		}
 		began := time.Now()
-		s, err := l.read(*l.segments.Load(), from, min(l.active().base, l.Flushed()), scrubBytes, true)
-		if err == nil && s.Len == 0 {
+		slice, _ := l.ReadVerified(s.base-1, s.base, 1, true) // the read records what it finds
+		slice.Release()
+		if !sleep(ctx, scrubShare*time.Since(began)) {
 			return
 		}
-		if err == nil {
-			err = l.verify(s, from)
-			_ = vfs.DropCache(s.File, s.Off, int64(s.Len)) // others have a better use for the memory
-			s.Release()
+	}
+}
+
+// scrub verifies the flushed records of a log.
+func (l *Log) scrub(ctx context.Context) {
+	for from, to := l.Start(), l.Flushed(); ctx.Err() == nil && l.Err() == nil; from = max(from, l.Start()) {
+		began := time.Now()
+		s, err := l.ReadVerified(from, to, scrubBytes, true)
+		if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+			from = bad.To
+			continue
 		}
-		if err != nil {
-			l.suspect(from, scrubBytes)
+		if s.Len == 0 {
 			return
 		}
+		if s.Next < l.health.trust.written.Load() {
+			_ = vfs.DropCache(s.File, s.Off, int64(s.Len)) // consumers have a better use for the memory
+		}
+		s.Release()
 		from = s.Next
-		select {
-		case <-ctx.Done():
-		case <-time.After(max(scrubPause, scrubShare*time.Since(began))):
-		}
+		sleep(ctx, max(scrubPause, scrubShare*time.Since(began)))
+	}
+}
+
+// sleep waits for d, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
 }

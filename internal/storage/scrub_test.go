@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,15 +9,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// A bit flips in a record that nobody reads any more. The others are sound, and so is what is not finished.
+// The scrub continues after a corrupt batch, and covers the active segment.
 func TestScrub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		l, size, _ := segmented(t, mem)
 		l.SetReplicated(true)
 		mustFlush(t, l.dir)
-		var told error
-		l.dir.onDamage = func(_ *Log, err error) { told = err }
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
@@ -27,15 +24,15 @@ func TestScrub(t *testing.T) {
 		}()
 		time.Sleep(scrubAfter + time.Minute)
 		synctest.Wait()
-		if told != nil {
+		if told := l.Unreadable(); told != nil {
 			t.Errorf("sound records: %v", told)
 		}
 		flip(t, mem, "data/orders-0/00000000000000000024.log", 2*size+80)
+		flip(t, mem, "data/orders-0/00000000000000000036.log", 3*size+7)
 		time.Sleep(scrubEvery)
 		synctest.Wait()
-		var damage *CorruptionError
-		if !errors.As(told, &damage) || damage.Offset != 26 {
-			t.Errorf("a flipped bit at offset 26: %v", told)
+		if found := l.Corruptions(); len(found) != 2 || found[0].Offsets() != "offset 26" || found[1].Offsets() != "offset 39" {
+			t.Errorf("found %+v, want offsets 26 and 39", found)
 		}
 		stop()
 		<-ended

@@ -3,22 +3,17 @@ package storage
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/logging"
-	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 const (
 	// readAgain is the pause before another try of records that could not be read: the operator may have mended the disk or the permissions, or
 	// retention may have deleted the records.
 	readAgain = 30 * time.Second
-	// carefulBytes is the most that is read at a time from a log with unreadable records.
-	carefulBytes = 1 << 20
 	// maxErrorLines is how many logs the node's own log names within a readAgain.
 	maxErrorLines = 20
 )
@@ -33,6 +28,9 @@ type unreadable struct {
 // Unreadable returns why records of the log could not be read at the last try, nil if there are none. Appends go on: they do
 // not read.
 func (l *Log) Unreadable() error {
+	if list := l.Corruptions(); len(list) > 0 {
+		return list[0].err()
+	}
 	if u := l.health.unreadable.Load(); u != nil {
 		return u.err
 	}
@@ -52,11 +50,11 @@ func (l *Log) cannotRead(from int64, bytes int, err error) {
 	l.dir.reads.enqueue(l)
 }
 
-// Suspect has the batch at an offset checked, because it came damaged to another replica, or a coordinator cannot read it. That may be the fault of the
+// Suspect has the batches from an offset checked, because one came damaged to another replica, or a coordinator cannot read it. That may be the fault of the
 // other: then it says so again and again, and the log is not read for it more than once in a readAgain.
 func (l *Log) Suspect(from int64) {
 	now := time.Since(l.dir.opened)
-	if now >= time.Duration(l.health.suspectAfter.Load()) && l.suspect(from, 1) {
+	if now >= time.Duration(l.health.suspectAfter.Load()) && l.suspect(from, copyBytes) {
 		l.health.suspectAfter.Store(int64(now + readAgain))
 	}
 }
@@ -101,8 +99,7 @@ func (c *readChecks) logError(l *Log, from int64, err error) {
 	if !ok {
 		return
 	}
-	advice := "consumers get an error until they skip the corrupt records ('chronik-server group reset'); " +
-		"'chronik-server dump-log' shows the intact records"
+	advice := "check the disk; the node repairs the records if a replica has them, and 'chronik-server cluster status' reports lost offsets"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		advice = "make the user that runs this node the owner of the files in the data directory; consumers wait and resume automatically"
@@ -124,6 +121,7 @@ func (c *readChecks) run(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
+			case <-c.wake:
 			case <-time.After(readAgain):
 			}
 		}
@@ -156,88 +154,36 @@ func (c *readChecks) pass(ctx context.Context) (left bool) {
 	return left
 }
 
-// recheck reads the records that a consumer could not read, with their checksums, and reports whether they are intact.
+// recheck reads the corrupt and suspected records again, and reports whether all are intact or deleted.
 func (l *Log) recheck() bool {
+	for _, c := range l.health.corrupt.all() {
+		_, _ = l.reverify(&c) // after an error, the range stays listed
+	}
 	u := l.health.unreadable.Load()
 	if u == nil {
-		return true
+		return l.health.corrupt.all() == nil
 	}
-	err := l.check(u.from, u.bytes)
-	switch {
-	case err != nil && u.err == nil:
-		if !l.health.unreadable.CompareAndSwap(u, &unreadable{from: u.from, bytes: u.bytes, err: err}) {
-			return false // a reader has met something else
-		}
-		l.dir.metrics.corruptions.Inc()
-		l.dir.reads.logError(l, u.from, err)
-	case err == nil:
-		if !l.health.unreadable.CompareAndSwap(u, nil) {
-			return false
-		}
-		if u.err != nil {
-			l.dir.logger.Info("unreadable partition records are readable again or were deleted", "log", l.id.String(), "offset", u.from)
-		}
+	if l.check(u.from, u.bytes) != nil || l.health.corrupt.all() != nil || !l.health.unreadable.CompareAndSwap(u, nil) {
+		return false
 	}
-	if (errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO)) && l.replicated.Load() && l.dir.onDamage != nil {
-		l.dir.onDamage(l, err)
+	if u.err != nil {
+		l.dir.logger.Info("unreadable partition records are readable again or were deleted", "log", l.id.String(), "offset", u.from)
 	}
-	return err == nil
+	return true
 }
 
 func (l *Log) check(from int64, bytes int) error {
-	s, err := l.read(*l.segments.Load(), from, l.End(), bytes, true)
+	s, err := l.ReadVerified(from, l.End(), bytes, true)
+	s.Release()
 	if errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrClosed) || tooManyFiles(err) {
 		return nil
 	}
-	if err != nil || s.Len == 0 {
-		return err
-	}
-	defer s.Release()
-	return l.verify(s, from)
+	return err
 }
 
-// verify reads a slice that begins with the batch at an offset, with its checksums.
-func (l *Log) verify(s Slice, from int64) error {
-	truncations := l.tail.truncations.Load()
-	w := segment.NewScanner(s.File, s.Off, s.Off+int64(s.Len), segment.Checksums)
-	defer w.Close()
-	for at := from; ; {
-		b, err := w.Next()
-		if errors.Is(err, io.EOF) || l.tail.truncations.Load() != truncations {
-			return nil
-		}
-		if err != nil {
-			return s.segment.damaged(w.Pos, at, err)
-		}
-		at = b.NextOffset()
-	}
-}
-
-// readable cuts a slice of a log with unreadable records to the whole batches that can be read, so that the error does not come
-// in the middle of a response. A batch whose checksum is wrong ends the slice: the client handles it.
-func (s Slice) readable(from int64) (Slice, error) {
-	w := segment.NewScanner(s.File, s.Off, s.Off+int64(s.Len), segment.Checksums)
-	defer w.Close()
-	for at := from; ; {
-		b, err := w.Next()
-		if errors.Is(err, io.EOF) {
-			return s, nil
-		}
-		if err == nil {
-			at = b.NextOffset()
-			continue
-		}
-		end := w.Pos
-		if segment.IsCorrupt(err) && !errors.Is(err, segment.ErrTorn) {
-			if b, err := w.Peek(); err == nil { // else the header does not tell where the batch ends
-				end, at = b.End(), b.NextOffset()
-			}
-		}
-		if end == s.Off {
-			s.Release()
-			return Slice{}, s.segment.damaged(w.Pos, at, err)
-		}
-		s.Len, s.Next = int(end-s.Off), at
-		return s, nil
+// suspectCorrupt queues a check of the place that a CorruptionError names.
+func (l *Log) suspectCorrupt(err error) {
+	if at, ok := errors.AsType[*CorruptionError](err); ok {
+		l.suspect(max(at.Offset, l.Start()), copyBytes)
 	}
 }

@@ -142,7 +142,7 @@ func TestUnreadableRecords(t *testing.T) {
 			fs:   func() vfs.FS { return mem },
 			hurt: func(int64) error { return mem.Rename(third, third+".away") },
 			heal: func() error { return mem.Rename(third+".away", third) },
-			kind: ErrCorrupt, cannot: []int64{8, 9, 10, 11}, advice: "group reset",
+			kind: ErrCorrupt, cannot: []int64{8, 9, 10, 11}, advice: "cluster status",
 		},
 		{
 			what: "a sector in the middle of a segment that is found while it is sent",
@@ -236,7 +236,7 @@ func TestARecordThatConsumersAskForAgainAndAgain(t *testing.T) {
 			flip(t, mem, "data/orders-0/00000000000000000008.log", size+80)
 			read := func(offset int64) int64 {
 				s, err := l.Read(offset, l.End(), 1<<20, true)
-				if err != nil || s.Len == 0 {
+				if s.Len == 0 && (offset != 9 || !errors.Is(err, ErrCorrupt)) {
 					t.Fatalf("%d bytes, %v", s.Len, err)
 				}
 				s.Release()
@@ -373,7 +373,7 @@ func TestAReplicaThatGetsDamagedRecords(t *testing.T) {
 			synctest.Wait()
 			return l.Unreadable()
 		}
-		l.Suspect(8)
+		l.Suspect(4)
 		if err := unreadable(); err != nil {
 			t.Errorf("sound records: %v", err)
 		}

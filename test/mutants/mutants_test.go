@@ -42,6 +42,7 @@ var all = slices.Concat(
 	securityMutants,
 	shareStateMutants,
 	storageMutants,
+	repairMutants,
 	walMutants,
 	transactionLogMutants,
 )

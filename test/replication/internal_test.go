@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // offsetsReplicas returns how many replicas in sync the partitions of __consumer_offsets have at least; 0 without the topic.
@@ -143,7 +143,7 @@ func TestOffsetsOfGroupsLeaveANode(t *testing.T) {
 	})
 }
 
-// The node that is to coordinate a group has a damaged log of it. It gets a whole one from another node, and the group is served.
+// The node that is to coordinate a group has a damaged log of it. It repairs the log from another node, and the group is served.
 func TestDamagedOffsetsOfGroups(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{
 		"offsets.topic.num.partitions": "1", "offsets.topic.segment.bytes": "1048576",
@@ -177,16 +177,12 @@ func TestDamagedOffsetsOfGroups(t *testing.T) {
 		c.must(n.Stop())
 		n.Start()
 		c.must(c.AwaitReady(c.ctx))
-		renewed := func() bool {
-			dirs, err := n.Disk().ReadDir("/data")
-			c.must(err)
-			return slices.ContainsFunc(dirs, func(d vfs.FileInfo) bool { return strings.HasSuffix(d.Name, "-stray") })
-		}
-		for began := time.Now(); !renewed() || c.offsetsReplicas() < 3; time.Sleep(100 * time.Millisecond) {
-			if time.Since(began) > 2*time.Minute {
-				t.Fatalf("the log of node %d is not copied anew", n.ID)
+		wait.For(t, "the repair", func() error {
+			if c.total("chronik_log_repaired_ranges_total") == 0 || c.offsetsReplicas() < 3 {
+				return errors.New("the log is still corrupt")
 			}
-		}
+			return nil
+		})
 		offsets, err := c.admin.FetchOffsets(c.ctx, "g")
 		c.must(err)
 		if o, _ := offsets.Lookup("t", 0); o.At != last {

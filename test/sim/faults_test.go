@@ -28,16 +28,17 @@ type event struct {
 // plan draws the events of a schedule. Each seed has its own weights, so some kinds of faults are
 // frequent, and some never happen.
 type plan struct {
-	rng     *rand.Rand
-	c       *testcluster.Cluster
-	w       *history.Workload
-	mover   *mover
-	stop    func(*testcluster.Node) // in order
-	weights []int                   // of kinds
-	total   int
-	older   *olderDisk // nil: no disk is replaced by an older copy of itself
-	clones  clones
-	damaged map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
+	rng       *rand.Rand
+	c         *testcluster.Cluster
+	w         *history.Workload
+	mover     *mover
+	stop      func(*testcluster.Node) // in order
+	weights   []int                   // of kinds
+	total     int
+	older     *olderDisk // nil: no disk is replaced by an older copy of itself
+	clones    clones
+	corrupted map[partition][]int64           // the end offsets of the batches that corrupt has hit; nil disables it
+	damaged   map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
 }
 
 // kinds are the kinds of events, each with its maximum weight and whether it takes a node down.
@@ -71,6 +72,7 @@ var kinds = []struct {
 	{3, false, (*plan).loseLog},
 	{3, false, (*plan).loseDisk},
 	{3, false, (*plan).clone},
+	{6, false, (*plan).corrupt},
 	{3, true, (*plan).awayPastRetention},
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/admin"
@@ -44,6 +45,17 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		n.Disk().Inject(vfs.Rule{Ops: vfs.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
 		q.k.AddConsumeTopics(jobs)
 		return n
+	},
+	problem.Reassignments: func(q *jobQueue) *testcluster.Node {
+		n := q.c.Node(1)
+		q.grow()
+		q.awaitHealthy()
+		n.Disk().Inject(vfs.Rule{Ops: vfs.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
+		var move kadm.AlterPartitionAssignmentsReq
+		move.Assign(jobs, 0, []int32{2})
+		_, err := kadm.NewClient(q.k).AlterPartitionAssignments(q.ctx, move)
+		q.must(err)
+		return q.c.Node(2)
 	},
 	problem.Links: func(q *jobQueue) *testcluster.Node {
 		q.grow()

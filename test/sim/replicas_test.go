@@ -26,6 +26,8 @@ type replicas struct {
 	parts map[partition]*partitionSeen
 	buf   []byte
 
+	corrupted map[partition][]int64 // see plan
+
 	checked int // batches
 }
 
@@ -69,7 +71,7 @@ type aboveSeen struct {
 }
 
 func newReplicas(c *testcluster.Cluster, lossy func(string) bool) *replicas {
-	return &replicas{c: c, lossy: lossy, seed: maphash.MakeSeed(), parts: map[partition]*partitionSeen{}}
+	return &replicas{c: c, lossy: lossy, seed: maphash.MakeSeed(), parts: map[partition]*partitionSeen{}, corrupted: map[partition][]int64{}}
 }
 
 // check takes a sample of all replicas.
@@ -218,6 +220,9 @@ func (v *replicas) scan(t *testing.T, n *testcluster.Node, log *storage.Log, see
 		batches, err := v.read(log, at.scanned, end)
 		if errors.Is(err, storage.ErrTruncating) || errors.Is(err, storage.ErrClosed) || errors.Is(err, storage.ErrOutOfRange) || n.Node() == nil || log.Err() != nil {
 			return
+		}
+		if id := log.ID(); errors.Is(err, storage.ErrCorrupt) && v.corrupted[partition{id.TopicID, id.Partition}] != nil {
+			return // until it is repaired
 		}
 		if err != nil {
 			t.Errorf("%s: %s cannot be read from %d on: %v", n.Name, seen.name, at.scanned, err)

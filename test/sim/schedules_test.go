@@ -102,6 +102,7 @@ var situations = []string{
 	"an eligible replica that is not in sync is elected",
 	"a replica that may have missed a tombstone copies the log again",
 	"recovery replays the write-ahead log",
+	"a corrupt range is repaired",
 }
 
 // enoughSeeds is how many seeds must have reached every situation.
@@ -202,6 +203,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	})
 	faults.older, mover.keepsMinISR = older, older != nil
+	faults.corrupted = reps.corrupted
 	epochs := newAsker(c, seed)
 	defer epochs.close()
 	look := func() bool {
@@ -276,6 +278,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		t.Error(wrong)
 	}
 	inv.settled(t)
+	reps.awaitRepairs(t)
 	reps.equal(t)
 	deleted.checkNow(t)
 	events.add(fmt.Sprintf("%d batches compared, and answers: %v", reps.checked, epochs.judged))

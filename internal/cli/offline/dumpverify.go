@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
@@ -16,6 +18,7 @@ import (
 // verification is the state of dump-log --verify while it reads segments.
 type verification struct {
 	dir     string
+	layout  *storage.Layout
 	next    int64 // the offset behind the last batch; -1: none was read in this directory
 	batches []batchPlace
 	records int64
@@ -32,7 +35,11 @@ type batchPlace struct {
 // verify reads a segment with its indexes. It shows a line for each error, and then one for the segment.
 func (d *dump) verify(path string) error {
 	if dir := filepath.Dir(path); d.checked == nil || d.checked.dir != dir {
-		d.checked = &verification{dir: dir, next: -1}
+		layout, err := storage.ReadLayout(d.fs, dir)
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", dir, err)
+		}
+		d.checked = &verification{dir: dir, layout: layout, next: -1}
 	}
 	v := d.checked
 	v.batches, v.records = v.batches[:0], 0
@@ -56,6 +63,9 @@ func (d *dump) verify(path string) error {
 	}
 	defer r.f.Close()
 	if err := d.verifyBatches(path, r); err != nil {
+		return err
+	}
+	if err := d.verifyRanges(path, r); err != nil {
 		return err
 	}
 	if err := d.verifyIndex(offsets, v.offsetEntry(baseOffset(path))); err != nil {
@@ -119,6 +129,26 @@ func (d *dump) verifyBatches(path string, r *liveSegment) error {
 		v.records += int64(b.Count())
 		v.batches = append(v.batches, batchPlace{at, b.BaseOffset(), b.LastOffset(), b.MaxTimestamp(), abortedProducer(b)})
 	}
+}
+
+// verifyRanges applies the broker's checks, which include the header fields outside the CRC and missing segments,
+// and names the affected offsets.
+func (d *dump) verifyRanges(path string, r *liveSegment) error {
+	layout, base := d.checked.layout, baseOffset(path)
+	if base < 0 {
+		return nil // the file was renamed, so its place in a log is unknown
+	}
+	var shown error
+	report := func(bad *segment.RangeError) {
+		if bad.From < bad.To && shown == nil {
+			shown = d.problem(fmt.Sprintf("%s:%d", path, bad.Pos), bad)
+		}
+	}
+	if head := layout.MissingHead(); head != nil && head.To == base {
+		report(head)
+	}
+	err := layout.Verify(segment.Reader{Base: base, File: r.f, Size: r.size}, func(record.Batch) {}, report)
+	return errors.Join(err, shown)
 }
 
 // indexFile is the content of an index file.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,18 +13,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// RepairLogCommand makes the command that cuts off the damaged end of a log.
+// RepairLogCommand makes the command that accepts the loss of corrupt records.
 func RepairLogCommand(g *command.Globals) *cobra.Command {
 	var accept bool
 	d := &dump{}
 	cmd := &cobra.Command{
 		Use:   "repair-log DATA-DIR [TOPIC-PARTITION...]",
-		Short: "Inspect and truncate corrupt logs",
-		Long: "Finds the logs of a stopped node that are offline because they are corrupt. For each log it prints the offset up\n" +
-			"to which it is intact, what follows that offset, and the cause. If you have a backup of the files, restore it\n" +
-			"instead.\n\n" +
-			"With --accept it truncates each log so that the next start can open it, and saves the removed data in *.cut\n" +
-			"files, which you may delete. New records reuse the removed offsets, so reset the groups that had consumed them.\n\n" +
+		Short: "Inspect corrupt logs and accept the loss of their corrupt records",
+		Long: "Verifies the named logs of a stopped node, or else those that it could not open, and prints their lost offsets.\n" +
+			"Use it only if no other replica and no backup has these records: a running node repairs itself from replicas.\n\n" +
+			"With --accept it removes the corrupt data and keeps every intact record at its offset. The removed bytes go to\n" +
+			"*.cut files, which you may delete. New records reuse offsets that were lost at the end of a log, so reset the\n" +
+			"groups that had consumed them.\n\n" +
 			"If the node left a write-ahead log, --accept first writes it into the segments. If that log is corrupt, --accept\n" +
 			"without partition names restores its intact entries, and keeps the file as shared.wal.N.corrupt.",
 		Example: "  chronik-server repair-log chronik-data/node-1\n" +
@@ -32,12 +33,21 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 	}
 	cmd.ValidArgsFunction = completeDirectory
 	command.FormatVar(cmd.Flags(), &d.format)
-	cmd.Flags().BoolVar(&accept, "accept", false, "truncate the listed logs, or only those of the named partitions")
+	cmd.Flags().BoolVar(&accept, "accept", false, "remove the corrupt data from the listed logs")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		d.out = g.Out
 		return repairLogs(d, vfs.OS{}, args[0], args[1:], accept)
 	}
 	return cmd
+}
+
+// lostOffsets lists the lost ranges with their first and last offsets.
+func lostOffsets(x *storage.Damage) string {
+	var list []string
+	for _, r := range x.Ranges {
+		list = append(list, fmt.Sprintf("%d-%d", r.From, r.To-1))
+	}
+	return strings.Join(list, ",")
 }
 
 // repairLogs shows the damaged logs of a data directory, of those that are named if any are, and repairs them if that is accepted.
@@ -51,7 +61,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	if err != nil {
 		return err
 	}
-	found, err := storage.FindDamage(fsys, dir)
+	found, err := storage.FindDamage(fsys, dir, names...)
 	if err != nil {
 		return err
 	}
@@ -80,6 +90,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 			{"bytes", x.Bytes},
 			{"readableRecords", x.Intact},
 			{"reason", x.Reason.Error()},
+			{"lostOffsets", lostOffsets(x)},
 		}}); err != nil {
 			return err
 		}
@@ -91,7 +102,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	case !accept && len(found) == 0:
 		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept restores the intact entries of the write-ahead log and abandons the lost offsets")
 	case !accept:
-		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept truncates each log at intactUpTo and saves the removed data in *.cut files")
+		_, err = fmt.Fprintln(d.out, "nothing was changed; --accept abandons lostOffsets, keeps all other records, and saves the corrupt data in *.cut files")
 	}
 	return err
 }

@@ -71,12 +71,12 @@ func TestRepairLog(t *testing.T) {
 		args := strings.Fields("repair-log . orders-0 " + accept)
 		code, out, log := run(args...)
 		kind := map[string]string{"": "damaged", "--accept": "repaired"}[accept]
-		want := kind + " partition=orders-0 startOffset=0 intactUpTo=2 lostUpTo=6 bytes=" + itoa(2*size) + " readableRecords=2 reason="
-		if code != 0 || !strings.HasPrefix(out, want) {
+		want := kind + " partition=orders-0 startOffset=0 intactUpTo=2 lostUpTo=4 bytes=" + itoa(size) + " readableRecords=2 reason="
+		if code != 0 || !strings.HasPrefix(out, want) || !strings.Contains(out, "lostOffsets=2-3") {
 			t.Errorf("%v: exit code %d, %s%s, want %s", args, code, out, log, want)
 		}
 	}
-	if end, err := orders(t, ".", 0); end != 2 || err != nil {
+	if end, err := orders(t, ".", 0); end != 6 || err != nil {
 		t.Errorf("after the repair the log ends at %d, %v", end, err)
 	}
 	if code, _, log := run("repair-log", ".", "orders-0"); code != command.ExitUnhealthy || !strings.Contains(log, "not among the corrupt") {

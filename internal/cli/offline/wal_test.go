@@ -66,7 +66,7 @@ func TestRepairACorruptWAL(t *testing.T) {
 	wantOutput(t, 0, "damaged file=shared.wal", "repair-log", ".")
 	wantOutput(t, 0, `partition=orders-0 restoredRecords=2 endOffset=6 lost="offsets 2 to 3"`, "repair-log", ".")
 	wantOutput(t, 0, "repaired file=shared.wal", "repair-log", ".", "--accept")
-	if _, err := orders(t, ".", 1); err != nil {
-		t.Error(err)
+	if end, err := orders(t, ".", 0); end != 6 || err != nil {
+		t.Errorf("the log ends at %d, want 6; error %v", end, err)
 	}
 }

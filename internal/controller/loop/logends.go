@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -196,6 +197,11 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 			pause = logEndsApply
 			continue
 		case q.complete(now, l.timeout):
+			for b, end := range q.ends { // a failed log may be repaired without a restart
+				if broker := img.Broker(b); end.Failed && broker != nil && broker.Active() {
+					ask[b], pause = append(ask[b], key), cmp.Or(pause, logEndsRetry)
+				}
+			}
 			continue
 		}
 		if pause == 0 {
@@ -230,6 +236,9 @@ func (l *logEnds) take(b *metadata.Broker, of []partitionKey, ends []*clusterv1.
 		case err != nil || i >= len(ends):
 			q.silent[b.ID] = time.Now()
 		default:
+			if q.ends[b.ID].Failed && !ends[i].GetFailed() {
+				q.told = false
+			}
 			q.epochs[b.ID] = b.Epoch
 			q.ends[b.ID] = controller.LogEnd{Epoch: ends[i].GetEpoch(), Offset: ends[i].GetOffset(), Start: ends[i].GetStart(), Kept: ends[i].GetKept(), Failed: ends[i].GetFailed()}
 		}

@@ -381,7 +381,9 @@ type Records_Partition struct {
 	// Where they lie in the leader's file. That tells the follower where in its memory they are copied fastest; any value gives the same records.
 	Position int64 `protobuf:"varint,13,opt,name=position,proto3" json:"position,omitempty"`
 	// The leader's purge offset, if it is above `asked`. Below it the records may lack tombstones and transaction markers.
-	PurgeOffset   int64 `protobuf:"varint,14,opt,name=purge_offset,json=purgeOffset,proto3" json:"purge_offset,omitempty"`
+	PurgeOffset int64 `protobuf:"varint,14,opt,name=purge_offset,json=purgeOffset,proto3" json:"purge_offset,omitempty"`
+	// Compaction may have left offset gaps in the leader's log. Versions before 0.4.0 never set it.
+	Sparse        bool `protobuf:"varint,15,opt,name=sparse,proto3" json:"sparse,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -514,6 +516,13 @@ func (x *Records_Partition) GetPurgeOffset() int64 {
 	return 0
 }
 
+func (x *Records_Partition) GetSparse() bool {
+	if x != nil {
+		return x.Sparse
+	}
+	return false
+}
+
 var File_replica_v1_replica_proto protoreflect.FileDescriptor
 
 const file_replica_v1_replica_proto_rawDesc = "" +
@@ -541,12 +550,12 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"\aremoved\x18\t \x01(\bR\aremoved\x12\x18\n" +
 	"\awatched\x18\n" +
 	" \x01(\bR\awatched\x12\x18\n" +
-	"\adamaged\x18\v \x01(\bR\adamaged\"\x82\x05\n" +
+	"\adamaged\x18\v \x01(\bR\adamaged\"\x9a\x05\n" +
 	"\aRecords\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.chronik.replica.v1.Records.PartitionR\n" +
 	"partitions\x12#\n" +
-	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xa7\x03\n" +
+	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xbf\x03\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\x03R\x05asked\x12!\n" +
@@ -563,7 +572,8 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	" \x01(\x03R\bepochEnd\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\rR\x05bytes\x12\x1a\n" +
 	"\bposition\x18\r \x01(\x03R\bposition\x12!\n" +
-	"\fpurge_offset\x18\x0e \x01(\x03R\vpurgeOffset\"a\n" +
+	"\fpurge_offset\x18\x0e \x01(\x03R\vpurgeOffset\x12\x16\n" +
+	"\x06sparse\x18\x0f \x01(\bR\x06sparse\"a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\x01\x12\x17\n" +

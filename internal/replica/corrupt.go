@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Package repair fixes corrupt ranges without involving the controller. This file handles the two outcomes that
+// change the replica: an offline log can be opened again, or a log must be copied as a whole.
+
+// Recopy requests a new copy of a corrupt log that cannot be repaired. A usable log stays in service unless the
+// ISR can spare it, so the caller repeats the request while it applies.
+func (p *Partition) Recopy(cause error) {
+	p.mu.Lock()
+	p.damaged = cause
+	p.m.enqueueFailed(p)
+	p.mu.Unlock()
+	p.Reopen()
+}
+
+// Reopen has the manager examine the partition's log again, after a repair of its files.
+func (p *Partition) Reopen() {
+	p.m.mark(p)
+	signal(p.m.wake)
+}
+
+// spareLocked reports whether writes continue without this replica. If several replicas conclude that
+// concurrently, the controller accepts only the first, because its decision starts a new leader epoch.
+func (p *Partition) spareLocked() bool {
+	isr := p.want.state.ISR
+	return p.want.leader != metadata.NoLeader && (!slices.Contains(isr, p.m.o.NodeID) || len(isr) > max(p.want.minISR, 1))
+}
+
+// repairState reports whether the files of a partition's offline log are being repaired, or have been.
+func (m *Manager) repairState(p *Partition) (pending, restored bool) {
+	log := m.dir.Log(p.Topic, p.Index)
+	if log == nil || log.ID().TopicID != p.TopicID || log.Err() == nil {
+		return false, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return log.NeedsRepair() && p.damaged == nil, log.Restored()
+}
+
+// reopenRestored recovers a log whose files have been repaired, and reports whether it is usable.
+func (m *Manager) reopenRestored(p *Partition) bool {
+	old := m.dir.Log(p.Topic, p.Index)
+	log := m.dir.Reopen(old)
+	if log == old {
+		m.unopened[p] = "" // retried later
+	}
+	return log != nil && log.Err() == nil
+}

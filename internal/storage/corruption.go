@@ -1,0 +1,146 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// Corruption is a range of a log that is corrupt or missing. It lies within one segment.
+type Corruption struct {
+	segment.RangeError
+	// Lost is set once a repair has found that no replica has the range.
+	Lost bool
+
+	segment *logSegment
+}
+
+// err returns the error of a read in the range. While a repair can be expected, it is also an ErrStorage, which
+// clients retry.
+func (c *Corruption) err() error {
+	if !segment.IsCorrupt(c.Err) && !errors.Is(c.Err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s: %w", ErrStorage, c.segment.path(logSuffix), &c.RangeError)
+	}
+	err := &CorruptionError{Path: c.segment.path(logSuffix), Position: c.Pos, Offset: c.From, Err: &c.RangeError}
+	if c.Lost || c.segment.log.dir.onCorruption == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrStorage, err)
+}
+
+// corruptions is the list of a log's known corrupt ranges. It is not stored: reads and the scrub find them again
+// after a restart.
+type corruptions struct {
+	mu   sync.Mutex                   // serializes updates
+	list atomic.Pointer[[]Corruption] // ascending; nil if empty
+}
+
+func (c *corruptions) all() []Corruption {
+	if list := c.list.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// replace removes the ranges that overlap the offsets from from to to, and adds others. It reports whether it
+// removed any.
+func (c *corruptions) replace(from, to int64, with ...Corruption) (removed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	list := slices.DeleteFunc(slices.Clone(c.all()), func(x Corruption) bool { return x.From < to && from < x.To })
+	removed = len(list) < len(c.all())
+	if list = append(list, with...); len(list) == 0 {
+		c.list.Store(nil)
+		return removed
+	}
+	slices.SortFunc(list, func(a, b Corruption) int { return cmp.Compare(a.From, b.From) })
+	c.list.Store(&list)
+	return removed
+}
+
+// before returns the last range of a segment that starts at or below an offset, or nil.
+func (c *corruptions) before(s *logSegment, offset int64) *Corruption {
+	list := c.all()
+	i, _ := slices.BinarySearchFunc(list, offset+1, func(x Corruption, at int64) int { return cmp.Compare(x.From, at) })
+	if i == 0 || list[i-1].segment != s {
+		return nil
+	}
+	return &list[i-1]
+}
+
+// Corruptions returns the known corrupt ranges in ascending order.
+func (l *Log) Corruptions() []Corruption {
+	if files := l.health.files.Load(); files != nil {
+		return files.Corruptions()
+	}
+	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.Start() })
+}
+
+// noteCorruption records a range, unless the log was truncated while it was being read.
+func (s *logSegment) noteCorruption(bad *segment.RangeError, truncations uint64) *Corruption {
+	l, c := s.log, &Corruption{RangeError: *bad, segment: s}
+	if l.tail.truncations.Load() != truncations || c.To <= l.Start() {
+		return c
+	}
+	if known := l.health.corrupt.replace(c.From, c.To, *c); known || l.health.closed.Load() {
+		return c
+	}
+	l.dir.metrics.corruptions.Inc()
+	l.cannotRead(max(c.From, l.Start()), 1, c.err())
+	l.dir.reads.enqueue(l)
+	if l.dir.onCorruption != nil {
+		l.dir.onCorruption()
+	}
+	return c
+}
+
+// findCorruptions verifies the segment from a known boundary up to an offset.
+func (s *logSegment) findCorruptions(from mark, to int64) (found []Corruption, err error) {
+	v, done, err := s.verifier()
+	if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+		return []Corruption{{RangeError: *bad, segment: s}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	for v.MoveTo(from.pos, from.offset); v.Offset() < to; {
+		_, err := v.Next()
+		if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+			found = append(found, Corruption{RangeError: *bad, segment: s})
+		} else if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, s.log.readFailed(s.path(logSuffix), err)
+		}
+	}
+	return found, nil
+}
+
+// reverify reads a known range again and updates the list. It reports whether the range is unchanged.
+func (l *Log) reverify(c *Corruption) (same bool, err error) {
+	l.maint.Lock() // excludes truncations and repairs
+	defer l.maint.Unlock()
+	if known := l.health.corrupt.before(c.segment, c.From); known == nil || known.From != c.From {
+		return false, nil
+	}
+	var found []Corruption
+	if c.To > l.Start() {
+		found, err = c.segment.findCorruptions(mark{offset: c.From, pos: c.Pos}, min(c.To, l.End()))
+		if err != nil && !errors.Is(err, ErrClosed) {
+			return false, err
+		}
+	}
+	if len(found) == 1 && found[0].From == c.From && found[0].To == c.To && found[0].EndPos == c.EndPos {
+		return true, nil
+	}
+	l.health.corrupt.replace(c.From, c.To, found...)
+	return false, nil
+}

@@ -1,0 +1,198 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// Recovery cannot open a log that lacks its first segment, or the recent batches from which it derives the
+// producer state. This file repairs the files of such a log, so that recovery can run again.
+
+// awaitsRestore reports whether recovery found the log corrupt, and a repair may still change that.
+func (l *Log) awaitsRestore() bool {
+	return l.recovered.unopened != nil && l.dir.onCorruption != nil && errors.Is(l.Err(), ErrCorrupt) && !l.Restored()
+}
+
+// Restored reports whether Repair has changed the files of an offline log, so that Directory.Reopen may succeed.
+func (l *Log) Restored() bool { return l.health.restored.Load() }
+
+// openFiles returns a view of a log's files without recovering them. It supports only verified reads. It counts as
+// closed, so that it starts no background work. The caller shuts it.
+func (d *Directory) openFiles(path string, e checkpointEntry, cleanPoint int64) (*Log, error) {
+	files, err := listSegments(d.fs, path)
+	if err != nil {
+		return nil, err
+	}
+	if len(files) == 0 || files[0].base > e.start {
+		files = slices.Insert(files, 0, segmentFiles{base: e.start})
+	}
+	if i, found := slices.BinarySearchFunc(files, e.point.base, segmentFiles.compareBase); !found && e.point.base > e.start {
+		files = slices.Insert(files, i, segmentFiles{base: e.point.base})
+	}
+	l := newLog(d, e.id, path, d.defaults)
+	l.health.closed.Store(true)
+	l.recovered.unopened = &e
+	l.cleaning.point.Store(cleanPoint)
+	l.offsets.start.Store(e.start)
+	l.offsets.end.Store(segment.NoEnd)
+	r, all := &recovery{log: l}, make([]*logSegment, len(files))
+	for i, f := range files {
+		if all[i] = r.durableSegment(f, segment.NoEnd); i > 0 {
+			all[i-1].end = f.base
+		}
+	}
+	l.setSegments(all)
+	return l, nil
+}
+
+func (f segmentFiles) compareBase(base int64) int { return cmp.Compare(f.base, base) }
+
+// listSegments returns the segments in a log's directory, oldest first.
+func listSegments(fsys vfs.FS, path string) ([]segmentFiles, error) {
+	infos, err := fsys.ReadDir(path)
+	sizes := map[string]int64{}
+	for _, info := range infos {
+		sizes[info.Name] = info.Size
+	}
+	var files []segmentFiles
+	for name, size := range sizes {
+		if base, ok := parseOffsetName(name, logSuffix); ok {
+			files = append(files, segmentFiles{base: base, size: size, index: sizes[offsetName(base, indexSuffix)]})
+		}
+	}
+	slices.SortFunc(files, func(a, b segmentFiles) int { return a.compareBase(b.base) })
+	return files, err
+}
+
+// survey verifies all files of an offline log, once. The result has their corrupt ranges and leader epochs.
+func (l *Log) survey(ctx context.Context) (*Log, error) {
+	if files := l.health.files.Load(); files != nil {
+		return files, nil
+	}
+	e := *l.recovered.unopened
+	files, err := l.dir.openFiles(l.dirPath(), e, l.cleaning.point.Load())
+	if err != nil {
+		return nil, err
+	}
+	r := &recovery{log: files, entry: e, known: true, hasEpochs: true, flushed: max(e.point.offset, l.recovered.flushed)}
+	saved, _ := r.savedEpochs() // without them, the epochs come from the intact batches
+	saved = cutEpochs(saved, e.point.offset)
+	files.epochs.Store(&saved)
+	r.epochs = slices.Clone(saved)
+	for _, s := range *files.segments.Load() {
+		if err := r.surveySegment(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	files.epochs.Store(&r.epochs)
+	files.cleaning.purged.Store(max(l.cleaning.purged.Load(), l.cleaning.inherited.Load()))
+	l.health.files.Store(files)
+	return files, nil
+}
+
+func (r *recovery) surveySegment(ctx context.Context, s *logSegment) error {
+	defer s.closeFile()
+	note := func(bad *segment.RangeError) {
+		if bad.To == segment.NoEnd {
+			bad.To = r.flushed // anything above is a torn write
+		}
+		if bad.From < bad.To {
+			s.noteCorruption(bad, 0)
+		}
+	}
+	v, done, err := s.verifier()
+	if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+		note(bad)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer done()
+	for ctx.Err() == nil {
+		b, err := v.Next()
+		switch bad, corrupt := errors.AsType[*segment.RangeError](err); {
+		case corrupt:
+			note(bad)
+		case errors.Is(err, io.EOF):
+			note(&segment.RangeError{From: v.Offset(), To: s.end, Pos: v.Pos(), EndPos: v.Pos(), Err: fmt.Errorf("%w %d", segment.ErrMissing, v.Offset())})
+			return nil
+		case err != nil:
+			return err
+		default:
+			r.noteEpoch(b.Header)
+		}
+	}
+	return ctx.Err()
+}
+
+// restore is Repair for an offline log.
+func (l *Log) restore(ctx context.Context, sources []patch.Source) error {
+	files, err := l.survey(ctx)
+	if err != nil {
+		return err
+	}
+	changed, err := l.restoreEmptyEnd(files.active())
+	for _, c := range files.Corruptions() {
+		// Above the recovery point, only an intact batch of the same epoch after the range proves the range's epoch.
+		followed := c.EndPos < c.segment.size && files.EpochAt(c.To) == files.EpochAt(c.From)
+		r := &rangeRepair{Corruption: &c, log: files, committed: c.To > l.recovered.unopened.point.offset && !followed}
+		if failed := r.run(ctx, sources, func() error { return l.restoreRange(r) }); failed != nil {
+			err = fmt.Errorf("%s: %w", c.Offsets(), failed)
+		} else {
+			changed = true
+		}
+		c.segment.closeFile()
+	}
+	if changed {
+		l.health.restored.Store(true)
+		return nil
+	}
+	return cmp.Or(err, fmt.Errorf("%w: %w", patch.ErrIncompatible, l.Err()))
+}
+
+// restoreEmptyEnd creates the last segment's file if it is missing but had no records.
+func (l *Log) restoreEmptyEnd(s *logSegment) (created bool, err error) {
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	there, err := vfs.Exists(l.dir.fs, s.path(logSuffix))
+	if there || err != nil || l.health.closed.Load() || s.base < max(l.recovered.unopened.point.offset, l.recovered.flushed) {
+		return false, err
+	}
+	defer s.closeFile()
+	err = l.makeFile(s)
+	return err == nil, err
+}
+
+// restoreRange writes a patch into a file of an offline log. The recovery point refers to positions, so the patch
+// must restore the original bytes.
+func (l *Log) restoreRange(r *rangeRepair) error {
+	s, fsys := r.segment, l.dir.fs
+	extends := r.EndPos == s.size && !r.patch.Sparse && !r.patch.Partial
+	if !extends && !r.patch.Fits(r.EndPos-r.Pos) {
+		return fmt.Errorf("%w: the other replicas no longer have the same batches", patch.ErrIncompatible)
+	}
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	if l.health.closed.Load() {
+		return ErrClosed
+	}
+	// These files may describe the segment without the range.
+	if err := removeFiles(fsys, l.dirPath(), offsetName(s.base, indexSuffix), offsetName(s.base, timeIndexSuffix), txnCheckpointName); err != nil {
+		return err
+	}
+	f, err := vfs.OpenOrCreate(fsys, s.path(logSuffix))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return cmp.Or(r.writePatch(f), fsys.SyncDir(l.dirPath()))
+}

@@ -1,0 +1,347 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// errRepairLater means that the segment cannot be replaced until the recovery point has passed it.
+var errRepairLater = errors.New("waiting for the next checkpoint")
+
+// NeedsRepair reports whether Repair has work to do.
+func (l *Log) NeedsRepair() bool {
+	return l.awaitsRestore() || l.Err() == nil && len(l.Corruptions()) > 0
+}
+
+// Repair replaces the known corrupt ranges with copies from other replicas, while appends and reads continue. The
+// error describes the ranges that remain; see package patch. Calls for one log must not overlap.
+//
+// For a log that is offline because recovery found it corrupt, Repair works on the files; see Restored.
+func (l *Log) Repair(ctx context.Context, sources []patch.Source) error {
+	if l.awaitsRestore() {
+		return l.restore(ctx, sources)
+	}
+	var failed error
+	for from := int64(0); ctx.Err() == nil; {
+		list := l.Corruptions() // each repair can move the ranges after it
+		i := slices.IndexFunc(list, func(c Corruption) bool { return c.From >= from })
+		if i < 0 {
+			break
+		}
+		from = list[i].From + 1
+		if err := l.repairRange(ctx, &list[i], sources); err != nil && (failed == nil || errors.Is(failed, patch.ErrNoCopy)) {
+			failed = fmt.Errorf("%s: %w", list[i].Offsets(), err)
+		}
+	}
+	if l.recheck() {
+		l.cleaning.failed.Store(false)
+	}
+	return errors.Join(failed, ctx.Err())
+}
+
+// rangeRepair is the repair of one range.
+type rangeRepair struct {
+	*Corruption
+	log         *Log
+	truncations uint64
+	committed   bool // see patch.Target
+
+	patch patch.Patch
+	file  vfs.File // holds the patch
+}
+
+func (l *Log) repairRange(ctx context.Context, c *Corruption, sources []patch.Source) error {
+	r := &rangeRepair{Corruption: c, log: l, truncations: l.tail.truncations.Load()}
+	if same, err := l.reverify(c); !same {
+		return err
+	}
+	if size, _ := c.segment.extent(); c.Pos == size && size > 0 {
+		if err := r.split(ctx); err != nil {
+			return err
+		}
+	}
+	return r.run(ctx, sources, func() error {
+		if r.patch.Sparse && !l.cleaning.holes.Load() {
+			if err := l.dir.cleaner.expectHoles(l); err != nil {
+				return err
+			}
+		}
+		if r.patch.Fits(c.EndPos-c.Pos) && segment.IsCorrupt(c.Err) { // a bad sector needs a new file
+			return r.overwrite()
+		}
+		return r.rewrite(ctx)
+	})
+}
+
+// run builds the patch in a temporary file and calls install.
+func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install func() error) (err error) {
+	l := r.log
+	name := l.file(offsetName(r.From, logSuffix+tmpSuffix))
+	if r.file, err = vfs.OpenOrCreate(l.dir.fs, name); err != nil {
+		return err
+	}
+	defer func() { _, _ = r.file.Close(), l.dir.fs.Remove(name) }()
+	if err = r.build(ctx, sources); errors.Is(err, patch.ErrNoCopy) && l.tail.truncations.Load() == r.truncations {
+		r.Lost = true
+		l.health.corrupt.replace(r.From, r.To, *r.Corruption)
+	}
+	if err != nil {
+		return err
+	}
+	if size, _ := r.segment.extent(); size-(r.EndPos-r.Pos)+r.patch.Size > math.MaxInt32 {
+		return fmt.Errorf("%w: the segment would exceed 2 GiB", patch.ErrIncompatible)
+	}
+	if err := install(); err != nil {
+		return err
+	}
+	invariant.Sometimes(true, "a corrupt range is repaired")
+	l.dir.metrics.repairs.Inc()
+	l.dir.logger.Warn("repaired corrupt records", "log", l.id.String(), "first_offset", r.From, "last_offset", r.To-1,
+		"bytes", r.patch.Size, "complete", !r.patch.Partial, "cause", r.Err, "advice", "check the disk")
+	return nil
+}
+
+func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err error) {
+	l, s := r.log, r.segment
+	size, end := s.extent()
+	r.patch, err = patch.Build(ctx, &patch.Target{
+		From: r.From, To: r.To, Start: l.Start(), Size: r.EndPos - r.Pos,
+		Last: r.To == end, Limit: max(size, int64(l.Options().SegmentBytes)) - r.Pos,
+		EpochAt: l.EpochAt, Committed: r.committed, Compaction: l.compaction(),
+	}, sources, r.file)
+	if err == nil {
+		return nil
+	}
+	// Without a copy, a defect outside the CRC can still be corrected from the neighboring batches.
+	h, openErr := s.acquire()
+	if openErr != nil {
+		return err
+	}
+	defer h.release()
+	b := segment.Reader{Base: s.base, File: h, Size: size}.Reframe(&r.RangeError, l.EpochAt(r.To-1))
+	if b == nil || r.committed && len(sources) > 0 {
+		return err
+	}
+	r.patch = patch.Patch{Size: int64(len(b))}
+	_, err = r.file.WriteAt(b, 0)
+	return err
+}
+
+// stale reports whether the range may have moved or left the log. The caller holds maint.
+func (r *rangeRepair) stale() bool {
+	l := r.log
+	return l.Err() != nil || l.tail.truncations.Load() != r.truncations || !slices.Contains(*l.segments.Load(), r.segment)
+}
+
+// writePatch writes the patch at the position of the range, and syncs the file.
+func (r *rangeRepair) writePatch(f vfs.File) error {
+	if err := copyRange(f, r.Pos, r.file, 0, r.patch.Size); err != nil {
+		return err
+	}
+	return f.Datasync()
+}
+
+func copyRange(dst io.WriterAt, to int64, src io.ReaderAt, from, n int64) error {
+	_, err := io.CopyN(io.NewOffsetWriter(dst, to), io.NewSectionReader(src, from, n), n)
+	return err
+}
+
+// overwrite installs a patch of the original size. It restores the original bytes, so the WAL stays valid, and a
+// crash leaves the range no worse than it was.
+func (r *rangeRepair) overwrite() error {
+	l, s := r.log, r.segment
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	if r.stale() {
+		return errLogChanged
+	}
+	h, err := s.acquire()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	written := s.written()
+	if err := copyRange(h, r.Pos, r.file, 0, r.patch.Size); err != nil {
+		return err
+	}
+	if err := h.Datasync(); err != nil { // the error may concern appends, and the committer would not see it
+		return l.fence("sync repaired segment", err)
+	}
+	if s != l.active() {
+		_ = l.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written)) // retention may depend on it
+	}
+	s.mu.Lock()
+	s.ends.clear()
+	s.mu.Unlock()
+	if err := s.rebuildIndex(); err != nil { // it may have been built from the corrupt data
+		s.rejectIndex(err)
+	}
+	return r.finish(s, mark{offset: r.From, pos: r.Pos}, r.To)
+}
+
+// finish verifies the changed part of a segment and updates the list of corrupt ranges. The caller holds maint.
+func (r *rangeRepair) finish(s *logSegment, from mark, to int64) error {
+	l := r.log
+	found, err := s.findCorruptions(from, to)
+	if err != nil {
+		return err
+	}
+	l.maint.aborted.rebuildAt = time.Time{}
+	l.rebuildAborted()
+	l.dir.checkpoints.enqueue(l)
+	l.health.corrupt.replace(from.offset, to, found...)
+	if slices.ContainsFunc(found, func(c Corruption) bool { return c.From <= r.From && c.To >= r.To }) {
+		return fmt.Errorf("%w: it is still corrupt after the repair", patch.ErrIncompatible)
+	}
+	return nil
+}
+
+// settle seals the segment and moves the durable recovery point past it, so that its size may change.
+func (r *rangeRepair) settle(ctx context.Context) error {
+	l, d := r.log, r.log.dir
+	l.seal(r.segment, d.clock.NowMillis(), func() bool { return true })
+	if err := errors.Join(d.Flush(ctx), l.checkpoint()); err != nil {
+		return err
+	}
+	if l.checkpointEntry().point.base <= r.segment.base {
+		return errRepairLater
+	}
+	return d.checkpoints.save(true)
+}
+
+// split moves a range at the end of a file into a new, empty segment. Missing segments look like such a range, and
+// may be too large to join their predecessor.
+func (r *rangeRepair) split(ctx context.Context) error {
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	l, old := r.log, r.segment
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	if r.stale() {
+		return errLogChanged
+	}
+	s := newSegment(l, r.From)
+	s.end = r.To
+	if err := l.dir.wal.Revoke(l.id.walKey()); err != nil {
+		return err
+	}
+	if err := l.makeFile(s); err != nil {
+		return err
+	}
+	s.invalidateAborted()
+	l.mu.Lock()
+	all := l.segmentsCopy()
+	l.setSegments(slices.Insert(all, slices.Index(all, old)+1, s))
+	l.mu.Unlock()
+	old.mu.Lock()
+	old.end = r.From
+	old.mu.Unlock()
+	if x := old.aborted.Load(); x != nil {
+		x.Truncate(r.From)
+	}
+	r.segment, r.Pos, r.EndPos = s, 0, 0
+	l.health.corrupt.replace(r.From, r.To, *r.Corruption)
+	return old.rebuildIndex()
+}
+
+// invalidateAborted has the transaction index rebuilt from the data, if the segment may need one.
+func (s *logSegment) invalidateAborted() {
+	if s.base < s.log.offsets.abortEnd.Load() {
+		s.abortedIndex().Invalidate()
+	}
+}
+
+// rewrite installs a patch by replacing the whole segment, in the same way as compaction.
+func (r *rangeRepair) rewrite(ctx context.Context) error {
+	l := r.log
+	l.rewriting.Lock()
+	defer l.rewriting.Unlock()
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	plan := &cleaningPlan{log: l, truncations: r.truncations}
+	if err := r.markDirty(plan); err != nil {
+		return err
+	}
+	s, err := r.writeSegment()
+	if err != nil {
+		return err
+	}
+	swap := &cleaning{cleaner: &l.dir.cleaner, ctx: ctx, log: l, plan: plan}
+	if err := swap.replace([]*logSegment{r.segment}, s); err != nil {
+		return err
+	}
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	_, end := s.extent()
+	return r.finish(s, mark{offset: s.base}, end)
+}
+
+// markDirty lowers the clean point to the range, because the patch may contain superseded records. The clean point
+// then no longer bounds the purge offset after a restart, so that is stored first.
+func (r *rangeRepair) markDirty(plan *cleaningPlan) error {
+	l := r.log
+	if l.cleaning.point.Load() <= r.From {
+		return nil
+	}
+	l.cleaning.inherited.Store(max(l.cleaning.inherited.Load(), l.PurgeOffset()))
+	if err := l.dir.inheritedPurges.save(); err != nil {
+		return err
+	}
+	return l.dir.cleaner.mark(plan, r.From)
+}
+
+// writeSegment writes a durable copy of the segment with the patch in place of the range.
+func (r *rangeRepair) writeSegment() (*logSegment, error) {
+	l, old := r.log, r.segment
+	s := newSegment(l, old.base)
+	size, end := old.extent()
+	s.size, s.end = r.Pos+r.patch.Size+size-r.EndPos, end
+	name := s.path(logSuffix) + cleanedSuffix
+	f, err := l.dir.fs.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	if err = r.copyIntact(f, size); err == nil {
+		err = r.writePatch(f)
+	}
+	if err == nil {
+		err = s.walkIndex(f, &s.index, 0, s.size, new(int64), true)
+	}
+	if err != nil && !errors.Is(err, ErrCorrupt) { // other ranges are repaired separately
+		return nil, errors.Join(err, f.Close(), l.dir.fs.Remove(name))
+	}
+	s.index.addTime()
+	s.invalidateAborted()
+	s.synced, s.open = s.size, newHandle(f, 1)
+	return s, nil
+}
+
+// copyIntact copies the bytes before and after the range to their positions in a new file.
+func (r *rangeRepair) copyIntact(f vfs.File, size int64) error {
+	if r.Pos == 0 && r.EndPos == size {
+		return nil // the old file may be missing
+	}
+	h, err := r.segment.acquire()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	err = errors.Join(copyRange(f, 0, h, 0, r.Pos), copyRange(f, r.Pos+r.patch.Size, h, r.EndPos, size-r.EndPos))
+	if errors.Is(err, syscall.EIO) || errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: other parts of the segment are unreadable: %w", patch.ErrIncompatible, err)
+	}
+	return err
+}

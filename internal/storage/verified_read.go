@@ -1,0 +1,232 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// Clients cannot detect a corrupt base offset or leader epoch, and some do not verify CRCs. So a read verifies its
+// batches, unless this process has written or verified them recently. That keeps the cost away from consumers that
+// keep up, whose records come from the page cache.
+
+// trustPeriod bounds "recently": batches are trusted for at most two periods.
+const trustPeriod = 5 * time.Minute
+
+// trust holds the offsets of a log that reads need not verify.
+type trust struct {
+	written  atomic.Int64 // the records from here on are recent
+	aging    atomic.Int64 // the log end at the start of this period
+	verified atomic.Pointer[offsetRange]
+}
+
+type offsetRange struct{ from, to int64 }
+
+// age starts a period.
+func (t *trust) age(end int64) {
+	t.written.Store(min(t.aging.Swap(end), end))
+	t.verified.Store(nil)
+}
+
+// reset distrusts everything below end.
+func (t *trust) reset(end int64) {
+	t.aging.Store(end)
+	t.age(end)
+}
+
+// add records verified offsets, so that several consumers of the same records share the cost.
+func (t *trust) add(from, to int64) {
+	if r := t.verified.Load(); r != nil && from <= r.to && r.from <= to {
+		from, to = min(from, r.from), max(to, r.to)
+	}
+	t.verified.Store(&offsetRange{from, to})
+}
+
+// runAging ends the trust in old writes until ctx ends.
+func (d *Directory) runAging(ctx context.Context) {
+	for sleep(ctx, trustPeriod) {
+		for _, l := range d.Logs() {
+			l.health.trust.age(l.End())
+		}
+	}
+}
+
+// readTrusted is read for batches that need no verification. It reports false if they do, or if the result is
+// suspicious.
+func (l *Log) readTrusted(from, below int64, maxBytes int, minOne bool) (Slice, bool) {
+	if l.health.unreadable.Load() != nil || l.health.corrupt.all() != nil {
+		return Slice{}, false
+	}
+	limit := below
+	if t := &l.health.trust; from < t.written.Load() {
+		r := t.verified.Load()
+		if r == nil || from < r.from || from >= r.to {
+			return Slice{}, false
+		}
+		limit = r.to
+	}
+	s, err := l.read(*l.segments.Load(), from, below, maxBytes, minOne)
+	if err != nil || s.Next > limit || s.Len == 0 && minOne && from < min(below, l.End()) {
+		s.Release()
+		return Slice{}, false
+	}
+	return s, true
+}
+
+// readVerified is read with verification. The slice ends before the next corrupt range.
+func (l *Log) readVerified(segments []*logSegment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
+	start, end := l.Start(), l.End()
+	if from < start || from > end {
+		return Slice{}, &OutOfRangeError{Offset: from, Start: start, End: end}
+	}
+	if below = min(below, end); from >= below {
+		return Slice{}, nil
+	}
+	return segments[findSegment(segments, from)].readVerified(from, below, maxBytes, minOne)
+}
+
+func (s *logSegment) readVerified(from, below int64, maxBytes int, minOne bool) (Slice, error) {
+	truncations := s.log.tail.truncations.Load()
+	v, done, err := s.verifier()
+	if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+		return Slice{}, s.corruptionAt(bad, truncations).err()
+	}
+	if err != nil {
+		return Slice{}, err
+	}
+	defer done()
+	v.LimitReads(maxBytes)
+	b, err := s.seekVerified(v, from, truncations)
+	if errors.Is(err, io.EOF) || err == nil && b.Size > int64(maxBytes) && !minOne {
+		return Slice{}, nil
+	}
+	if err != nil {
+		return Slice{}, err
+	}
+	first, last := b.Pos, mark{offset: b.NextOffset(), pos: b.End()}
+	for last.offset < below && last.pos-first < int64(maxBytes) {
+		b, err := s.nextVerified(v, truncations)
+		if err != nil || b.NextOffset() > below || b.End()-first > int64(maxBytes) {
+			break
+		}
+		last = mark{offset: b.NextOffset(), pos: b.End()}
+	}
+	slice, _, err := s.slice(first, last, below)
+	return slice, err
+}
+
+// corruptionAt returns the known range that equals bad, or else records bad.
+func (s *logSegment) corruptionAt(bad *segment.RangeError, truncations uint64) *Corruption {
+	if c := s.log.health.corrupt.before(s, bad.From); c != nil && c.From == bad.From && c.To == bad.To {
+		return c
+	}
+	return s.noteCorruption(bad, truncations)
+}
+
+// nextVerified is v.Next, except that it records corrupt ranges and does not read known ones again.
+func (s *logSegment) nextVerified(v *segment.Verifier, truncations uint64) (segment.Batch, error) {
+	if c := s.log.health.corrupt.before(s, v.Offset()); c != nil && v.Offset() < c.To {
+		v.MoveTo(c.EndPos, c.To)
+		return segment.Batch{}, c.err()
+	}
+	b, err := v.Next()
+	if err == nil && b.Header.Count() == 0 {
+		s.log.cleaning.empty.Store(true)
+	}
+	if err == nil || errors.Is(err, io.EOF) {
+		return b, err
+	}
+	if bad, ok := errors.AsType[*segment.RangeError](err); ok {
+		return b, s.noteCorruption(bad, truncations).err()
+	}
+	return b, s.log.readFailed(s.path(logSuffix), err)
+}
+
+// seekVerified returns the first batch that ends at or above an offset. It rejects an index that is wrong or
+// incomplete, unless corrupt data explains that.
+func (s *logSegment) seekVerified(v *segment.Verifier, offset int64, truncations uint64) (segment.Batch, error) {
+	known := s.log.health.corrupt.before(s, offset)
+	if known != nil {
+		if offset < known.To {
+			return segment.Batch{}, known.err()
+		}
+		v.MoveTo(known.EndPos, known.To)
+	}
+	indexErr := s.approach(v, offset)
+	began, walked, intact := v.Pos(), int64(0), true
+	for {
+		b, err := s.nextVerified(v, truncations)
+		if _, corrupt := errors.AsType[*segment.RangeError](err); corrupt && v.Offset() <= offset {
+			intact = false
+			continue
+		}
+		if err == nil && v.Offset() <= offset {
+			walked = b.Pos - began
+			continue
+		}
+		if walked > max(indexGap, 8*int64(s.log.options.Load().IndexIntervalBytes)) {
+			indexErr = fmt.Errorf("no index entry within %d bytes before offset %d", walked, offset)
+		}
+		if err == nil && intact && indexErr != nil {
+			s.rejectIndex(indexErr)
+		}
+		return b, err
+	}
+}
+
+// approach moves v forward to the last usable index entry below an offset. The error describes an unusable index.
+func (s *logSegment) approach(v *segment.Verifier, offset int64) (indexErr error) {
+	const tries = 8
+	s.mu.Lock()
+	view := s.index.view()
+	s.mu.Unlock()
+	for range tries {
+		e, err := s.findEntry(view, func(e segment.OffsetEntry) bool { return s.base+int64(e.Rel) < offset })
+		if err != nil {
+			return fmt.Errorf("read index: %w", err)
+		}
+		if !e.Indexed || v.Pos() > 0 && int64(e.Pos) < v.Pos() {
+			break
+		}
+		moved, matches := v.MoveAfter(e.OffsetEntry)
+		if moved {
+			break
+		}
+		if !matches {
+			indexErr = s.misplaced(e.OffsetEntry)
+		}
+		offset = s.base + int64(e.Rel)
+	}
+	return indexErr
+}
+
+// verifier opens the segment for verification. If its file is missing, the error is a *segment.RangeError.
+func (s *logSegment) verifier() (v *segment.Verifier, done func(), err error) {
+	size, end := s.extent()
+	h, err := s.acquire()
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, &segment.RangeError{From: s.base, To: end, EndPos: size, Err: err}
+	}
+	if err != nil {
+		return nil, nil, s.openFailed(err)
+	}
+	v = segment.Reader{Base: s.base, File: h, Size: size}.Verify(segment.Expected{End: end, Sparse: s.log.Sparse(), EpochAt: s.log.certainEpochAt})
+	return v, func() { v.Close(); h.release() }, nil
+}
+
+// Sparse reports whether compaction, here or on another replica, may have left offset gaps between batches.
+func (l *Log) Sparse() bool { return l.cleaning.point.Load() >= 0 || l.options.Load().Compacted }
+
+// certainEpochAt is EpochAt, except where the list of epochs may be incomplete.
+func (l *Log) certainEpochAt(offset int64) int32 {
+	if offset < l.Start() || l.recovered.unopened != nil && offset >= l.recovered.unopened.point.offset {
+		return -1
+	}
+	return l.EpochAt(offset)
+}

@@ -1,0 +1,122 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// Positions in a batch.
+const (
+	lengthAt = 8
+	crcAt    = 17
+)
+
+// corrupt flips a bit in a different batch on each replica of a partition. No batch is hit twice, so every record
+// keeps two intact copies.
+//
+// The running nodes find their flips immediately, as the scrub would. Node a may instead be killed and get a flip
+// outside the CRC, which its recovery or a reader has to find.
+func (p *plan) corrupt(a *testcluster.Node) event {
+	at, logs := p.drawReplicated(a)
+	if logs == nil {
+		return event{"nothing", func() {}}
+	}
+	restart := p.rng.IntN(2) == 0
+	return event{fmt.Sprintf("corrupt each replica of %s; kill %s: %v", logs[0], a.Name, restart), func() {
+		from, to := int64(0), int64(math.MaxInt64)
+		for _, log := range logs {
+			from, to = max(from, log.Start()), min(to, log.Flushed(), log.RetentionBound())
+		}
+		for i := 0; i < len(logs) && from < to; i++ {
+			n, log, offset := p.c.Nodes[i], logs[i], from+p.rng.Int64N(to-from)
+			s, _ := log.ReadVerified(offset, to, 1, true)
+			if s.Len == 0 || slices.Contains(p.corrupted[at], s.Next) {
+				s.Release()
+				continue
+			}
+			p.corrupted[at] = append(p.corrupted[at], s.Next)
+			first, last := crcAt, s.Len
+			if restart && n == a {
+				if first, last = 0, crcAt; log.Sparse() {
+					first = lengthAt // an offset that moves within a gap is undetectable
+				}
+			}
+			p.flip(n, s, int64(first+p.rng.IntN(last-first)))
+			if restart && n == a {
+				n.Kill()
+				delete(p.damaged, n)
+				n.Start()
+				continue
+			}
+			s, _ = log.ReadVerified(offset, to, 1, true)
+			s.Release()
+		}
+	}}
+}
+
+// flip changes a bit of a slice, and releases it. It does nothing if the segment has been renamed.
+func (p *plan) flip(n *testcluster.Node, s storage.Slice, at int64) {
+	defer s.Release()
+	f, err := n.Files().OpenReadWrite(strings.TrimSuffix(s.File.Name(), ".cleaned"))
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	b := []byte{0}
+	if _, err := f.ReadAt(b, s.Off+at); err == nil {
+		b[0] ^= 1 << p.rng.IntN(8)
+		_, _ = f.WriteAt(b, s.Off+at)
+	}
+}
+
+// drawReplicated returns the logs of a partition that is in sync on all nodes, and that is not reassigned.
+func (p *plan) drawReplicated(a *testcluster.Node) (partition, []*storage.Log) {
+	if !a.Ready() || p.corrupted == nil {
+		return partition{}, nil
+	}
+	topics := slices.SortedFunc(a.Node().Image().Topics(), func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) })
+	topic := topics[p.rng.IntN(len(topics))]
+	state := topic.Partitions[p.rng.IntN(len(topic.Partitions))]
+	logs := (&replicas{c: p.c}).logs(topic, &metadata.Partition{Index: state.Index, Replicas: slices.Sorted(slices.Values(state.ISR))})
+	if len(logs) < len(p.c.Nodes) || slices.Contains(logs, nil) || p.w.Moves(topic.Name) {
+		return partition{}, nil
+	}
+	return partition{topic.ID, state.Index}, logs
+}
+
+// awaitRepairs reads the corrupted partitions, as the scrub would, until all their replicas are intact.
+func (v *replicas) awaitRepairs(t *testing.T) {
+	wait.For(t, "the repair of corrupt batches", func() (err error) {
+		img := v.c.Nodes[0].Node().Image()
+		for at := range v.corrupted {
+			if state := img.Partition(at.topic, at.index); state != nil {
+				for _, log := range v.logs(img.TopicByID(at.topic), state) {
+					err = errors.Join(err, verifyLog(log))
+				}
+			}
+		}
+		return err
+	})
+}
+
+func verifyLog(log *storage.Log) error {
+	if log == nil {
+		return errors.New("a log is offline")
+	}
+	for at := log.Start(); ; {
+		s, err := log.ReadVerified(at, log.End(), 1<<20, true)
+		if s.Release(); s.Len == 0 {
+			return err
+		}
+		at = s.Next
+	}
+}
