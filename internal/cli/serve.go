@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/cli/kafkatools"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -110,11 +111,19 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 			logger.Warn("setting works differently than in Kafka", "setting", n.Name, "advice", n.Detail)
 		}
 	}
+	formatApplied, err := kafkatools.ApplyFormat(vfs.OS{}, cfg, logger)
+	if err != nil {
+		return err
+	}
 	ctx := cmd.Context()
 	stopping := sync.OnceFunc(func() { g.program.notify(logger, "STOPPING=1") })
 	unwatch := context.AfterFunc(ctx, stopping)
 	err = g.program.Serve(ctx, cfg, logger, Events{
-		Ready: func() { g.program.notify(logger, "READY=1\nSTATUS=") },
+		Ready: func() {
+			formatApplied()
+			g.logKafkaMarkers(cmd, cfg, logger)
+			g.program.notify(logger, "READY=1\nSTATUS=")
+		},
 		// systemd does not finish a boot while a service is starting, and the other voters may be down for days.
 		NoQuorum: func() { g.program.notify(logger, "READY=1\nSTATUS=waiting for a quorum") },
 	})
@@ -141,6 +150,14 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	}
 	logger.Info("stopped", "node", cfg.NodeID)
 	return nil
+}
+
+// logKafkaMarkers logs the phrases for which Testcontainers and start scripts wait in the log of a Kafka container.
+func (g *globals) logKafkaMarkers(cmd *cobra.Command, cfg *config.Config, logger *slog.Logger) {
+	if enabled, _ := g.KafkaEnv(cmd); enabled { // loading cfg has checked the value
+		logger.Info("startup markers for Kafka tooling", "markers", fmt.Sprintf("Transitioning from RECOVERY to RUNNING; "+
+			"[KafkaRaftServer nodeId=%d] Kafka Server started; [KafkaServer id=%[1]d] started (kafka.server.KafkaServer)", cfg.NodeID))
+	}
 }
 
 // unreadVariables returns the variables that would configure a Kafka broker, but that this node does not read.

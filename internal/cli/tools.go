@@ -16,6 +16,6 @@ func (p *Program) MainAs(ctx context.Context, path string, args []string) int {
 	ctx, stop := p.untilSignal(ctx)
 	defer stop()
 	// Kafka's tools have one exit code for all failures, and Docker reserves 2 in health checks.
-	_, code := p.Execute(ctx, tool, args)
+	_, code := p.Execute(ctx, tool, kafkatools.Normalize(tool, args))
 	return min(code, command.ExitFailed)
 }

@@ -3,8 +3,11 @@ package kafkatools
 import (
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -15,12 +18,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// run runs a command line, and returns its exit code and standard output.
-func run(t *testing.T, stderr io.Writer, line string) (int, string) {
+// run runs a command line, and returns its exit code and standard output. Its input follows " <<< ".
+func run(t *testing.T, stderr io.Writer, line string, environ ...string) (int, string) {
 	var stdout strings.Builder
-	env := &command.Env{In: strings.NewReader(""), Out: &stdout, Err: stderr}
+	line, input, _ := strings.Cut(line, " <<< ")
+	env := &command.Env{In: strings.NewReader(input), Out: &stdout, Err: stderr, Environ: environ}
 	args := strings.Fields(line)
-	_, code := env.Execute(t.Context(), Command(&command.Globals{Env: env}, args[0]), args[1:])
+	cmd := Command(&command.Globals{Env: env}, args[0])
+	_, code := env.Execute(t.Context(), cmd, Normalize(cmd, args[1:]))
 	return code, stdout.String()
 }
 
@@ -49,7 +54,7 @@ func TestTools(t *testing.T) {
 		{line: "kafka-topics --delete", failure: "need --topic"},
 		{line: "kafka-topics --delete --topic c", failure: `topic "c" does not exist`},
 		{line: "kafka-topics --delete --topic c --if-exists"},
-		{line: "kafka-topics --delete --topic a --partitions 1", failure: "--partitions applies only to --create"},
+		{line: "kafka-topics --delete --topic a --partitions 1", failure: "--partitions needs --create or --alter"},
 		{line: "kafka-topics --delete --topic a,b"},
 		{line: "kafka-topics --list", stdout: `ab\n`},
 		{line: "kafka-topics --list --topic [", failure: "not a regular expression"},
@@ -103,5 +108,19 @@ func TestToolsWaitForTheBroker(t *testing.T) {
 	code, stdout := run(t, &stderr, "kafka-cluster cluster-id -b "+l.Addr().String())
 	if code != 0 || stdout != "Cluster ID: late\n" || !strings.Contains(stderr.String(), "waiting up to 1m0s") {
 		t.Errorf("exit code %d, output %q, error %q", code, stdout, &stderr)
+	}
+}
+
+func TestCubWaitsForTheRegistry(t *testing.T) {
+	var requests atomic.Int32
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer registry.Close()
+	host, port, _ := net.SplitHostPort(registry.Listener.Addr().String())
+	if code, _ := run(t, t.Output(), "cub sr-ready "+host+" "+port+" 60"); code != 0 || requests.Load() != 2 {
+		t.Errorf("exit code %d after %d requests", code, requests.Load())
 	}
 }

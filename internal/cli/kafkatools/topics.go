@@ -1,6 +1,7 @@
 package kafkatools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 // topics is kafka-topics with its options.
 type topics struct {
 	*tool
-	list, describe, create, remove         bool
+	list, describe, create, alter, remove  bool
 	ifExists, ifNotExists, excludeInternal bool
 	topic                                  string
 	partitions                             int32
@@ -30,14 +31,16 @@ func topicsCommand(base *tool) *cobra.Command {
 	flags.BoolVar(&t.list, "list", false, "list topics")
 	flags.BoolVar(&t.describe, "describe", false, "describe topics")
 	flags.BoolVar(&t.create, "create", false, "create a topic")
+	flags.BoolVar(&t.alter, "alter", false, "add partitions to topics")
 	flags.BoolVar(&t.remove, "delete", false, "delete topics")
 	flags.StringVar(&t.topic, "topic", "", "the topic's `name`; a regular expression except with --create")
-	flags.Int32Var(&t.partitions, "partitions", -1, "`number` of partitions of the new topic")
+	flags.Int32Var(&t.partitions, "partitions", -1, "`number` of partitions")
 	flags.Int16Var(&t.replicas, "replication-factor", -1, "`number` of replicas of the new topic")
 	flags.StringArrayVar(&t.configs, "config", nil, "configuration of the new topic as `key=value`; repeatable")
 	flags.BoolVar(&t.ifNotExists, "if-not-exists", false, "with --create, succeed if the topic exists")
-	flags.BoolVar(&t.ifExists, "if-exists", false, "with --describe or --delete, succeed if no topic matches")
+	flags.BoolVar(&t.ifExists, "if-exists", false, "with --alter, --describe or --delete, succeed if no topic matches")
 	flags.BoolVar(&t.excludeInternal, "exclude-internal", false, "omit internal topics")
+	t.acceptZooKeeper()
 	t.cmd.RunE = func(*cobra.Command, []string) error {
 		if err := t.check(); err != nil {
 			return err
@@ -45,6 +48,8 @@ func topicsCommand(base *tool) *cobra.Command {
 		switch {
 		case t.create:
 			return t.createTopic()
+		case t.alter:
+			return t.withMatches(t.addPartitions)
 		case t.remove:
 			return t.withMatches(t.deleteTopics)
 		case t.describe:
@@ -60,27 +65,19 @@ func topicsCommand(base *tool) *cobra.Command {
 
 // check rejects combinations of options before anything connects.
 func (t *topics) check() error {
-	actions := 0
-	for _, set := range []bool{t.list, t.describe, t.create, t.remove} {
-		if set {
-			actions++
-		}
+	if _, err := t.oneOf("list", "describe", "create", "alter", "delete"); err != nil {
+		return err
 	}
-	if actions != 1 {
-		return t.unsupported("exactly one of --list, --describe, --create and --delete is required")
+	if t.alter && (!t.given("partitions") || t.given("config", "replication-factor")) {
+		return t.unsupported("--alter changes only --partitions")
 	}
-	if (t.create || t.remove) && t.topic == "" {
-		return command.Usagef("--create and --delete need --topic NAME")
+	if (t.create || t.alter || t.remove) && t.topic == "" {
+		return command.Usagef("--create, --alter and --delete need --topic NAME")
 	}
-	for _, name := range []string{"partitions", "replication-factor", "config", "if-not-exists"} {
-		if !t.create && t.cmd.Flags().Changed(name) {
-			return command.Usagef("--%s applies only to --create", name)
-		}
-	}
-	if t.ifExists && !t.describe && !t.remove {
-		return command.Usagef("--if-exists applies only to --describe and --delete")
-	}
-	return nil
+	return cmp.Or(
+		t.needs("partitions", "create", "alter"), t.needs("replication-factor", "create"), t.needs("config", "create"),
+		t.needs("if-not-exists", "create"), t.needs("if-exists", "alter", "describe", "delete"),
+	)
 }
 
 func (t *topics) createTopic() error {
@@ -143,6 +140,16 @@ func (t *topics) deleteTopics(ctx context.Context, names []string) error {
 	for _, d := range deleted.Sorted() {
 		if d.Err != nil {
 			err = errors.Join(err, t.Failf("cannot delete %s: %s", d.Topic, t.KafkaErrorText(d.Err, d.ErrMessage)))
+		}
+	}
+	return err
+}
+
+func (t *topics) addPartitions(ctx context.Context, names []string) error {
+	updated, err := t.Admin.UpdatePartitions(ctx, int(t.partitions), names...)
+	for _, u := range updated.Sorted() {
+		if u.Err != nil {
+			err = errors.Join(err, t.Failf("cannot alter %s: %s", u.Topic, t.KafkaErrorText(u.Err, u.ErrMessage)))
 		}
 	}
 	return err

@@ -33,17 +33,26 @@ func reason(err error) string {
 	return err.Error()
 }
 
+// ReadFile returns all properties of a file. from is the flag or variable that names the file.
+func ReadFile(from, name string) ([]text.Property, error) {
+	content, err := read(name, text.ReadProperties)
+	if err != nil {
+		return nil, &config.Error{Name: from, Value: config.Redacted(name), Why: "cannot be read: " + reason(err), Hint: "use a Kafka client properties file"}
+	}
+	lines, err := text.Properties(content)
+	if at := (*text.LineError)(nil); errors.As(err, &at) {
+		return nil, &config.Error{Place: fmt.Sprintf("%s:%d", name, at.Line), Why: at.Err.Error()}
+	}
+	return lines, err
+}
+
 // File reads a file of properties as Java has them, which a flag or a variable names. Properties that have nothing to do with connections and logins are
 // left out. Values may lie elsewhere, as in the settings of a node.
 func (p *Properties) File(from, name string, environ []string) error {
 	p.next(strings.HasPrefix(from, "-"))
-	content, err := read(name, text.ReadProperties)
+	lines, err := ReadFile(from, name)
 	if err != nil {
-		return &config.Error{Name: from, Value: config.Redacted(name), Why: "cannot be read: " + reason(err), Hint: "use a Kafka client properties file"}
-	}
-	lines, err := text.Properties(content)
-	if at := (*text.LineError)(nil); errors.As(err, &at) {
-		return &config.Error{Place: fmt.Sprintf("%s:%d", name, at.Line), Why: at.Err.Error()}
+		return err
 	}
 	for _, l := range lines {
 		place, key := fmt.Sprintf("%s:%d", name, l.Line), l.Name
@@ -60,7 +69,7 @@ func (p *Properties) File(from, name string, environ []string) error {
 		if key == revocationList {
 			return noRevocationLists(place, key)
 		}
-		if hint := meant(key); hint != "" && concerns(key) && !elsewhere(key) {
+		if hint := meant(key); hint != "" && IsSecurity(key) && !elsewhere(key) {
 			return &config.Error{Place: place, Name: key, Why: "unknown client property", Hint: hint}
 		}
 	}

@@ -92,14 +92,14 @@ func noRevocationLists(place, name string) error {
 	return &config.Error{Place: place, Name: name, Why: "certificate revocation lists are not supported", Hint: "remove it"}
 }
 
-// concerns reports whether a name is, or was meant to be, about the security of connections.
-func concerns(name string) bool {
+// IsSecurity reports whether a name is, or was meant to be, about the security of connections.
+func IsSecurity(name string) bool {
 	return slices.ContainsFunc([]string{"ssl.", "sasl.", "security.", "tls."}, func(begin string) bool { return strings.HasPrefix(name, begin) })
 }
 
 // elsewhere reports whether a name means something to clients or nodes, and nothing here.
 func elsewhere(name string) bool {
-	return concerns(name) && config.Lookup(name) != nil || slices.Contains(others, name)
+	return IsSecurity(name) && config.Lookup(name) != nil || slices.Contains(others, name)
 }
 
 // Names lists all names that have an effect.

@@ -46,9 +46,9 @@ var levels = map[string]int{
 
 	"internal/node": 6, "internal/cli/command": 6,
 
-	"internal/testutil/testcluster": 7, "internal/cli/admin": 7, "internal/cli/cert": 7, "internal/cli/kafkatools": 7, "internal/cli/records": 7, "internal/cli/txn": 7, "internal/cli/offline": 7,
+	"internal/testutil/testcluster": 7, "internal/cli/admin": 7, "internal/cli/cert": 7, "internal/cli/records": 7, "internal/cli/txn": 7, "internal/cli/offline": 7,
 
-	"internal/cli/bench": 8, "internal/cli/demo": 8,
+	"internal/cli/bench": 8, "internal/cli/demo": 8, "internal/cli/kafkatools": 8,
 
 	"internal/ops": 1, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 
