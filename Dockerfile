@@ -31,5 +31,5 @@ USER 1000
 WORKDIR /home/chronik
 VOLUME /var/lib/kafka/data
 EXPOSE 9092
-HEALTHCHECK --interval=5s --timeout=10s --start-period=5m CMD ["chronik-server", "health"]
+HEALTHCHECK --interval=5s --timeout=10s --start-period=5m CMD ["/usr/libexec/chronik/healthcheck"]
 ENTRYPOINT ["/usr/bin/entrypoint"]

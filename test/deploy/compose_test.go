@@ -10,14 +10,20 @@ import (
 	"testing"
 )
 
+// serveDockerAPI runs Podman's API until the test ends, and returns its address.
+func serveDockerAPI(t *testing.T) string {
+	t.Helper()
+	socket := "unix://" + filepath.Join(t.TempDir(), "socket")
+	podman.start(t, "system", "service", "--time=0", socket)
+	podman.await(t, "--url", socket, "ps")
+	return socket
+}
+
 // composeUp starts a project of deploy/compose, and returns Docker Compose for it.
 func composeUp(t *testing.T, project string) command {
 	t.Helper()
 	useContainers(t)
-	socket := "unix://" + filepath.Join(t.TempDir(), "socket")
-	podman.start(t, "system", "service", "--time=0", socket)
-	compose := command{"env", "DOCKER_HOST=" + socket, "docker-compose", "-f", filepath.Join(top, "deploy/compose", project, "compose.yaml")}
-	compose.await(t, "ps")
+	compose := command{"env", "DOCKER_HOST=" + serveDockerAPI(t), "docker-compose", "-f", filepath.Join(top, "deploy/compose", project, "compose.yaml")}
 	compose.run(t, "up", "--detach", "--no-build")
 	return compose
 }

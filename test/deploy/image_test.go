@@ -6,6 +6,7 @@ import (
 	"debug/elf"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -21,6 +22,28 @@ func staticMachine(t *testing.T, path string) elf.Machine {
 		t.Errorf("%s is linked dynamically", path)
 	}
 	return file.Machine
+}
+
+// checkLibraries checks the architecture of a program, and that a root file system has its loader and libraries.
+func checkLibraries(t *testing.T, root, program string, machine elf.Machine) {
+	t.Helper()
+	file, err := elf.Open(filepath.Join(root, program))
+	must(t, err)
+	defer file.Close()
+	if file.Machine != machine {
+		t.Errorf("%s is built for %v", program, file.Machine)
+	}
+	loader, err := file.Section(".interp").Data()
+	must(t, err)
+	_, err = os.Lstat(filepath.Join(root, strings.TrimRight(string(loader), "\x00")))
+	must(t, err)
+	libraries, err := file.ImportedLibraries()
+	must(t, err)
+	for _, library := range libraries {
+		if found, _ := filepath.Glob(filepath.Join(root, "lib/*", library)); len(found) == 0 {
+			t.Errorf("%s needs %s", program, library)
+		}
+	}
 }
 
 func TestImageContents(t *testing.T) {
@@ -39,12 +62,13 @@ func TestImageContents(t *testing.T) {
 			}
 			root := podman.run(t, "image", "mount", name)
 			defer podman.run(t, "image", "unmount", name)
-			for _, program := range []string{"chronik-server", "bash", "busybox"} {
+			for _, program := range []string{"chronik-server", "bash"} {
 				if got := staticMachine(t, filepath.Join(root, "usr/bin", program)); got != machine {
 					t.Errorf("%s is built for %v", program, got)
 				}
 			}
-			for _, file := range []string{"etc/ssl/certs/ca-certificates.crt", "usr/share/doc/busybox-static/copyright"} {
+			checkLibraries(t, root, "usr/bin/busybox", machine)
+			for _, file := range []string{"etc/ssl/certs/ca-certificates.crt", "usr/share/doc/busybox/copyright", "usr/share/doc/libc6/copyright"} {
 				_, err := os.Stat(filepath.Join(root, file))
 				must(t, err)
 			}

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds what the tests in this directory run: the image, two versions of the packages, and a Debian system.
+# Builds what the tests in this directory run: the image, two versions of the packages, the examples and a Debian system.
 # These steps need the network, which the tests do not have. "make deploy-test" runs this script first.
 #
 # No registry is used. The images of Go and Prometheus are assembled from Debian and this machine's programs.
@@ -7,7 +7,7 @@ set -euo pipefail
 dir=${TEST_DEPLOY_DIR:?}
 
 for program in podman runc docker-compose debootstrap systemd-nspawn rpm prometheus helm kubectl etcd \
-	kube-apiserver kube-controller-manager kube-scheduler; do
+	kube-apiserver kube-controller-manager kube-scheduler javac mvn npm python3; do
 	command -v $program >/dev/null || { echo "$program is not installed; see test/deploy/README.md" >&2; exit 1; }
 done
 
@@ -51,6 +51,8 @@ if ! podman image exists "$prometheus"; then
 	podman commit -q -c 'ENTRYPOINT ["prometheus"]' -c 'CMD ["--config.file=/etc/prometheus/prometheus.yml"]' "$container" "$prometheus"
 	podman rm "$container"
 fi
+
+test/deploy/testcontainers/build.sh "$dir/testcontainers"
 
 system=linux/$(go env GOARCH)
 make dist SYSTEMS="$system" DIST="$dir/dist"
