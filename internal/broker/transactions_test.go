@@ -168,17 +168,18 @@ func TestMarkerOfAnotherLeaderEpochIsRejected(t *testing.T) {
 func TestMarkersThatAPartitionRejects(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		for want, m := range map[string]replica.Marker{
-			"CompleteAbort": {ProducerEpoch: 5},
-			"PrepareAbort":  {CoordinatorEpoch: 1000}, // only the successor may complete it
+			"[2 2]": {ProducerEpoch: 5},
+			"[3 3]": {CoordinatorEpoch: 1000}, // the coordinator overrides it with its own marker
 		} {
-			topic, p := topicRef{want, b.topic(want, 1)}, newTxnClient(b.dial(), want)
+			name := fmt.Sprint("t", m.ProducerEpoch)
+			topic, p := topicRef{name, b.topic(name, 1)}, newTxnClient(b.dial(), name)
 			wantEqual(t, "produce", p.produce(12, topic, 0), codeNone)
 			m.ProducerID = p.ID
 			b.broker.o.TxnCoordinator.WriteMarkers(t.Context(), []replica.MarkerWrite{{Partition: b.firstPartition(topic), Marker: m}})
 			wantEqual(t, "abort", p.end(5, false), codeNone)
 			time.Sleep(time.Second)
 			md, err := b.broker.o.TxnCoordinator.Describe(t.Context(), p.name)
-			wantEqual(t, "state", []any{md.State, err, b.stable(topic)}, []any{want, nil, "[2 2]"})
+			wantEqual(t, "state", []any{md.State, err, b.stable(topic)}, []any{"CompleteAbort", nil, want})
 		}
 	})
 }
