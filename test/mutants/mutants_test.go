@@ -31,6 +31,7 @@ var all = slices.Concat(
 	controllerMutants,
 	balancerMutants,
 	coordinatorMutants,
+	takeoverMutants,
 	consumerGroupMutants,
 	shareGroupMutants,
 	shareDeliveryMutants,
