@@ -8,7 +8,7 @@ func (p *Partition) Backlog(committed int64) (int64, error) {
 	if err != nil {
 		return -1, err
 	}
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if err != nil {
 		return -1, err
 	}
@@ -22,7 +22,7 @@ func (p *Partition) Backlog(committed int64) (int64, error) {
 // measured from the batch's greatest timestamp. It is 0 only if there is nothing to read, and -1 if the age is unknown.
 // It may read from the disk.
 func (p *Partition) BacklogAge(committed, nowMillis int64) int64 {
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if err != nil {
 		return -1
 	}

@@ -24,7 +24,7 @@ func offsetsOf(log *storage.Log) Offsets {
 
 // Offsets returns the bounds of the log. This broker must lead the partition.
 func (p *Partition) Offsets() (Offsets, error) {
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if err != nil {
 		return Offsets{}, err
 	}
@@ -41,7 +41,7 @@ func (p *Partition) LogStart() int64 {
 
 // PurgeOffset returns the storage.Log.PurgeOffset of the leader's log.
 func (p *Partition) PurgeOffset() (int64, error) {
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if err != nil {
 		return 0, err
 	}
@@ -79,7 +79,7 @@ func (p *Partition) EpochEnd(current, requested int32) (epoch int32, end int64, 
 // OffsetForTime returns the leader's first record with this timestamp or a later one. The offset is -1 if there
 // is none, and may be above the high watermark. The lookup may block.
 func (p *Partition) OffsetForTime(timestamp int64) (storage.TimestampOffset, error) {
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if err != nil {
 		return storage.TimestampOffset{}, err
 	}
@@ -88,7 +88,7 @@ func (p *Partition) OffsetForTime(timestamp int64) (storage.TimestampOffset, err
 
 // MaxTimestampOffset is OffsetForTime for the record with the greatest timestamp.
 func (p *Partition) MaxTimestampOffset() (storage.TimestampOffset, error) {
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if err != nil {
 		return storage.TimestampOffset{}, err
 	}
@@ -98,7 +98,7 @@ func (p *Partition) MaxTimestampOffset() (storage.TimestampOffset, error) {
 // Producers returns the active producers. Followers report them too, because
 // "kafka-transactions find-hanging --broker-id" requests all partitions of a broker.
 func (p *Partition) Producers() ([]producers.Producer, error) {
-	log, err := p.Log()
+	log, err := p.leaderLog()
 	if follower := p.Replica(); errors.Is(err, ErrNotLeader) && follower != nil && follower.Err() == nil {
 		log, err = follower, nil
 	}

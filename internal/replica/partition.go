@@ -98,13 +98,14 @@ type registered struct {
 // Config returns the topic's settings. They are shared and must not be changed.
 func (p *Partition) Config() *config.Topic { return p.view.Load().topic }
 
-// Log returns the partition's log, or why appends and reads cannot use it.
-func (p *Partition) Log() (*storage.Log, error) {
+// leaderLog returns the partition's log, or why appends and reads cannot use it.
+func (p *Partition) leaderLog() (*storage.Log, error) {
 	v := p.view.Load()
 	return v.log, v.err
 }
 
 // Replica returns the partition's log even if this broker does not lead the partition, nil if the log has not been opened.
+// It is for questions about local storage, such as its size. Reads and offset lookups go through the Partition.
 func (p *Partition) Replica() *storage.Log {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -767,7 +767,7 @@ func TestFlushBeforeTheNote(t *testing.T) {
 		p := b.partition("t")
 		rd := &reader{}
 		p.Subscribe(&Subscription{Reader: rd})
-		log, err := p.Log()
+		log, err := p.leaderLog()
 		b.must(err)
 		a := []storage.Append{{Batch: b.batch("x")}}
 		b.must(log.Append(0, a))
@@ -788,7 +788,7 @@ func TestSettingsReachTheLog(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		b.topic("t", "segment.bytes=2000000", "message.timestamp.type=LogAppendTime", "retention.ms=5000")
 		b.settle()
-		log, err := b.partition("t").Log()
+		log, err := b.partition("t").leaderLog()
 		b.must(err)
 		o := log.Options()
 		if o.SegmentBytes != 2_000_000 || !o.LogAppendTime || o.RetentionMillis != 5000 || o.WriteCaching {
@@ -803,7 +803,7 @@ func TestZeroIsNotUnset(t *testing.T) {
 		b.topic("t", "retention.ms=0", "retention.bytes=0", "flush.ms=0", "index.interval.bytes=0")
 		b.topic("u", "write.caching=true", "flush.messages=1")
 		b.settle()
-		log, err := b.partition("t").Log()
+		log, err := b.partition("t").leaderLog()
 		b.must(err)
 		if o := log.Options(); o.RetentionMillis != storage.RetainNothing || o.RetentionBytes != storage.RetainNothing || o.FlushMillis != 1 || o.IndexIntervalBytes != 1 {
 			t.Errorf("options %+v", o)
@@ -829,7 +829,7 @@ func TestInternalTopicsAreCompactedEarly(t *testing.T) {
 		for topic, want := range map[string]int64{metadata.OffsetsTopic: compactInternalFrom, "users": 0} {
 			b.topic(topic, "cleanup.policy=compact")
 			b.settle()
-			log, err := b.partition(topic).Log()
+			log, err := b.partition(topic).leaderLog()
 			b.must(err)
 			if o := log.Options(); !o.Compacted || o.CompactActiveFrom != want {
 				t.Errorf("%s: options %+v", topic, o)

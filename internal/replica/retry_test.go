@@ -106,7 +106,7 @@ func TestRetentionGoesOnAfterARestart(t *testing.T) {
 				b.start()
 			}
 			time.Sleep(6 * time.Minute) // log.retention.check.interval.ms is five
-			log, err := b.partition("t").Log()
+			log, err := b.partition("t").leaderLog()
 			b.must(err)
 			if log.Start() != 1 || log.End() != 1 {
 				t.Errorf("restarted: %t: the log has %d to %d", restart, log.Start(), log.End())

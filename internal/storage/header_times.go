@@ -13,7 +13,7 @@ import (
 // by time, and before a search by time, some headers are read of a segment that this process has not begun. If one of them is wrong, or a
 // follower has copied such a batch since, the time index of the segment is rebuilt from the records, once.
 
-// Flags of segment.headerTimes.
+// Flags of logSegment.headerTimes.
 const (
 	timesLookedAt = 1 << iota // headers were read, to see if their times are wrong
 	timesDoubted              // one was wrong

@@ -14,7 +14,7 @@ import (
 // Log is the log of one partition: segments in a dedicated directory.
 //
 // Its fields are grouped by the lock that guards them. The state that readers need is atomic or immutable, so
-// a fetch never waits for an append. Lock order: rewriting, indexing, maint, mu, segment.mu.
+// a fetch never waits for an append. Lock order: rewriting, indexing, maint, mu, logSegment.mu.
 type Log struct {
 	id  LogID
 	dir *Directory

@@ -175,7 +175,7 @@ func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
 	return cut.err
 }
 
-// expectHoles gives logs a clean point, durably, before offsets are missing in them: see segment.mayLackOffsets.
+// expectHoles gives logs a clean point, durably, before offsets are missing in them: see logSegment.mayLackOffsets.
 func (c *cleaner) expectHoles(logs ...*Log) error {
 	for _, l := range logs {
 		l.cleaning.point.CompareAndSwap(-1, 0)
