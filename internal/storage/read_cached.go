@@ -13,7 +13,7 @@ func (l *Log) ReadCached(from, below int64, maxBytes int, minOne, committed bool
 		return Slice{}, false
 	case from >= min(below, end):
 		return Slice{}, true
-	case l.health.unreadable.Load() != nil, committed && from < l.offsets.abortEnd.Load():
+	case l.health.unreadable.Load() != nil, l.health.corrupt.all() != nil, committed && from < l.offsets.abortEnd.Load():
 		return Slice{}, false
 	}
 	s, ok := l.active().readTail(from, min(below, end), maxBytes, minOne)
