@@ -20,7 +20,7 @@ const module = "github.com/chronik-stream/chronik/"
 
 // levels holds the import level of every package: a package imports only packages of lower levels.
 var levels = map[string]int{
-	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/txn/v1": 0, "proto/share/v1": 0,
+	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/repair/v1": 0, "proto/txn/v1": 0, "proto/share/v1": 0,
 	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
 	"internal/delivery": 0, "internal/share/fetch": 4,
 
@@ -29,7 +29,7 @@ var levels = map[string]int{
 	"internal/coordinator/group/assign": 0, "internal/coordinator/group/streams": 2,
 
 	"internal/storage/segment": 1, "internal/storage/tailcache": 1, "internal/storage/wal": 1,
-	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/producers": 1, "internal/storage/txnindex": 1,
+	"internal/rpc": 1, "internal/security/certs": 1, "internal/security/certs/certstest": 1, "internal/metadata": 1, "internal/security/oauth": 1, "internal/security/audit": 1, "internal/wire": 1, "internal/config": 1, "internal/storage/datadir": 1, "internal/storage/compaction": 1, "internal/storage/patch": 1, "internal/storage/producers": 1, "internal/storage/txnindex": 1,
 
 	"internal/coordinator": 2, "internal/controller": 2, "internal/storage": 2, "internal/listener": 2, "internal/quota": 2, "internal/telemetry": 2,
 	"internal/rpc/exchange": 2,
@@ -40,7 +40,7 @@ var levels = map[string]int{
 
 	"internal/config/kafkaconf": 2, "internal/config/kafkaenv": 3,
 
-	"internal/cluster": 4, "internal/replication": 4, "internal/coordinator/binding": 4,
+	"internal/cluster": 4, "internal/replication": 4, "internal/replication/repair": 4, "internal/coordinator/binding": 4,
 
 	"internal/admin": 5, "internal/admin/exporter": 5, "internal/broker": 5, "internal/cli/properties": 5,
 
@@ -85,8 +85,8 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
 	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
-	{"google.golang.org/grpc", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
-	{"google.golang.org/grpc/", []string{"proto/", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc/", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
