@@ -312,6 +312,9 @@ func (d *Directory) forgetDeleted(gone map[string]uint64) {
 // Create makes an empty log: a directory and its partition.metadata. The first append makes the first segment. The log is
 // durable after SyncCreated, or once a record of it is flushed.
 func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
+	if d.reserve.LacksInodes() {
+		return nil, fmt.Errorf("%w: create log %s: out of inodes: %w", ErrStorage, id, errDiskFull)
+	}
 	path := filepath.Join(d.path, id.String())
 	d.mu.Lock()
 	if _, missing := d.missing[id.String()]; missing { // that log is given up

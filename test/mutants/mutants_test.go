@@ -45,6 +45,7 @@ var all = slices.Concat(
 	storageMutants,
 	repairMutants,
 	walMutants,
+	fileMutants,
 	transactionLogMutants,
 )
 
