@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
 
-// Other callers keep a read under way, so each checked call arrives during one that is too old for it.
+// The node's disk is slow, so calls arrive during a read that is too old for them.
 func TestSyncSeesEveryCommittedChange(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, w *world, leader *node) {
 		n := w.followers(leader)[0]
@@ -18,9 +18,12 @@ func TestSyncSeesEveryCommittedChange(t *testing.T) {
 		const topics, callers = 10, 20
 		for i := range topics {
 			name := fmt.Sprint("t", i)
-			if _, err := leader.create(name); err != nil {
-				t.Error(err)
-			}
+			calls.Go(func() { // it returns only when all nodes have the topic
+				if _, err := leader.create(name); err != nil {
+					t.Error(err)
+				}
+			})
+			w.within(time.Second, "the topic is committed", func() bool { return leader.c.Image().TopicByName(name) != nil })
 			for range callers {
 				calls.Go(func() {
 					if err := n.c.Sync(t.Context()); err != nil || n.c.Image().TopicByName(name) == nil {
