@@ -91,7 +91,7 @@ func decodeReport(resp *kmsg.DescribeClusterResponse) (report, error) {
 // judgeReports adds the problems that single nodes have detected.
 func (s *Status) judgeReports() {
 	slices.SortStableFunc(s.reported, func(a, b problem.Problem) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), compareTopics(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	failures, warnings := problem.Summarize(slices.Concat(s.linkProblems(), s.overdueProblems(), s.stuckQueueProblems(), s.reported))
 	s.Problems, s.Warnings = append(s.Problems, failures...), append(s.Warnings, warnings...)

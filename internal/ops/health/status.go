@@ -341,18 +341,18 @@ func (s *Status) judge() {
 	s.judgeQuorum()
 	s.judgeReports()
 	if len(s.Leaderless) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.Leaderless), "partition")+" without a leader: "+ops.Some(s.Leaderless))
+		s.Problems = append(s.Problems, ops.Plural(len(s.Leaderless), "partition")+" without a leader: "+somePartitions(s.Leaderless))
 		s.Problems = append(s.Problems, Advice(s.waiting)...)
 	}
 	if len(s.BelowMinISR) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.BelowMinISR), "partition")+" below min.insync.replicas, rejecting writes with acks=all: "+ops.Some(s.BelowMinISR))
+		s.Problems = append(s.Problems, ops.Plural(len(s.BelowMinISR), "partition")+" below min.insync.replicas, rejecting writes with acks=all: "+somePartitions(s.BelowMinISR))
 	}
 	if len(s.UnderReplicated) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.UnderReplicated), "partition")+" under-replicated: "+ops.Some(s.UnderReplicated))
+		s.Problems = append(s.Problems, ops.Plural(len(s.UnderReplicated), "partition")+" under-replicated: "+somePartitions(s.UnderReplicated))
 	}
 	if len(s.AtRackRisk) > 0 {
 		s.Warnings = append(s.Warnings, ops.Plural(len(s.AtRackRisk), "partition")+
-			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: "+ops.Some(s.AtRackRisk))
+			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: "+somePartitions(s.AtRackRisk))
 	}
 	s.Healthy = len(s.Problems) == 0
 }
