@@ -1,0 +1,85 @@
+package clients
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"strconv"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/ops/serde"
+)
+
+// serialized is the output of python/serialized.py.
+type serialized struct {
+	Responses map[string]json.RawMessage // of the registry, by path
+	Records   []struct {
+		Value        []byte
+		Headers      []kgo.RecordHeader
+		Plain, Shown json.RawMessage
+	}
+}
+
+func TestDecodingAgreesWithConfluentSerializers(t *testing.T) {
+	const count = 1000
+	for _, format := range []string{"avro", "protobuf"} {
+		t.Run(format, func(t *testing.T) {
+			var stderr bytes.Buffer
+			var got serialized
+			cmd := pythonCommand(t, "python/serialized.py", format, strconv.Itoa(count))
+			cmd.Stderr, cmd.Env = &stderr, append(cmd.Env, "PYTHONDONTWRITEBYTECODE=1")
+			out, err := cmd.Output()
+			if err = cmp.Or(err, json.Unmarshal(out, &got)); err != nil || len(got.Records) != count {
+				t.Fatalf("%d records, %v\n%s", len(got.Records), err, stderr.Bytes()[max(0, stderr.Len()-3000):])
+			}
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = w.Write(got.Responses[r.URL.Path]) }))
+			defer server.Close()
+			registry, err := serde.NewRegistry(server.URL)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, r := range got.Records {
+				p := (&serde.Decoder{Registry: registry}).Value(t.Context(), &kgo.Record{Value: r.Value, Headers: r.Headers})
+				if err := cmp.Or(p.Err, p.Warning); err != nil {
+					t.Errorf("record %d: %v", i, err)
+				} else if !reflect.DeepEqual(exactJSON(t, p.Data), exactJSON(t, r.Plain)) || !reflect.DeepEqual(exactJSON(t, p.Shown()), exactJSON(t, r.Shown)) {
+					t.Errorf("record %d:\ngot   %s\nwant  %s\nshown %s\nwant  %s", i, p.Data, r.Plain, p.Shown(), r.Shown)
+				}
+			}
+		})
+	}
+}
+
+// exactJSON parses a document, with each number as a reduced fraction.
+func exactJSON(t *testing.T, document []byte) (value any) {
+	t.Helper()
+	d := json.NewDecoder(bytes.NewReader(document))
+	d.UseNumber()
+	if err := d.Decode(&value); err != nil {
+		t.Fatalf("%s: %v", document, err)
+	}
+	return reduceNumbers(value)
+}
+
+func reduceNumbers(value any) any {
+	switch v := value.(type) {
+	case json.Number:
+		n, _ := new(big.Rat).SetString(v.String())
+		return json.Number(n.String())
+	case []any:
+		for i := range v {
+			v[i] = reduceNumbers(v[i])
+		}
+	case map[string]any:
+		for key := range v {
+			v[key] = reduceNumbers(v[key])
+		}
+	}
+	return value
+}
