@@ -148,4 +148,4 @@ groups:
           or chronik_kafka_exporter_left_out{what=~"groups|lags"} > 0
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: "{{ $labels.instance }} cannot report some consumer lag: a leader or coordinator does not respond, or metrics.kafka.series.max is too low"}
+        annotations: {summary: "{{ $labels.instance }} cannot report some consumer lag: a leader or coordinator does not respond, a committed offset is past the log end, or metrics.kafka.series.max is too low"}

@@ -65,7 +65,7 @@ type groupPage struct {
 	list[groups.Partition]
 	Sampled *monitor.Group
 	Verdict verdict
-	Total   monitor.Sum
+	LagSum  monitor.Sum
 	MaxLag  int64
 
 	DeadLetterTopic string // of a share group
@@ -91,7 +91,7 @@ func (r *request) group() (any, error) {
 	if p.Type == groups.Share {
 		p.DeadLetterTopic = r.deadLetterTopic(p.Name)
 	}
-	p.Total = monitor.LagOf(p.Partitions)
+	p.LagSum = monitor.LagOf(p.Partitions)
 	order, reversed := strings.CutPrefix(r.get("sort"), "-")
 	if order == "lag" {
 		slices.SortStableFunc(p.Partitions, func(a, b groups.Partition) int { return cmp.Compare(lagOf(b), lagOf(a)) })

@@ -46,4 +46,4 @@ func (l *Log) isAborted(header record.Batch) bool {
 }
 
 // maxSkippedBatches bounds the reads of BatchTimestamp. After that many batches it reports the time of the last.
-const maxSkippedBatches = 64
+const maxSkippedBatches = 1024

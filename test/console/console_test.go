@@ -195,7 +195,7 @@ func (w world) groups(t *testing.T, u user) {
 	}
 
 	w.commit(t, group, "payments", 500)
-	u.sees("Lag in records unknown", "Offset 500 is past the end of payments-0")
+	u.sees("Lag in records unknown", "Offset 500 is past the end of payments-0", "1–1 of 1")
 	u.inspect("group-past-end")
 
 	u.click("Delete")

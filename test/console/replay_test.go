@@ -73,7 +73,7 @@ func (w world) replay(t *testing.T, admin user) {
 	u.click("Start")
 	u.sees("This writes 120 records to mail")
 	u.submit("confirm", "mail")
-	u.sees("Wrote 0 of 120 records", "Stopped before offset 0 of partition 0", "TOPIC_AUTHORIZATION_FAILED")
+	u.sees("Wrote 0 of 120 records", "Stopped before offset 0 of partition 0", "No permission to write to topic mail")
 	u.inspect("replay-denied")
 	w.expectReturned(t, "mail", 0)
 
@@ -138,9 +138,9 @@ func (w world) editAndResend(t *testing.T, u user) {
 // TestLargeReplay interrupts and resumes the replay of more data than the console may hold in memory.
 func TestLargeReplay(t *testing.T) {
 	if testing.Short() {
-		t.Skip("writes 600 MiB")
+		t.Skip("writes more than 1 GiB")
 	}
-	const letters, size = 100_000, 2048
+	const letters, size = 100_000, 4096
 	c := startCluster(t, 1)
 	value := []byte(strings.Repeat("x", size))
 	c.createTopic(t, "dlq.jobs", 1, deadLetters("jobs", letters, value)...)

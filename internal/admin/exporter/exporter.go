@@ -91,7 +91,7 @@ func New(o Options) *Exporter {
 	e.lagSeconds = group("chronik_consumergroup_lag_seconds",
 		"Age of the oldest batch of the topic that the group has not consumed, by its record timestamps. 0 if there is no lag.", "topic")
 	e.unknownLag = desc("chronik_consumergroup_lag_unknown",
-		"Number of consumed partitions whose lag is unknown because their leader did not respond.")
+		"Number of consumed partitions whose lag is unknown because their leader did not respond or the committed offset is past the log end.")
 	e.unknownGroups = desc("chronik_consumergroup_shards_unknown",
 		"Number of __consumer_offsets partitions led by this broker whose groups have no series because the coordinator is loading, has failed or is busy.")
 	e.shareMembers = desc("chronik_sharegroup_members", "Number of members of the share group.", "sharegroup")

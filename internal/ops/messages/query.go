@@ -47,7 +47,7 @@ func (q *Query) Examine(ctx context.Context, r Record, d *serde.Decoded, t *Tall
 	t.Bytes += Size(r.Record)
 	if err := d.Problem(); err != nil {
 		t.Undecoded++
-		t.DecodeErr = cmp.Or(t.DecodeErr, err)
+		t.DecodeErr = err
 	}
 	if !q.Filter.Match(d) {
 		return false

@@ -145,6 +145,22 @@ func TestUnacknowledgedRecordsAreInDoubt(t *testing.T) {
 	})
 }
 
+func TestAReplayOutlastsACrashOfTheLeader(t *testing.T) {
+	withCluster(t, func(t *testing.T, f fixture) {
+		f.produce(f.kafka, 0, "a", "b", "c")
+		f.produce(f.kafka, 1, "d")
+		r, p := f.plan("dlq", "jobs")
+		r.Report = func(now Progress) {
+			if len(now.Rest) > 0 {
+				f.Nodes[0].Kill()
+				f.Nodes[0].Start()
+			}
+		}
+		must(r.Run(t.Context(), f.kafka, p))
+		f.expect("jobs", "0:a 0:b 0:c 1:d")
+	})
+}
+
 func TestOnlyCommittedRecordsAreReplayed(t *testing.T) {
 	withCluster(t, func(t *testing.T, f fixture) {
 		writer := f.Client("writer", kgo.TransactionalID("writer"), kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 const (
@@ -76,7 +78,10 @@ func (w writer) flush(chunk []*pendingCopy) {
 	for _, c := range chunk {
 		record := *c.Record // the client modifies it
 		w.producer.Produce(context.Background(), &record, func(_ *kgo.Record, err error) {
-			if c.err = err; errors.Is(err, kgo.ErrClientClosed) {
+			switch c.err = err; {
+			case ops.Denied(err): // for a user who may write to no topic, the code names the cluster
+				c.err = ops.WithMessage(err, "no permission to write to topic "+c.Topic)
+			case errors.Is(err, kgo.ErrClientClosed):
 				c.err = fmt.Errorf("%s did not acknowledge records within %v; check the topic's health and your quota", c.Topic, w.timeout)
 			}
 			unanswered.Done()
