@@ -38,6 +38,7 @@ var all = slices.Concat(
 	metadataMutants,
 	raftMutants,
 	readMutants,
+	replayMutants,
 	replicaMutants,
 	rpcMutants,
 	securityMutants,
