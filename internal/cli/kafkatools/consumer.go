@@ -217,6 +217,9 @@ func (t *consumer) fetchError(fetches kgo.Fetches) error {
 		if errors.Is(e.Err, context.DeadlineExceeded) || errors.Is(e.Err, context.Canceled) {
 			continue
 		}
+		if errors.Is(e.Err, kerr.UnknownTopicID) { // the client has retried, and does not follow a topic that is created again
+			return fmt.Errorf("topic %s was deleted; start the consumer again to read a new topic with that name", e.Topic)
+		}
 		if err := t.unlessTransient("cannot read "+cmp.Or(e.Topic, t.topic, t.include), e.Err); err != nil {
 			return err
 		}
@@ -241,6 +244,9 @@ func (t *consumer) unlessTransient(what string, err error) error {
 // startPartitions finds the start of each assigned partition that has no committed offset. The Java consumer commits that
 // offset even if no record arrives, so that the group's next run receives the records that were written in between.
 func (t *consumer) startPartitions(ctx context.Context, assigned map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	if len(assigned) == 0 {
+		return assigned, nil // no topics would list all topics
+	}
 	list := t.Admin.ListEndOffsets
 	if t.earliest {
 		list = t.Admin.ListStartOffsets

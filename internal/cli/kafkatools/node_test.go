@@ -2,16 +2,19 @@ package kafkatools
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/chroniktest"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // shell runs tools against one node.
@@ -47,6 +50,14 @@ func (s shell) fails(line, want string) {
 	if code, _, stderr := s.run(line); code == 0 || !strings.Contains(stderr, want) || strings.Contains(stderr, "hunter2") {
 		s.Errorf("%s: exit code %d, error %q; want %q", line, code, stderr, want)
 	}
+}
+
+// committed returns nil if group g has committed offset 1 of t-0.
+func (s shell) committed() error {
+	if _, table, _ := s.run("kafka-consumer-groups --describe --group g"); !regexp.MustCompile(`\ng +t +0 +1 `).MatchString(table) {
+		return fmt.Errorf("the offsets are %q", table)
+	}
+	return nil
 }
 
 func writeFile(t *testing.T, content string) string {
@@ -122,14 +133,10 @@ func TestConsoleToolsReadWindowsFiles(t *testing.T) {
 func TestIdleConsumerCommitsItsPosition(t *testing.T) {
 	s := startNode(t)
 	s.prints("kafka-console-producer --topic t <<< before", "")
-	for attempt := 0; ; attempt++ { // the consumer may time out before it has joined
+	wait.For(t, "the first commit", func() error { // the consumer may time out before it has joined
 		s.prints("kafka-console-consumer --topic t --group g --timeout-ms 500", "")
-		if _, offsets, _ := s.run("kafka-consumer-groups --describe --group g"); offsets != "" {
-			break
-		} else if attempt == 60 {
-			t.Fatal("the group has no offsets")
-		}
-	}
+		return s.committed()
+	})
 	s.prints("kafka-console-producer --topic t <<< between", "")
 	s.prints("kafka-console-consumer --topic t --group g --max-messages 1", "between\n")
 }
@@ -154,6 +161,23 @@ func TestConsumerSkipsAbortedRecords(t *testing.T) {
 	s.prints(consume+"ShortDeserializer --max-messages 2", "-256\n-255\n")
 	s.prints(consume+"ShortDeserializer --max-messages 1 --isolation-level read_committed", "-255\n")
 	s.fails(consume+"LongDeserializer", "offset 0 of t-0")
+}
+
+func TestConsumerReportsADeletedTopic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the client retries for several seconds")
+	}
+	s := startNode(t)
+	s.prints("kafka-console-producer --topic t <<< old", "")
+	var consumer sync.WaitGroup
+	t.Cleanup(consumer.Wait)
+	consumer.Go(func() {
+		s.fails("kafka-console-consumer --topic t --group g --timeout-ms 120000", "topic t was deleted")
+	})
+	wait.For(t, "the first commit", s.committed)
+	s.prints("kafka-topics --delete --topic t", "")
+	s.prints("kafka-console-producer --topic t <<< new", "")
+	consumer.Wait()
 }
 
 func TestZooKeeperSelectsOnlyTheLocalNode(t *testing.T) {
