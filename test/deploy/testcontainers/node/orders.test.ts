@@ -3,13 +3,14 @@ import { test } from "node:test";
 import { KafkaContainer } from "@testcontainers/kafka";
 import { Kafka, Partitioners } from "kafkajs";
 
+// Podman 4.3 lists the unpublished port 9092 as a binding, and the library would wait for it.
 test("orders", async () => {
-  await using broker = await new KafkaContainer("chronik:0").start();
+  await using broker = await new KafkaContainer("chronik:0").withExposedPorts(9092).start();
   await produceAndConsume(`${broker.getHost()}:${broker.getMappedPort(9093)}`);
 });
 
 test("orders with KRaft", async () => {
-  await using broker = await new KafkaContainer("chronik:8.0.0").withKraft().start();
+  await using broker = await new KafkaContainer("chronik:8.0.0").withExposedPorts(9092).withKraft().start();
   await produceAndConsume(`${broker.getHost()}:${broker.getMappedPort(9093)}`);
 });
 
