@@ -50,6 +50,11 @@ lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compi
 	cd tools && $(GO) vet ./... && $(GO) build -o ../bin/typecheck ./typecheck
 	bin/typecheck -tags $(TAGS) $(OTHERS)
 
+.PHONY: lint-deploy
+lint-deploy: ## 2 min | shellcheck | check the shell scripts, and the types of the Testcontainers examples (with Maven, npm and Python)
+	shellcheck $$(git grep -lE '^#!/bin/(ba)?sh|^# shellcheck' deploy test/deploy)
+	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && test/deploy/testcontainers/build.sh "$$dir"
+
 generate: ## 10 s | - | regenerate the protobuf code and docs/reference
 	cd tools && $(GO) build -o ../bin/protogen ./protogen
 	bin/protogen
