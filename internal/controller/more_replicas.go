@@ -47,11 +47,11 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 }
 
 // wantedFactor returns how many replicas p can have at present, up to usualFactor: only a node that is up gets one. A replica on a founder that has not registered
-// yet does not count, because no plan can keep it.
+// yet does not count, because no plan can keep it. Nor does one on a draining node, or no node would be left to replace it.
 func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
 	n := 0
 	for _, b := range img.Brokers() {
-		if b.Active() && img.AcceptsReplicas(b) || slices.Contains(p.Replicas, b.ID) {
+		if b.Active() && img.AcceptsReplicas(b) || slices.Contains(p.Replicas, b.ID) && !img.NodeState(b.ID).Drains() {
 			n++
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/test/operator"
@@ -60,19 +61,46 @@ func (c *balancedCluster) configure(topic, name, value string) {
 const slowRate, fullRate = "10000", "1000000000"
 
 func TestADrainReplansWhenItsCopyNoLongerFits(t *testing.T) {
-	withBalancer(t, testcluster.Options{Nodes: 3, Capacity: 40 << 20, Properties: manualBalance}, func(c *balancedCluster) {
-		c.createOn("ballast", 20<<10, 2)
-		c.createOn("orders", 6<<10, 1)
-		c.throttle("orders", slowRate)
-		c.set(metadata.NodeCordoned, 3)
-		c.set(metadata.NodeDraining, 1)
-		c.awaitReplicas("orders", 1, 2)
-		c.grow("orders", 14<<10)
-		c.waitsFor("enough free disk space for orders-0; run 'chronik-server node uncordon 3'")
-		c.awaitReplicas("orders", 1)
-		c.throttle("orders", fullRate)
-		c.set(metadata.NodeActive, 3)
-		c.awaitReplicas("orders", 3)
+	for name, remedy := range map[string]func(c *balancedCluster) (destination int32){
+		"uncordon a node": func(c *balancedCluster) int32 { c.set(metadata.NodeActive, 3); return 3 },
+		"add a node":      func(c *balancedCluster) int32 { c.start(4); return 4 },
+		"delete data": func(c *balancedCluster) int32 {
+			_, err := c.admin.DeleteTopic(c.ctx, "ballast")
+			c.must(err)
+			return 2
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBalancer(t, testcluster.Options{Nodes: 4, Capacity: 40 << 20, Properties: manualBalance}, func(c *balancedCluster) {
+				c.createOn("ballast", 20<<10, 2)
+				c.createOn("orders", 6<<10, 1)
+				c.throttle("orders", slowRate)
+				c.set(metadata.NodeCordoned, 3)
+				c.set(metadata.NodeDraining, 1)
+				c.awaitReplicas("orders", 1, 2)
+				c.grow("orders", 14<<10)
+				c.waitsFor("enough free disk space for orders-0; run 'chronik-server node uncordon 3'")
+				c.awaitReplicas("orders", 1)
+				c.throttle("orders", fullRate)
+				c.awaitReplicas("orders", remedy(c))
+			})
+		})
+	}
+}
+
+// The controller gives internal topics three replicas where it can. That must not undo the remedy for too few nodes.
+func TestADrainKeepsALoweredReplicationFactor(t *testing.T) {
+	withBalancer(t, testcluster.Options{Nodes: 3, Properties: map[string]string{"offsets.topic.num.partitions": "1"}}, func(c *balancedCluster) {
+		_, err := c.admin.FetchOffsets(c.ctx, "billing")
+		c.must(err)
+		time.Sleep(5 * time.Second)
+		c.must(c.assign(metadata.OffsetsTopic, 0, 3, 1))
+		c.set(metadata.NodeActive, 2)
+		c.set(metadata.NodeDraining, 3)
+		if more := controller.MoreReplicas(c.image(), metadata.OffsetsTopic, 1); more != nil {
+			c.t.Errorf("the controller would add replicas: %v", more)
+		}
+		c.awaitReplicas(metadata.OffsetsTopic, 1, 2)
 	})
 }
 
