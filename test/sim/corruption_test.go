@@ -20,61 +20,63 @@ const (
 	crcAt    = 17
 )
 
-// corrupt flips a bit in a different batch on each replica of a partition. No batch is hit twice, so every record
-// keeps two intact copies.
+// corrupt flips a bit in a different batch on each replica of some partitions. No batch is hit twice, so every
+// record keeps two intact copies.
 //
-// The running nodes find their flips immediately, as the scrub would. Node a may instead be killed and get a flip
+// The running nodes find their flips immediately, as the scrub would. Node a may instead be killed and get flips
 // outside the CRC, which its recovery or a reader has to find.
 func (p *plan) corrupt(a *testcluster.Node) event {
-	at, logs := p.drawReplicated(a)
-	if logs == nil {
-		return event{"nothing", func() {}}
-	}
+	const draws = 10
 	restart := p.rng.IntN(2) == 0
-	return event{fmt.Sprintf("corrupt each replica of %s; kill %s: %v", logs[0], a.Name, restart), func() {
-		from, to := int64(0), int64(math.MaxInt64)
-		for _, log := range logs {
-			from, to = max(from, log.Start()), min(to, log.Flushed(), log.RetentionBound())
-		}
-		for i := 0; i < len(logs) && from < to; i++ {
-			n, log, offset := p.c.Nodes[i], logs[i], from+p.rng.Int64N(to-from)
-			s, _ := log.ReadVerified(offset, to, 1, true)
-			if s.Len == 0 || slices.Contains(p.corrupted[at], s.Next) {
-				s.Release()
-				continue
+	return event{fmt.Sprintf("corrupt batches on all nodes; kill %s: %v", a.Name, restart), func() {
+		var whileDown []func()
+		for range draws {
+			at, logs := p.drawReplicated(a)
+			from, to := int64(0), int64(math.MaxInt64)
+			for _, log := range logs {
+				from, to = max(from, log.Start()), min(to, log.Flushed(), log.RetentionBound())
 			}
-			p.corrupted[at] = append(p.corrupted[at], s.Next)
-			first, last := crcAt, s.Len
-			if restart && n == a {
-				if first, last = 0, crcAt; log.Sparse() {
-					first = lengthAt // an offset that moves within a gap is undetectable
+			for i := 0; i < len(logs) && from < to; i++ {
+				n, log, offset := p.c.Nodes[i], logs[i], from+p.rng.Int64N(to-from)
+				s, _ := log.ReadVerified(offset, to, 1, true)
+				if s.Release(); s.Len == 0 || slices.Contains(p.corrupted[at], s.Next) {
+					continue
+				}
+				p.corrupted[at] = append(p.corrupted[at], s.Next)
+				switch {
+				case n != a || !restart:
+					p.flip(n, s, crcAt, s.Len)
+					again, _ := log.ReadVerified(offset, to, 1, true)
+					again.Release()
+				case log.Sparse(): // an offset that moves within a gap is undetectable
+					whileDown = append(whileDown, func() { p.flip(n, s, lengthAt, crcAt) })
+				default:
+					whileDown = append(whileDown, func() { p.flip(n, s, 0, crcAt) })
 				}
 			}
-			p.flip(n, s, int64(first+p.rng.IntN(last-first)))
-			if restart && n == a {
-				n.Kill()
-				delete(p.damaged, n)
-				n.Start()
-				continue
+		}
+		if len(whileDown) > 0 {
+			a.Kill()
+			delete(p.damaged, a)
+			for _, flip := range whileDown {
+				flip()
 			}
-			s, _ = log.ReadVerified(offset, to, 1, true)
-			s.Release()
+			a.Start()
 		}
 	}}
 }
 
-// flip changes a bit of a slice, and releases it. It does nothing if the segment has been renamed.
-func (p *plan) flip(n *testcluster.Node, s storage.Slice, at int64) {
-	defer s.Release()
+// flip changes a bit between two positions of a slice. It does nothing if the segment has been deleted.
+func (p *plan) flip(n *testcluster.Node, s storage.Slice, from, to int) {
 	f, err := n.Files().OpenReadWrite(strings.TrimSuffix(s.File.Name(), ".cleaned"))
 	if err != nil {
 		return
 	}
 	defer f.Close()
-	b := []byte{0}
-	if _, err := f.ReadAt(b, s.Off+at); err == nil {
+	b, at := []byte{0}, s.Off+int64(from+p.rng.IntN(to-from))
+	if _, err := f.ReadAt(b, at); err == nil {
 		b[0] ^= 1 << p.rng.IntN(8)
-		_, _ = f.WriteAt(b, s.Off+at)
+		_, _ = f.WriteAt(b, at)
 	}
 }
 
