@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // CleanerOptions are the properties log.cleaner.*. A zero value stands for the default.
@@ -157,6 +158,8 @@ func (c *cleaner) failed(l *Log, err error) {
 		c.dir.logger.Debug("compaction interrupted; retrying later", "log", l.id.String(), "reason", err)
 	case vfs.OutOfSpace(err), tooManyFiles(err):
 		c.dir.logger.Warn("cannot compact log: disk full or too many open files; retrying", "log", l.id.String(), "error", err, "retry_in", c.o.Backoff)
+	case errors.As(err, new(*segment.RangeError)):
+		c.dir.logger.Warn("compaction waits for the repair of corrupt records", "log", l.id.String(), "error", err)
 	default:
 		l.cleaning.failed.Store(true)
 		l.suspectCorrupt(err)
@@ -166,8 +169,10 @@ func (c *cleaner) failed(l *Log, err error) {
 	}
 }
 
-// Uncleanable reports whether compaction has given the log up until the next start.
-func (l *Log) Uncleanable() bool { return l.cleaning.failed.Load() }
+// Uncleanable reports whether compaction has stopped until a repair or restart.
+func (l *Log) Uncleanable() bool {
+	return l.cleaning.failed.Load() || l.options.Load().Compacted && len(l.Corruptions()) > 0
+}
 
 // clean does one pass over a log.
 func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {

@@ -29,7 +29,7 @@ func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCl
 // above the recovery point or the last stable offset, and segments with a record younger than
 // min.compaction.lag.ms.
 func (l *Log) planCleaning(now int64) *cleaningPlan {
-	if l.Err() != nil || l.cleaning.failed.Load() || len(l.Corruptions()) > 0 {
+	if l.Err() != nil || l.Uncleanable() {
 		return nil
 	}
 	if p := l.cleanable(now); p.to > p.from {
@@ -74,7 +74,7 @@ func (l *Log) cleanable(now int64) *cleaningPlan {
 // with CompactActiveFrom they make the log dirty enough. It does not while a sealed segment has to wait, for the end of a
 // transaction perhaps: else the log would fall into many small segments meanwhile.
 func (l *Log) sealForCleaning(now int64) (sealed bool) {
-	if l.Err() != nil || l.cleaning.failed.Load() {
+	if l.Err() != nil || l.Uncleanable() {
 		return false
 	}
 	o := l.Options()

@@ -145,7 +145,7 @@ func (l *Log) restore(ctx context.Context, sources []patch.Source) error {
 		// Above the recovery point, only an intact batch of the same epoch after the range proves the range's epoch.
 		followed := c.EndPos < c.segment.size && files.EpochAt(c.To) == files.EpochAt(c.From)
 		r := &rangeRepair{Corruption: &c, log: files, committed: c.To > l.recovered.unopened.point.offset && !followed}
-		if failed := r.run(ctx, sources, func() error { return l.restoreRange(r) }); failed != nil {
+		if failed := r.run(ctx, sources, func(context.Context) error { return l.restoreRange(r) }); failed != nil {
 			err = fmt.Errorf("%s: %w", c.Offsets(), failed)
 		} else {
 			changed = true

@@ -55,7 +55,8 @@ type rangeRepair struct {
 	*Corruption
 	log         *Log
 	truncations uint64
-	committed   bool // see patch.Target
+	committed   bool          // see patch.Target
+	prefix      []*logSegment // the segments to replace as a whole, if any; the range names the last
 
 	patch patch.Patch
 	file  vfs.File // holds the patch
@@ -71,21 +72,44 @@ func (l *Log) repairRange(ctx context.Context, c *Corruption, sources []patch.So
 			return err
 		}
 	}
-	return r.run(ctx, sources, func() error {
-		if r.patch.Sparse && !l.cleaning.holes.Load() {
-			if err := l.dir.cleaner.expectHoles(l); err != nil {
-				return err
-			}
+	err := r.run(ctx, sources, r.install)
+	if !errors.Is(err, patch.ErrCompaction) {
+		return err
+	}
+	if err := r.widen(ctx); err != nil {
+		return err
+	}
+	return r.run(ctx, sources, r.install)
+}
+
+func (r *rangeRepair) install(ctx context.Context) error {
+	if l := r.log; r.patch.Sparse && !l.cleaning.holes.Load() {
+		if err := l.dir.cleaner.expectHoles(l); err != nil {
+			return err
 		}
-		if r.patch.Fits(c.EndPos-c.Pos) && segment.IsCorrupt(c.Err) { // a bad sector needs a new file
-			return r.overwrite()
-		}
-		return r.rewrite(ctx)
-	})
+	}
+	if r.prefix == nil && r.patch.Fits(r.EndPos-r.Pos) && segment.IsCorrupt(r.Err) { // a bad sector needs a new file
+		return r.overwrite()
+	}
+	return r.rewrite(ctx)
+}
+
+// widen extends the range to the segments that patch.BuildPrefix requires.
+func (r *rangeRepair) widen(ctx context.Context) error {
+	all := *r.log.segments.Load()
+	r.prefix = all[:1+findSegment(all, max(r.To, r.log.PurgeOffset())-1)]
+	r.segment, r.From, r.Pos = r.prefix[len(r.prefix)-1], all[0].base, 0
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	if r.EndPos, r.To = r.segment.extent(); r.To-r.From > math.MaxInt32 {
+		return patch.ErrCompaction
+	}
+	return nil
 }
 
 // run builds the patch in a temporary file and calls install.
-func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install func() error) (err error) {
+func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install func(context.Context) error) (err error) {
 	l := r.log
 	name := l.file(offsetName(r.From, logSuffix+tmpSuffix))
 	if r.file, err = vfs.OpenOrCreate(l.dir.fs, name); err != nil {
@@ -102,7 +126,7 @@ func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install f
 	if size, _ := r.segment.extent(); size-(r.EndPos-r.Pos)+r.patch.Size > math.MaxInt32 {
 		return fmt.Errorf("%w: the segment would exceed 2 GiB", patch.ErrIncompatible)
 	}
-	if err := install(); err != nil {
+	if err := install(ctx); err != nil {
 		return err
 	}
 	invariant.Sometimes(true, "a corrupt range is repaired")
@@ -115,12 +139,17 @@ func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install f
 func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err error) {
 	l, s := r.log, r.segment
 	size, end := s.extent()
-	r.patch, err = patch.Build(ctx, &patch.Target{
+	t := patch.Target{
 		From: r.From, To: r.To, Start: l.Start(), Size: r.EndPos - r.Pos,
 		Last: r.To == end, Limit: max(size, int64(l.Options().SegmentBytes)) - r.Pos,
 		EpochAt: l.EpochAt, Committed: r.committed, Compaction: l.compaction(),
-	}, sources, r.file)
-	if err == nil {
+	}
+	if r.prefix != nil {
+		t.Limit = math.MaxInt32
+		r.patch, err = patch.BuildPrefix(ctx, t, sources, r.file)
+		return err
+	}
+	if r.patch, err = patch.Build(ctx, &t, sources, r.file); err == nil {
 		return nil
 	}
 	// Without a copy, a defect outside the CRC can still be corrected from the neighboring batches.
@@ -275,38 +304,47 @@ func (r *rangeRepair) rewrite(ctx context.Context) error {
 	if err := r.markDirty(plan); err != nil {
 		return err
 	}
-	s, err := r.writeSegment()
+	group := r.prefix
+	if group == nil {
+		group = []*logSegment{r.segment}
+	}
+	s, err := r.writeSegment(group[0].base)
 	if err != nil {
 		return err
 	}
 	swap := &cleaning{cleaner: &l.dir.cleaner, ctx: ctx, log: l, plan: plan}
-	if err := swap.replace([]*logSegment{r.segment}, s); err != nil {
+	if err := swap.replace(group, s); err != nil {
 		return err
 	}
 	l.maint.Lock()
 	defer l.maint.Unlock()
+	if all := *l.segments.Load(); l.Sparse() { // the patch may restore records that later markers abort
+		for _, later := range all[findSegment(all, s.base)+1:] {
+			later.invalidateAborted()
+		}
+	}
 	_, end := s.extent()
 	return r.finish(s, mark{offset: s.base}, end)
 }
 
 // markDirty lowers the clean point to the range, because the patch may contain superseded records. The clean point
-// then no longer bounds the purge offset after a restart, so that is stored first.
+// then no longer bounds the purge offset after a restart, so that is stored first, together with the patch's.
 func (r *rangeRepair) markDirty(plan *cleaningPlan) error {
 	l := r.log
-	if l.cleaning.point.Load() <= r.From {
-		return nil
-	}
-	l.cleaning.inherited.Store(max(l.cleaning.inherited.Load(), l.PurgeOffset()))
+	l.cleaning.inherited.Store(max(l.cleaning.inherited.Load(), l.PurgeOffset(), r.patch.PurgeOffset))
 	if err := l.dir.inheritedPurges.save(); err != nil {
 		return err
+	}
+	if l.cleaning.point.Load() <= r.From {
+		return nil
 	}
 	return l.dir.cleaner.mark(plan, r.From)
 }
 
 // writeSegment writes a durable copy of the segment with the patch in place of the range.
-func (r *rangeRepair) writeSegment() (*logSegment, error) {
+func (r *rangeRepair) writeSegment(base int64) (*logSegment, error) {
 	l, old := r.log, r.segment
-	s := newSegment(l, old.base)
+	s := newSegment(l, base)
 	size, end := old.extent()
 	s.size, s.end = r.Pos+r.patch.Size+size-r.EndPos, end
 	name := s.path(logSuffix) + cleanedSuffix

@@ -73,7 +73,7 @@ func TestEveryFlippedHeaderBitIsRepaired(t *testing.T) {
 	intact := reopened(t, mem)
 	for _, batch := range []int64{0, 5, 7, 11} {
 		for bit := range int64(8 * (record.HeaderSize + 1)) {
-			if bit >= 8*outsideCRC && bit%9 > 0 {
+			if (bit >= 8*outsideCRC || testing.Short()) && bit%9 > 0 {
 				continue
 			}
 			mem, _ := twelveBatches(t)
@@ -170,8 +170,10 @@ func TestRepairBetweenCompactedReplicas(t *testing.T) {
 		l.put("gone=1", "a=1")
 		l.put("gone", "b=1")
 		l.put("c=1")
-		for range passes {
-			l.clean()
+		for i := range 2 {
+			if l.seal(); i < passes {
+				l.dir.cleaner.cleanAll(t.Context())
+			}
 			l.clock.Add(time.Second)
 		}
 		return l
@@ -180,24 +182,18 @@ func TestRepairBetweenCompactedReplicas(t *testing.T) {
 	for _, c := range []struct {
 		local, source int
 		offset        int64
-		want          error
 	}{
-		{dirty, cleaned, 0, nil},
-		{cleaned, dirty, 0, nil},
-		{cleaned, purged, 2, nil},
-		{purged, dirty, 4, nil},
-		{purged, dirty, 0, patch.ErrIncompatible},
-		{dirty, purged, 2, patch.ErrIncompatible},
+		{dirty, cleaned, 0},
+		{cleaned, dirty, 0},
+		{cleaned, purged, 2},
+		{purged, dirty, 4},
+		{purged, dirty, 0},
+		{dirty, purged, 2},
 	} {
 		t.Run(fmt.Sprint(c.local, c.source, c.offset), func(t *testing.T) {
 			l := replica(c.local)
 			corruptBatch(t, l.Log, c.offset)
-			if err := l.Repair(t.Context(), sourcesOf(replica(c.source).Log)); !errors.Is(err, c.want) {
-				t.Fatalf("got %v, want %v", err, c.want)
-			}
-			if c.want != nil {
-				return
-			}
+			noError(t, l.Repair(t.Context(), sourcesOf(replica(c.source).Log)))
 			for range 3 {
 				l.put("c=1")
 				l.clean()

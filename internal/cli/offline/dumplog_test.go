@@ -353,7 +353,7 @@ func TestDumpVerifyWhileWritten(t *testing.T) {
 	fsys.write()
 	var out bytes.Buffer
 	d := &dump{fs: fsys, out: &out, patience: time.Minute}
-	if err := d.verify(base + ".log"); err != nil || d.bad > 0 || !strings.Contains(out.String(), "state=ok") || !strings.Contains(out.String(), fmt.Sprintf("records=%d ", n)) {
+	if err := d.verify(base + ".log"); err != nil || d.bad > 0 || !strings.Contains(out.String(), "state=ok") || !strings.Contains(out.String(), fmt.Sprintf("batches=%d ", n/2-1)) {
 		t.Errorf("%v, %s", err, &out)
 	}
 }

@@ -32,8 +32,8 @@ const (
 	// The pause between attempts for one log doubles from firstPause to lastPause.
 	firstPause = 250 * time.Millisecond
 	lastPause  = 30 * time.Second
-	// offlinePatience is how long an offline log waits for other replicas before it is copied as a whole.
-	offlinePatience = 5 * time.Second
+	// patience is how long repairs must fail before the whole log is copied.
+	patience = 3 * time.Second
 	// listedRanges limits the ranges of one log in a report.
 	listedRanges = 20
 )
@@ -138,7 +138,7 @@ func (r *Repairer) attempt(ctx context.Context, log *storage.Log, j *job) {
 	}
 	left := log.Corruptions()
 	ranges := describe(left)
-	if err != nil && (j.err == nil || ranges != j.ranges || errors.Is(err, patch.ErrNoCopy) != errors.Is(j.err, patch.ErrNoCopy)) {
+	if err != nil && (j.err == nil || ranges != j.ranges || err.Error() != j.err.Error()) {
 		r.o.Logger.Error("cannot repair corrupt records; retrying", "log", id.String(), "ranges", ranges, "error", err)
 	}
 	j.pause = min(max(2*j.pause, firstPause), lastPause)
@@ -149,9 +149,8 @@ func (r *Repairer) attempt(ctx context.Context, log *storage.Log, j *job) {
 	switch {
 	case log.Restored():
 		p.Reopen()
-	case err == nil:
-	case errors.Is(err, patch.ErrIncompatible), log.Err() == nil && uncommitted,
-		log.Err() != nil && time.Since(j.began) >= offlinePatience:
+	case err == nil, time.Since(j.began) < patience:
+	case errors.Is(err, patch.ErrIncompatible), uncommitted, log.Err() != nil:
 		p.Recopy(err)
 	}
 }

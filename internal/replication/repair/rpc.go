@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -66,13 +67,24 @@ func (r *Repairer) source(node int32, id storage.LogID) patch.Source {
 		}
 		c, err := r.read(ctx, node, &repairv1.ReadRequest{Topic: id.Topic, TopicId: id.TopicID[:], Partition: id.Partition, From: from, To: to})
 		r.received.Add(float64(len(c.Batches)))
-		if status.Code(err) == codes.Unimplemented {
+		if r.tooOld(node, err) {
 			failed = fmt.Errorf("%w: node %d runs an older version", patch.ErrIncompatible, node)
 		} else if err != nil {
 			failed = fmt.Errorf("read from node %d: %w", node, err)
 		}
 		return c, failed
 	}
+}
+
+// tooOld reports whether an error shows that a node lacks the service. A node responds to any unknown service as
+// if it were still starting, but an active broker has registered all of its services.
+func (r *Repairer) tooOld(node int32, err error) bool {
+	b := r.o.Image().Broker(node)
+	return unknownService(err) && b != nil && b.Active()
+}
+
+func unknownService(err error) bool {
+	return strings.HasSuffix(status.Convert(err).Message(), repairv1.Repair_ServiceDesc.ServiceName+" is not available yet")
 }
 
 func (r *Repairer) read(ctx context.Context, node int32, q *repairv1.ReadRequest) (c patch.Copy, err error) {

@@ -16,6 +16,8 @@ var (
 	ErrNoCopy = errors.New("no replica has an intact copy")
 	// ErrIncompatible means that the records may exist elsewhere, but only a copy of the whole log can restore them.
 	ErrIncompatible = errors.New("the range cannot be copied separately")
+	// ErrCompaction is the ErrIncompatible that BuildPrefix may overcome.
+	ErrCompaction = fmt.Errorf("%w: the replicas have compacted it differently", ErrIncompatible)
 )
 
 // Compaction is how far a replica has compacted its log. Both offsets are 0 for a log that is not compacted.
@@ -60,6 +62,8 @@ type Patch struct {
 	Size    int64
 	Partial bool // some offsets are still missing
 	Sparse  bool // compaction or retention has removed records
+	// PurgeOffset bounds the tombstones and markers that the patch may lack.
+	PurgeOffset int64
 }
 
 // Fits reports whether the patch can overwrite a range of the given size in place.
@@ -69,7 +73,7 @@ func (p Patch) Fits(size int64) bool { return p.Size == size && !p.Partial }
 // part that none has, it writes invalid bytes, so that the loss remains detectable. It fails if it finds nothing.
 func Build(ctx context.Context, t *Target, sources []Source, out io.WriterAt) (Patch, error) {
 	p, err := (&builder{t: t, sources: sources, out: out}).run(ctx)
-	if !errors.Is(err, errCompaction) {
+	if !errors.Is(err, ErrCompaction) {
 		return p, err
 	}
 	// Compaction only removes records, so a copy of the original size has the original records, however
@@ -83,7 +87,23 @@ func Build(ctx context.Context, t *Target, sources []Source, out io.WriterAt) (P
 	return Patch{}, err
 }
 
-var errCompaction = fmt.Errorf("%w: the replicas have compacted it differently", ErrIncompatible)
+// BuildPrefix is Build for a target that reaches from the start of the log to at least its purge offset. It takes
+// everything from one source, so the result is consistent however the two replicas have compacted their logs.
+func BuildPrefix(ctx context.Context, t Target, sources []Source, out io.WriterAt) (Patch, error) {
+	t.Committed = true
+	for i, read := range sources {
+		c, err := read(ctx, max(t.From, t.Start), t.To)
+		if err != nil || c.Missing {
+			continue
+		}
+		// The source must not purge the tombstone of a value that has already been copied.
+		t.Compaction = Compaction{CleanPoint: max(c.CleanPoint, c.PurgeOffset)}
+		if p, err := (&builder{t: &t, sources: sources[i : i+1], out: out}).run(ctx); err == nil && !p.Partial {
+			return p, nil
+		}
+	}
+	return Patch{}, ErrCompaction
+}
 
 type builder struct {
 	t             *Target
@@ -172,9 +192,12 @@ func (b *builder) accept(c *Copy, at int64) error {
 	restoresPurged := b.t.PurgeOffset > at && c.CleanPoint < b.t.PurgeOffset
 	lacksTombstones := !complete && c.PurgeOffset > at && b.t.CleanPoint < min(c.Next, c.PurgeOffset)
 	if (restoresPurged || lacksTombstones) && !b.anyCompaction {
-		return errCompaction
+		return ErrCompaction
 	}
-	if b.Sparse = b.Sparse || !complete; len(batches) > 0 {
+	if !complete {
+		b.Sparse, b.PurgeOffset = true, max(b.PurgeOffset, min(c.PurgeOffset, c.Next))
+	}
+	if len(batches) > 0 {
 		b.end = batches[len(batches)-1].LastOffset() + 1
 	}
 	return nil

@@ -5,7 +5,7 @@
 // source: repair/v1/repair.proto
 
 // chronik.repair.v1 lets a replica read a range of records from any other replica, to replace corrupt data.
-// Nodes before version 0.4.0 respond with UNIMPLEMENTED.
+// Nodes before version 0.4.0 do not have this service.
 //
 // Field and enum numbers are never reused. Mark removed ones `reserved`.
 
