@@ -24,8 +24,8 @@ func syncDir(name string) error {
 	return err
 }
 
-// lockFile uses flock, which belongs to the open file: a second lock by the same process fails too.
-func lockFile(f *os.File) error {
+// flock takes a lock that belongs to the open file: a second lock by the same process fails too.
+func flock(f *os.File) error {
 	for {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		switch {
