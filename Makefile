@@ -52,7 +52,7 @@ lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compi
 
 .PHONY: lint-deploy
 lint-deploy: ## 2 min | shellcheck | check the shell scripts, and the types of the Testcontainers examples (with Maven, npm and Python)
-	shellcheck $$(git grep -lE '^#!/bin/(ba)?sh|^# shellcheck' deploy test/deploy)
+	shellcheck $$(git grep -lE '^#!/bin/(ba)?sh|^# shellcheck' deploy internal test/deploy)
 	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && test/deploy/testcontainers/build.sh "$$dir"
 
 generate: ## 10 s | - | regenerate the protobuf code and docs/reference

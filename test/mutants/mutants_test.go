@@ -36,6 +36,7 @@ var all = slices.Concat(
 	shareGroupMutants,
 	shareDeliveryMutants,
 	metadataMutants,
+	kraftMutants,
 	raftMutants,
 	readMutants,
 	replayMutants,

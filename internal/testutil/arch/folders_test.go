@@ -14,7 +14,7 @@ var layers = [][]string{
 	{"platform"},
 	{"delivery", "problem", "record", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
-	{"peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
+	{"kafkadata", "peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
 	{"controller", "coordinator", "ops", "replication"},
 	{"cluster", "console", "share"},
 	{"admin", "broker"},
