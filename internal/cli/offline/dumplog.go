@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -41,6 +42,9 @@ type dump struct {
 	patience time.Duration
 	stopped  <-chan struct{} // closed when the command is to end
 
+	allKRaft bool // --cluster-metadata
+	kraft    bool // the current file contains Kafka's metadata
+
 	one     func(path string, from int64) error // shows or checks a segment
 	checked *verification                       // of --verify
 }
@@ -62,6 +66,8 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 			"batches, and also checks offsets and indexes.\n\n" +
 			"For shared.wal, it lists the entries of the write-ahead log. After a power loss, segments may lack these\n" +
 			"records until the node starts again.\n\n" +
+			"It also decodes the segments and snapshots (*.checkpoint) in Apache Kafka's __cluster_metadata-0, and\n" +
+			"hides their secrets. For a segment outside that directory, add --cluster-metadata.\n\n" +
 			"The exit code is 1 if any data is unreadable or corrupt.",
 		Example: "  chronik-server dump-log chronik-data/node-1/orders-0 --records\n" +
 			"  chronik-server dump-log chronik-data/node-1/__consumer_offsets-7 --offsets\n" +
@@ -76,6 +82,7 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 	for i, dec := range topicDecoders {
 		flags.BoolVar(&selected[i], dec.flag, false, "decode the records of "+dec.topic)
 	}
+	flags.BoolVar(&d.allKRaft, "cluster-metadata", false, "decode the records of Apache Kafka's "+kraft.TopicName)
 	flags.BoolVar(&verify, "verify", false, "verify segments and their indexes, and print one line per segment")
 	flags.BoolVar(&raft, "raft", false, "read the metadata log in a data directory or its __raft_metadata-0")
 	flags.Uint64Var(&from, "from", 0, "start at offset or Raft index `n`")
@@ -89,6 +96,9 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 				return command.Usagef("--%s cannot be combined with --raft, --verify or the decoder of another topic", dec.flag)
 			}
 			d.decode = dec.decode
+		}
+		if d.allKRaft && (raft || verify || d.decode != nil) {
+			return command.Usagef("--cluster-metadata cannot be combined with --raft, --verify or the decoder of another topic")
 		}
 		if verify && (raft || d.records || from > 0) {
 			return command.Usagef("--verify cannot be combined with --raft, --records or --from")
@@ -196,6 +206,10 @@ func fieldText(v any) string {
 		text = base64.StdEncoding.EncodeToString(v)
 	case []string:
 		return listText(v)
+	case json.RawMessage:
+		if text = string(v); !strings.ContainsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
+			return text
+		}
 	default:
 		text = fmt.Sprint(v)
 	}
@@ -223,7 +237,7 @@ func (d *dump) problem(where string, err error) error {
 	return d.show(item{kind: "problem", fields: []field{{"at", where}, {"error", err.Error()}}})
 }
 
-// path dumps a segment file, a transaction index, or every segment of a directory.
+// path dumps a segment file, a transaction index, or every segment and KRaft snapshot of a directory.
 func (d *dump) path(path string, from int64) error {
 	info, err := d.fs.Stat(path)
 	if err != nil {
@@ -251,12 +265,23 @@ func (d *dump) path(path string, from int64) error {
 		return err
 	}
 	var segments []string
-	partition := false
+	partition, snapshots := false, false
 	for _, f := range list {
 		partition = partition || f.Name == "partition.metadata"
 		if strings.HasSuffix(f.Name, ".log") && !f.IsDir {
 			segments = append(segments, filepath.Join(path, f.Name))
 		}
+		if end, ok := kraft.ParseSnapshotName(f.Name); ok && !f.IsDir {
+			snapshots = true
+			if from == 0 || end.Offset > from {
+				if err := d.one(filepath.Join(path, f.Name), 0); err != nil { // its offsets are not those of the log
+					return err
+				}
+			}
+		}
+	}
+	if len(segments) == 0 && snapshots {
+		return nil
 	}
 	if len(segments) == 0 && partition {
 		return d.show(item{kind: "empty", fields: []field{{"dir", path}}}) // nothing was ever written to it
@@ -291,7 +316,13 @@ func (d *dump) segment(path string, from int64) error {
 		return err
 	}
 	defer r.f.Close()
-	if err := d.show(item{kind: "segment", fields: []field{{"file", path}, {"bytes", r.size}}}); err != nil {
+	kind, bad := "segment", d.bad
+	snapshot := strings.HasSuffix(path, kraftSnapshotSuffix)
+	if snapshot {
+		kind = "snapshot"
+	}
+	d.kraft = d.allKRaft || snapshot || inKRaftLog(path)
+	if err := d.show(item{kind: kind, fields: []field{{"file", path}, {"bytes", r.size}}}); err != nil {
 		return err
 	}
 	for {
@@ -300,11 +331,15 @@ func (d *dump) segment(path string, from int64) error {
 		}
 		b, at, err := r.next()
 		if errors.Is(err, io.EOF) {
+			if snapshot && d.bad == bad {
+				return d.checkSnapshot(path, r)
+			}
 			return nil
 		}
 		if err != nil {
 			return d.problem(fmt.Sprintf("%s:%d", path, at), err)
 		}
+		d.kraft = d.kraft || isKRaftControl(b)
 		if b.LastOffset() < from {
 			continue
 		}
@@ -420,7 +455,7 @@ func (d *dump) batch(path string, at int64, b record.Batch) error {
 	}
 	if b.IsControl() {
 		fields = append(fields, field{"control", true})
-		if err == nil {
+		if err == nil && !d.kraft {
 			fields, err = appendMarker(fields, b)
 		}
 	}
@@ -433,7 +468,7 @@ func (d *dump) batch(path string, at int64, b record.Batch) error {
 	if err != nil {
 		return d.problem(fmt.Sprintf("%s:%d", path, at), err)
 	}
-	if !d.records && d.decode == nil {
+	if !d.records && d.decode == nil && !d.kraft {
 		return nil
 	}
 	for r, err := range b.Records(dumpLimit) {

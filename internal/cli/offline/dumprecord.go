@@ -11,6 +11,9 @@ import (
 
 func (d *dump) record(b record.Batch, r record.Record) error {
 	fields := []field{{"offset", b.BaseOffset() + int64(r.OffsetDelta)}, {"timestamp", timeText(b.Timestamp(r))}}
+	if d.kraft {
+		return d.kraftRecord(fields, b.IsControl(), r)
+	}
 	if d.decode != nil && !b.IsControl() {
 		i := d.decode(r)
 		i.fields = append(fields, i.fields...)

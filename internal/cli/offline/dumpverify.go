@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
@@ -19,6 +21,7 @@ import (
 type verification struct {
 	dir     string
 	layout  *storage.Layout
+	foreign bool  // outside a Chronik data directory, so Kafka may have written the files
 	next    int64 // the offset behind the last batch; -1: none was read in this directory
 	batches []batchPlace
 	records int64
@@ -34,12 +37,16 @@ type batchPlace struct {
 
 // verify reads a segment with its indexes. It shows a line for each error, and then one for the segment.
 func (d *dump) verify(path string) error {
+	if strings.HasSuffix(path, kraftSnapshotSuffix) {
+		return d.verifySnapshot(path)
+	}
 	if dir := filepath.Dir(path); d.checked == nil || d.checked.dir != dir {
 		layout, err := storage.ReadLayout(d.fs, dir)
 		if err != nil {
 			return fmt.Errorf("cannot read %s: %w", dir, err)
 		}
-		d.checked = &verification{dir: dir, layout: layout, next: -1}
+		_, err = datadir.LoadMeta(d.fs, filepath.Join(dir, ".."))
+		d.checked = &verification{dir: dir, layout: layout, foreign: err != nil, next: -1}
 	}
 	v := d.checked
 	v.batches, v.records = v.batches[:0], 0
@@ -52,6 +59,10 @@ func (d *dump) verify(path string) error {
 	times, err := d.readIndex(strings.TrimSuffix(path, ".log")+".timeindex", segment.TimeEntrySize)
 	if err != nil {
 		return err
+	}
+	if v.foreign {
+		offsets.trimPreallocated()
+		times.trimPreallocated()
 	}
 	aborted, err := d.readIndex(strings.TrimSuffix(path, ".log")+txnIndexSuffix, txnindex.EntrySize)
 	if err != nil {
@@ -77,19 +88,21 @@ func (d *dump) verify(path string) error {
 	if err := d.verifyIndex(aborted, v.abortedEntry()); err != nil {
 		return err
 	}
+	return d.show(d.verified(path, r.size, bad,
+		field{"batches", len(v.batches)},
+		field{"records", v.records},
+		field{"offsetEntries", len(offsets.data) / offsets.entry},
+		field{"timeEntries", len(times.data) / times.entry},
+	))
+}
+
+// verified returns the summary of a file. badBefore is the number of problems in earlier files.
+func (d *dump) verified(path string, size int64, badBefore int, counts ...field) item {
 	state := "ok"
-	if d.bad > bad {
+	if d.bad > badBefore {
 		state = "damaged"
 	}
-	return d.show(item{kind: "verified", name: path, fields: []field{
-		{"file", path},
-		{"state", state},
-		{"bytes", r.size},
-		{"batches", len(v.batches)},
-		{"records", v.records},
-		{"offsetEntries", len(offsets.data) / offsets.entry},
-		{"timeEntries", len(times.data) / times.entry},
-	}})
+	return item{kind: "verified", name: path, fields: append([]field{{"file", path}, {"state", state}, {"bytes", size}}, counts...)}
 }
 
 // verifyBatches checks every batch, and that offsets only rise, from those in the segment's name on.
@@ -156,6 +169,14 @@ type indexFile struct {
 	path  string
 	data  []byte
 	entry int // bytes of one
+}
+
+// trimPreallocated drops the zeros that follow the entries of an index that Kafka has not closed.
+func (x *indexFile) trimPreallocated() {
+	if len(x.data)%x.entry == 0 {
+		used := len(bytes.TrimRight(x.data, "\x00"))
+		x.data = x.data[:(used+x.entry-1)/x.entry*x.entry]
+	}
 }
 
 // readIndex reads an index file. One that is not there is none that is wrong: it is made anew at the next start.
