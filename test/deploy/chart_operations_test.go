@@ -88,7 +88,7 @@ func (o *operations) upgradeWhileAPodIsDown() {
 	t := o.t
 	t.Log("an upgrade while a pod is down keeps the quorum and the min ISR")
 	o.crash("chronik-0")
-	must(t, o.upgrade(chart, `config.only\.in\.the\.next\.version=1`))
+	must(t, o.upgrade(chart, `config.log\.level=future`)) // the running version rejects this file
 	o.until("chronik-2 is terminating", func() bool { return o.pods["chronik-2"].preStop != nil })
 
 	// Each round of the hook sleeps for a second in a new process, so these rounds outlast safeToStopSeconds.
@@ -108,7 +108,7 @@ func (o *operations) upgradeWhileAPodIsDown() {
 	}
 
 	t.Log("the broken pod is replaced first, and the rollout continues")
-	must(t, o.upgrade(chart, `config.only\.in\.the\.next\.version=null`, `config.num\.partitions=2`))
+	must(t, o.upgrade(chart, `config.log\.level=info`))
 	o.kubectl.run(t, "delete", "pod", "chronik-0", "--wait=false")
 	record := o.stopped
 	o.stopped = func(pod string) {
@@ -145,8 +145,8 @@ func (o *operations) stopCluster() {
 
 	t.Log("replicas=0 stops the other two, although each is needed")
 	o.release(0, "replicas=0")
-	contains(t, fmt.Sprint(o.upgrade(chart, "replicas=2", "maintenanceNodes=null")), "start it with replicas=3")
-	o.release(3, "replicas=3", "maintenanceNodes=null")
+	contains(t, fmt.Sprint(o.upgrade(chart, "replicas=2", "maintenanceNodes=[]")), "start it with replicas=3")
+	o.release(3, "replicas=3", "maintenanceNodes=[]")
 	o.records.exchange(t, inPod)
 }
 
@@ -178,7 +178,7 @@ func (o *operations) recoverFromOneVolume() {
 	inPod.run(t, "recover-cluster", dataDir, "--yes")
 	must(t, o.upgrade(chart, "maintenanceNodes={1,2}"))
 	o.awaitReady("chronik-0", true)
-	o.release(3, "maintenanceNodes=null")
+	o.release(3, "maintenanceNodes=[]")
 	o.records.exchange(t, inPod)
 	if got := inPod.run(t, "consume", "single", "--timeout=1m"); got != "intact" {
 		t.Errorf("the repaired log has %q", got)

@@ -28,9 +28,17 @@ var inPod = podman.with("exec", "chronik-0", "chronik-server")
 
 // upgrade installs or upgrades a chart. The pods keep running meanwhile, because Helm waits for its hooks.
 func (r *podRunner) upgrade(chart string, values ...string) error {
+	upgrade := helm.with("upgrade", "--install", "--reuse-values", "-n", r.namespace, "chronik", chart, imageValues)
+	for _, value := range values {
+		flag := "--set"
+		if strings.HasSuffix(value, "=[]") {
+			flag = "--set-json"
+		}
+		upgrade = upgrade.with(flag, value)
+	}
 	done := make(chan error, 1)
 	go func() {
-		_, err := helm.try("upgrade", "--install", "--reuse-values", "-n", r.namespace, "chronik", chart, imageValues, "--set="+strings.Join(values, ","))
+		_, err := upgrade.try()
 		done <- err
 	}()
 	for {
