@@ -28,6 +28,7 @@ func testOperations(t *testing.T) {
 	o.upgradeFrom030()
 	o.upgradeWhileAPodIsDown()
 	o.growVolumes()
+	o.enterMaintenance()
 	o.stopCluster()
 	o.recoverFromOneVolume()
 }
@@ -133,17 +134,27 @@ func (o *operations) growVolumes() {
 	o.expectStops()
 }
 
-func (o *operations) stopCluster() {
+// enterMaintenance also truncates a log, which the node detects at its next start.
+func (o *operations) enterMaintenance() {
 	t := o.t
 	t.Log("a node enters maintenance, and no other pod restarts")
-	o.release(3, "maintenanceNodes={2}")
-	o.kubectl.run(t, "delete", "pod", "chronik-2", "--wait=false")
-	o.awaitMaintenance("chronik-2")
-	cli("chronik-2").run(t, "repair-log", dataDir)
-	o.records.exchange(t, inPod)
-	o.expectStops("chronik-2")
+	inPod.run(t, "topic", "create", "single", "-p", "1", "--replication-factor=1", "--timeout=1m")
+	inPod.run(t, "partition", "move", "single", "--to", "0", "--timeout=1m")
+	inPod.run(t, "partition", "list", "--exit-when-done", "--timeout=1m")
+	for _, record := range []string{"intact", "truncated"} {
+		inPod.run(t, "produce", "single", record, "--timeout=1m")
+	}
+	o.release(3, "maintenanceNodes={0}")
+	o.kubectl.run(t, "delete", "pod", "chronik-0", "--wait=false")
+	o.awaitMaintenance("chronik-0")
+	podman.run(t, "exec", "chronik-0", "bash", "-c", `truncate -s $(($(stat -c %s $0) - 5)) $0`, dataDir+"/single-0/00000000000000000000.log")
+	o.records.exchange(t, cli("chronik-1"))
+	o.expectStops("chronik-0")
+}
 
-	t.Log("replicas=0 stops the other two, although each is needed")
+func (o *operations) stopCluster() {
+	t := o.t
+	t.Log("replicas=0 stops the other two, although the quorum needs them")
 	o.release(0, "replicas=0")
 	contains(t, fmt.Sprint(o.upgrade(chart, "replicas=2", "maintenanceNodes=[]")), "start it with replicas=3")
 	o.release(3, "replicas=3", "maintenanceNodes=[]")
@@ -161,18 +172,11 @@ func (o *operations) awaitMaintenance(pod string) {
 func (o *operations) recoverFromOneVolume() {
 	t := o.t
 	t.Log("two volumes are lost, and the third has a truncated log")
-	inPod.run(t, "topic", "create", "single", "-p", "1", "--replication-factor=1", "--timeout=1m")
-	inPod.run(t, "partition", "move", "single", "--to", "0", "--timeout=1m")
-	inPod.run(t, "partition", "list", "--exit-when-done", "--timeout=1m")
-	for _, record := range []string{"intact", "truncated"} {
-		inPod.run(t, "produce", "single", record, "--timeout=1m")
-	}
 	podman.run(t, "kill", "chronik-1", "chronik-2")
 	o.release(0, "replicas=0")
 	o.kubectl.run(t, "delete", "pvc", "data-chronik-1", "data-chronik-2")
 	must(t, o.upgrade(chart, "replicas=3", "maintenanceNodes={0,1,2}"))
 	o.awaitMaintenance("chronik-0")
-	podman.run(t, "exec", "chronik-0", "bash", "-c", `truncate -s $(($(stat -c %s $0) - 5)) $0`, dataDir+"/single-0/00000000000000000000.log")
 
 	contains(t, inPod.run(t, "repair-log", dataDir, "single-0", "--accept"), "single")
 	inPod.run(t, "recover-cluster", dataDir, "--yes")
