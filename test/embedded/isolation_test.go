@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/chronik-stream/chronik/chroniktest"
 )
@@ -87,5 +88,13 @@ func TestFootprint(t *testing.T) {
 	}))
 	if size == 0 || size >= 32<<20 {
 		t.Errorf("the node stores %d bytes, want less than the disk reserve of a server", size)
+	}
+}
+
+func TestProtobufPathsAreLeftToTheApplication(t *testing.T) {
+	for file := range protoregistry.GlobalFiles.RangeFiles {
+		if strings.HasPrefix(string(file.Package()), "chronik.") && !strings.HasPrefix(file.Path(), "chronik/") {
+			t.Errorf("%s would conflict with an application's file of that path", file.Path())
+		}
 	}
 }

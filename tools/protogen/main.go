@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -71,12 +72,33 @@ func run(top string) error {
 	for _, f := range files {
 		add(f)
 	}
+	qualifyPaths(req)
 	for _, plugin := range []string{"protoc-gen-go", "protoc-gen-go-grpc"} {
 		if err := generate(top, plugin, req); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// qualifyPaths puts the files below chronik/. Their paths are keys in a registry of the process, so a test that imports
+// package chroniktest would otherwise panic if its application had a file such as metadata/v1/metadata.proto.
+func qualifyPaths(req *pluginpb.CodeGeneratorRequest) {
+	own := slices.Clone(req.FileToGenerate)
+	qualify := func(path *string) {
+		if slices.Contains(own, *path) {
+			*path = "chronik/" + *path
+		}
+	}
+	for i := range req.FileToGenerate {
+		qualify(&req.FileToGenerate[i])
+	}
+	for _, f := range req.ProtoFile {
+		qualify(f.Name)
+		for i := range f.Dependency {
+			qualify(&f.Dependency[i])
+		}
+	}
 }
 
 func generate(top, plugin string, req *pluginpb.CodeGeneratorRequest) error {

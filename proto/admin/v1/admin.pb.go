@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: admin/v1/admin.proto
+// source: chronik/admin/v1/admin.proto
 
 // chronik.admin.v1 is the envelope for status and operations that Kafka's protocol lacks. It travels in a tagged
 // field of DescribeCluster, so it shares the listeners, authentication and quotas of Kafka requests.
@@ -40,7 +40,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_admin_v1_admin_proto_msgTypes[0]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -52,7 +52,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[0]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -65,7 +65,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Request) GetOperation() isRequest_Operation {
@@ -109,7 +109,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_admin_v1_admin_proto_msgTypes[1]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -121,7 +121,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[1]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -134,7 +134,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{1}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Response) GetErrorCode() int32 {
@@ -186,7 +186,7 @@ type ListProblemsRequest struct {
 
 func (x *ListProblemsRequest) Reset() {
 	*x = ListProblemsRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[2]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -198,7 +198,7 @@ func (x *ListProblemsRequest) String() string {
 func (*ListProblemsRequest) ProtoMessage() {}
 
 func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[2]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -211,7 +211,7 @@ func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
 type ListProblemsResponse struct {
@@ -223,7 +223,7 @@ type ListProblemsResponse struct {
 
 func (x *ListProblemsResponse) Reset() {
 	*x = ListProblemsResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -235,7 +235,7 @@ func (x *ListProblemsResponse) String() string {
 func (*ListProblemsResponse) ProtoMessage() {}
 
 func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -248,7 +248,7 @@ func (x *ListProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ListProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListProblemsResponse) GetProblems() []*Problem {
@@ -275,7 +275,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +287,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +300,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Problem) GetKind() string {
@@ -352,11 +352,11 @@ func (x *Problem) GetDetail() []byte {
 	return nil
 }
 
-var File_admin_v1_admin_proto protoreflect.FileDescriptor
+var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
-const file_admin_v1_admin_proto_rawDesc = "" +
+const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x14admin/v1/admin.proto\x12\x10chronik.admin.v1\"d\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\"d\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblemsB\v\n" +
 	"\toperation\"\xa7\x01\n" +
@@ -379,26 +379,26 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x06detail\x18\a \x01(\fR\x06detailB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
 var (
-	file_admin_v1_admin_proto_rawDescOnce sync.Once
-	file_admin_v1_admin_proto_rawDescData []byte
+	file_chronik_admin_v1_admin_proto_rawDescOnce sync.Once
+	file_chronik_admin_v1_admin_proto_rawDescData []byte
 )
 
-func file_admin_v1_admin_proto_rawDescGZIP() []byte {
-	file_admin_v1_admin_proto_rawDescOnce.Do(func() {
-		file_admin_v1_admin_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)))
+func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
+	file_chronik_admin_v1_admin_proto_rawDescOnce.Do(func() {
+		file_chronik_admin_v1_admin_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)))
 	})
-	return file_admin_v1_admin_proto_rawDescData
+	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
-var file_admin_v1_admin_proto_goTypes = []any{
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*Request)(nil),              // 0: chronik.admin.v1.Request
 	(*Response)(nil),             // 1: chronik.admin.v1.Response
 	(*ListProblemsRequest)(nil),  // 2: chronik.admin.v1.ListProblemsRequest
 	(*ListProblemsResponse)(nil), // 3: chronik.admin.v1.ListProblemsResponse
 	(*Problem)(nil),              // 4: chronik.admin.v1.Problem
 }
-var file_admin_v1_admin_proto_depIdxs = []int32{
+var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2, // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	3, // 1: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
 	4, // 2: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
@@ -409,32 +409,32 @@ var file_admin_v1_admin_proto_depIdxs = []int32{
 	0, // [0:3] is the sub-list for field type_name
 }
 
-func init() { file_admin_v1_admin_proto_init() }
-func file_admin_v1_admin_proto_init() {
-	if File_admin_v1_admin_proto != nil {
+func init() { file_chronik_admin_v1_admin_proto_init() }
+func file_chronik_admin_v1_admin_proto_init() {
+	if File_chronik_admin_v1_admin_proto != nil {
 		return
 	}
-	file_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
+	file_chronik_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_ListProblems)(nil),
 	}
-	file_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
+	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_admin_v1_admin_proto_goTypes,
-		DependencyIndexes: file_admin_v1_admin_proto_depIdxs,
-		MessageInfos:      file_admin_v1_admin_proto_msgTypes,
+		GoTypes:           file_chronik_admin_v1_admin_proto_goTypes,
+		DependencyIndexes: file_chronik_admin_v1_admin_proto_depIdxs,
+		MessageInfos:      file_chronik_admin_v1_admin_proto_msgTypes,
 	}.Build()
-	File_admin_v1_admin_proto = out.File
-	file_admin_v1_admin_proto_goTypes = nil
-	file_admin_v1_admin_proto_depIdxs = nil
+	File_chronik_admin_v1_admin_proto = out.File
+	file_chronik_admin_v1_admin_proto_goTypes = nil
+	file_chronik_admin_v1_admin_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: cluster/v1/balance.proto
+// source: chronik/cluster/v1/balance.proto
 
 // Node states and the balancer. The rules of cluster.proto apply.
 
@@ -70,11 +70,11 @@ func (x AdminState) String() string {
 }
 
 func (AdminState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_balance_proto_enumTypes[0].Descriptor()
+	return file_chronik_cluster_v1_balance_proto_enumTypes[0].Descriptor()
 }
 
 func (AdminState) Type() protoreflect.EnumType {
-	return &file_cluster_v1_balance_proto_enumTypes[0]
+	return &file_chronik_cluster_v1_balance_proto_enumTypes[0]
 }
 
 func (x AdminState) Number() protoreflect.EnumNumber {
@@ -83,7 +83,7 @@ func (x AdminState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AdminState.Descriptor instead.
 func (AdminState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{0}
 }
 
 type SetRebalancing_Action int32
@@ -124,11 +124,11 @@ func (x SetRebalancing_Action) String() string {
 }
 
 func (SetRebalancing_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_balance_proto_enumTypes[1].Descriptor()
+	return file_chronik_cluster_v1_balance_proto_enumTypes[1].Descriptor()
 }
 
 func (SetRebalancing_Action) Type() protoreflect.EnumType {
-	return &file_cluster_v1_balance_proto_enumTypes[1]
+	return &file_chronik_cluster_v1_balance_proto_enumTypes[1]
 }
 
 func (x SetRebalancing_Action) Number() protoreflect.EnumNumber {
@@ -137,7 +137,7 @@ func (x SetRebalancing_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetRebalancing_Action.Descriptor instead.
 func (SetRebalancing_Action) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{1, 0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{1, 0}
 }
 
 // SetNodeStates is the command that cordons, uncordons, drains or decommissions nodes: all of them, or none.
@@ -151,7 +151,7 @@ type SetNodeStates struct {
 
 func (x *SetNodeStates) Reset() {
 	*x = SetNodeStates{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[0]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -163,7 +163,7 @@ func (x *SetNodeStates) String() string {
 func (*SetNodeStates) ProtoMessage() {}
 
 func (x *SetNodeStates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[0]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -176,7 +176,7 @@ func (x *SetNodeStates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeStates.ProtoReflect.Descriptor instead.
 func (*SetNodeStates) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *SetNodeStates) GetNodeIds() []int32 {
@@ -205,7 +205,7 @@ type SetRebalancing struct {
 
 func (x *SetRebalancing) Reset() {
 	*x = SetRebalancing{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[1]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -217,7 +217,7 @@ func (x *SetRebalancing) String() string {
 func (*SetRebalancing) ProtoMessage() {}
 
 func (x *SetRebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[1]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -230,7 +230,7 @@ func (x *SetRebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRebalancing.ProtoReflect.Descriptor instead.
 func (*SetRebalancing) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{1}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *SetRebalancing) GetAction() SetRebalancing_Action {
@@ -262,7 +262,7 @@ type BalanceChange struct {
 
 func (x *BalanceChange) Reset() {
 	*x = BalanceChange{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -274,7 +274,7 @@ func (x *BalanceChange) String() string {
 func (*BalanceChange) ProtoMessage() {}
 
 func (x *BalanceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -287,7 +287,7 @@ func (x *BalanceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceChange.ProtoReflect.Descriptor instead.
 func (*BalanceChange) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{2}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *BalanceChange) GetKind() isBalanceChange_Kind {
@@ -359,7 +359,7 @@ type BalancePlan struct {
 
 func (x *BalancePlan) Reset() {
 	*x = BalancePlan{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +371,7 @@ func (x *BalancePlan) String() string {
 func (*BalancePlan) ProtoMessage() {}
 
 func (x *BalancePlan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +384,7 @@ func (x *BalancePlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalancePlan.ProtoReflect.Descriptor instead.
 func (*BalancePlan) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BalancePlan) GetCode() int32 {
@@ -451,7 +451,7 @@ type BalanceStatusRequest struct {
 
 func (x *BalanceStatusRequest) Reset() {
 	*x = BalanceStatusRequest{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +463,7 @@ func (x *BalanceStatusRequest) String() string {
 func (*BalanceStatusRequest) ProtoMessage() {}
 
 func (x *BalanceStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +476,7 @@ func (x *BalanceStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceStatusRequest.ProtoReflect.Descriptor instead.
 func (*BalanceStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{4}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{4}
 }
 
 // BalanceStatus is the state of the nodes and of the balancer.
@@ -498,7 +498,7 @@ type BalanceStatus struct {
 
 func (x *BalanceStatus) Reset() {
 	*x = BalanceStatus{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +510,7 @@ func (x *BalanceStatus) String() string {
 func (*BalanceStatus) ProtoMessage() {}
 
 func (x *BalanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +523,7 @@ func (x *BalanceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceStatus.ProtoReflect.Descriptor instead.
 func (*BalanceStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{5}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BalanceStatus) GetNodes() []*BalanceStatus_Node {
@@ -579,7 +579,7 @@ type DiskUsageRequest struct {
 
 func (x *DiskUsageRequest) Reset() {
 	*x = DiskUsageRequest{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +591,7 @@ func (x *DiskUsageRequest) String() string {
 func (*DiskUsageRequest) ProtoMessage() {}
 
 func (x *DiskUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +604,7 @@ func (x *DiskUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsageRequest.ProtoReflect.Descriptor instead.
 func (*DiskUsageRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{6}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DiskUsageRequest) GetAll() bool {
@@ -631,7 +631,7 @@ type DiskUsageResponse struct {
 
 func (x *DiskUsageResponse) Reset() {
 	*x = DiskUsageResponse{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +643,7 @@ func (x *DiskUsageResponse) String() string {
 func (*DiskUsageResponse) ProtoMessage() {}
 
 func (x *DiskUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +656,7 @@ func (x *DiskUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsageResponse.ProtoReflect.Descriptor instead.
 func (*DiskUsageResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{7}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DiskUsageResponse) GetVolume() *DiskUsageResponse_Volume {
@@ -685,7 +685,7 @@ type BalancePlan_Load struct {
 
 func (x *BalancePlan_Load) Reset() {
 	*x = BalancePlan_Load{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +697,7 @@ func (x *BalancePlan_Load) String() string {
 func (*BalancePlan_Load) ProtoMessage() {}
 
 func (x *BalancePlan_Load) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +710,7 @@ func (x *BalancePlan_Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalancePlan_Load.ProtoReflect.Descriptor instead.
 func (*BalancePlan_Load) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *BalancePlan_Load) GetReplicas() int32 {
@@ -748,7 +748,7 @@ type BalancePlan_Node struct {
 
 func (x *BalancePlan_Node) Reset() {
 	*x = BalancePlan_Node{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -760,7 +760,7 @@ func (x *BalancePlan_Node) String() string {
 func (*BalancePlan_Node) ProtoMessage() {}
 
 func (x *BalancePlan_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -773,7 +773,7 @@ func (x *BalancePlan_Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalancePlan_Node.ProtoReflect.Descriptor instead.
 func (*BalancePlan_Node) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 1}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 1}
 }
 
 func (x *BalancePlan_Node) GetId() int32 {
@@ -826,7 +826,7 @@ type BalancePlan_Move struct {
 
 func (x *BalancePlan_Move) Reset() {
 	*x = BalancePlan_Move{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +838,7 @@ func (x *BalancePlan_Move) String() string {
 func (*BalancePlan_Move) ProtoMessage() {}
 
 func (x *BalancePlan_Move) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +851,7 @@ func (x *BalancePlan_Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalancePlan_Move.ProtoReflect.Descriptor instead.
 func (*BalancePlan_Move) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 2}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{3, 2}
 }
 
 func (x *BalancePlan_Move) GetTopic() string {
@@ -913,7 +913,7 @@ type BalanceStatus_Node struct {
 
 func (x *BalanceStatus_Node) Reset() {
 	*x = BalanceStatus_Node{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +925,7 @@ func (x *BalanceStatus_Node) String() string {
 func (*BalanceStatus_Node) ProtoMessage() {}
 
 func (x *BalanceStatus_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +938,7 @@ func (x *BalanceStatus_Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceStatus_Node.ProtoReflect.Descriptor instead.
 func (*BalanceStatus_Node) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{5, 0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *BalanceStatus_Node) GetId() int32 {
@@ -1007,7 +1007,7 @@ type BalanceStatus_Work struct {
 
 func (x *BalanceStatus_Work) Reset() {
 	*x = BalanceStatus_Work{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1019,7 @@ func (x *BalanceStatus_Work) String() string {
 func (*BalanceStatus_Work) ProtoMessage() {}
 
 func (x *BalanceStatus_Work) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1032,7 @@ func (x *BalanceStatus_Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceStatus_Work.ProtoReflect.Descriptor instead.
 func (*BalanceStatus_Work) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{5, 1}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{5, 1}
 }
 
 func (x *BalanceStatus_Work) GetPartitions() int32 {
@@ -1080,7 +1080,7 @@ type DiskUsageRequest_Partition struct {
 
 func (x *DiskUsageRequest_Partition) Reset() {
 	*x = DiskUsageRequest_Partition{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1092,7 @@ func (x *DiskUsageRequest_Partition) String() string {
 func (*DiskUsageRequest_Partition) ProtoMessage() {}
 
 func (x *DiskUsageRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1105,7 @@ func (x *DiskUsageRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsageRequest_Partition.ProtoReflect.Descriptor instead.
 func (*DiskUsageRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{6, 0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *DiskUsageRequest_Partition) GetTopicId() []byte {
@@ -1135,7 +1135,7 @@ type DiskUsageResponse_Volume struct {
 
 func (x *DiskUsageResponse_Volume) Reset() {
 	*x = DiskUsageResponse_Volume{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1147,7 @@ func (x *DiskUsageResponse_Volume) String() string {
 func (*DiskUsageResponse_Volume) ProtoMessage() {}
 
 func (x *DiskUsageResponse_Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1160,7 @@ func (x *DiskUsageResponse_Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsageResponse_Volume.ProtoReflect.Descriptor instead.
 func (*DiskUsageResponse_Volume) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 0}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *DiskUsageResponse_Volume) GetCapacity() int64 {
@@ -1196,7 +1196,7 @@ type DiskUsageResponse_Topic struct {
 
 func (x *DiskUsageResponse_Topic) Reset() {
 	*x = DiskUsageResponse_Topic{}
-	mi := &file_cluster_v1_balance_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1208,7 @@ func (x *DiskUsageResponse_Topic) String() string {
 func (*DiskUsageResponse_Topic) ProtoMessage() {}
 
 func (x *DiskUsageResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_balance_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1221,7 @@ func (x *DiskUsageResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsageResponse_Topic.ProtoReflect.Descriptor instead.
 func (*DiskUsageResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 1}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 1}
 }
 
 func (x *DiskUsageResponse_Topic) GetId() []byte {
@@ -1245,11 +1245,11 @@ func (x *DiskUsageResponse_Topic) GetBytes() []int64 {
 	return nil
 }
 
-var File_cluster_v1_balance_proto protoreflect.FileDescriptor
+var File_chronik_cluster_v1_balance_proto protoreflect.FileDescriptor
 
-const file_cluster_v1_balance_proto_rawDesc = "" +
+const file_chronik_cluster_v1_balance_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/balance.proto\x12\x12chronik.cluster.v1\"`\n" +
+	" chronik/cluster/v1/balance.proto\x12\x12chronik.cluster.v1\"`\n" +
 	"\rSetNodeStates\x12\x19\n" +
 	"\bnode_ids\x18\x01 \x03(\x05R\anodeIds\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.chronik.cluster.v1.AdminStateR\x05state\"\xc3\x01\n" +
@@ -1352,20 +1352,20 @@ const file_cluster_v1_balance_proto_rawDesc = "" +
 	"\tDiskUsage\x12$.chronik.cluster.v1.DiskUsageRequest\x1a%.chronik.cluster.v1.DiskUsageResponseB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
-	file_cluster_v1_balance_proto_rawDescOnce sync.Once
-	file_cluster_v1_balance_proto_rawDescData []byte
+	file_chronik_cluster_v1_balance_proto_rawDescOnce sync.Once
+	file_chronik_cluster_v1_balance_proto_rawDescData []byte
 )
 
-func file_cluster_v1_balance_proto_rawDescGZIP() []byte {
-	file_cluster_v1_balance_proto_rawDescOnce.Do(func() {
-		file_cluster_v1_balance_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_cluster_v1_balance_proto_rawDesc), len(file_cluster_v1_balance_proto_rawDesc)))
+func file_chronik_cluster_v1_balance_proto_rawDescGZIP() []byte {
+	file_chronik_cluster_v1_balance_proto_rawDescOnce.Do(func() {
+		file_chronik_cluster_v1_balance_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_balance_proto_rawDesc), len(file_chronik_cluster_v1_balance_proto_rawDesc)))
 	})
-	return file_cluster_v1_balance_proto_rawDescData
+	return file_chronik_cluster_v1_balance_proto_rawDescData
 }
 
-var file_cluster_v1_balance_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_cluster_v1_balance_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
-var file_cluster_v1_balance_proto_goTypes = []any{
+var file_chronik_cluster_v1_balance_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_chronik_cluster_v1_balance_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_chronik_cluster_v1_balance_proto_goTypes = []any{
 	(AdminState)(0),                    // 0: chronik.cluster.v1.AdminState
 	(SetRebalancing_Action)(0),         // 1: chronik.cluster.v1.SetRebalancing.Action
 	(*SetNodeStates)(nil),              // 2: chronik.cluster.v1.SetNodeStates
@@ -1385,7 +1385,7 @@ var file_cluster_v1_balance_proto_goTypes = []any{
 	(*DiskUsageResponse_Volume)(nil),   // 16: chronik.cluster.v1.DiskUsageResponse.Volume
 	(*DiskUsageResponse_Topic)(nil),    // 17: chronik.cluster.v1.DiskUsageResponse.Topic
 }
-var file_cluster_v1_balance_proto_depIdxs = []int32{
+var file_chronik_cluster_v1_balance_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.SetNodeStates.state:type_name -> chronik.cluster.v1.AdminState
 	1,  // 1: chronik.cluster.v1.SetRebalancing.action:type_name -> chronik.cluster.v1.SetRebalancing.Action
 	2,  // 2: chronik.cluster.v1.BalanceChange.nodes:type_name -> chronik.cluster.v1.SetNodeStates
@@ -1416,12 +1416,12 @@ var file_cluster_v1_balance_proto_depIdxs = []int32{
 	0,  // [0:17] is the sub-list for field type_name
 }
 
-func init() { file_cluster_v1_balance_proto_init() }
-func file_cluster_v1_balance_proto_init() {
-	if File_cluster_v1_balance_proto != nil {
+func init() { file_chronik_cluster_v1_balance_proto_init() }
+func file_chronik_cluster_v1_balance_proto_init() {
+	if File_chronik_cluster_v1_balance_proto != nil {
 		return
 	}
-	file_cluster_v1_balance_proto_msgTypes[2].OneofWrappers = []any{
+	file_chronik_cluster_v1_balance_proto_msgTypes[2].OneofWrappers = []any{
 		(*BalanceChange_Nodes)(nil),
 		(*BalanceChange_Rebalancing)(nil),
 	}
@@ -1429,18 +1429,18 @@ func file_cluster_v1_balance_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_balance_proto_rawDesc), len(file_cluster_v1_balance_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_balance_proto_rawDesc), len(file_chronik_cluster_v1_balance_proto_rawDesc)),
 			NumEnums:      2,
 			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_cluster_v1_balance_proto_goTypes,
-		DependencyIndexes: file_cluster_v1_balance_proto_depIdxs,
-		EnumInfos:         file_cluster_v1_balance_proto_enumTypes,
-		MessageInfos:      file_cluster_v1_balance_proto_msgTypes,
+		GoTypes:           file_chronik_cluster_v1_balance_proto_goTypes,
+		DependencyIndexes: file_chronik_cluster_v1_balance_proto_depIdxs,
+		EnumInfos:         file_chronik_cluster_v1_balance_proto_enumTypes,
+		MessageInfos:      file_chronik_cluster_v1_balance_proto_msgTypes,
 	}.Build()
-	File_cluster_v1_balance_proto = out.File
-	file_cluster_v1_balance_proto_goTypes = nil
-	file_cluster_v1_balance_proto_depIdxs = nil
+	File_chronik_cluster_v1_balance_proto = out.File
+	file_chronik_cluster_v1_balance_proto_goTypes = nil
+	file_chronik_cluster_v1_balance_proto_depIdxs = nil
 }

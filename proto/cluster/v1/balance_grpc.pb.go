@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: cluster/v1/balance.proto
+// source: chronik/cluster/v1/balance.proto
 
 // Node states and the balancer. The rules of cluster.proto apply.
 
@@ -201,5 +201,5 @@ var Balance_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
-	Metadata: "cluster/v1/balance.proto",
+	Metadata: "chronik/cluster/v1/balance.proto",
 }

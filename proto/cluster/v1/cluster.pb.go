@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: cluster/v1/cluster.proto
+// source: chronik/cluster/v1/cluster.proto
 
 // chronik.cluster.v1 defines the messages that nodes exchange about the cluster itself: their identities, the
 // peers that they can reach, and the commands that the controller decides.
@@ -67,11 +67,11 @@ func (x NodeState) String() string {
 }
 
 func (NodeState) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[0].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[0].Descriptor()
 }
 
 func (NodeState) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[0]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[0]
 }
 
 func (x NodeState) Number() protoreflect.EnumNumber {
@@ -80,7 +80,7 @@ func (x NodeState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeState.Descriptor instead.
 func (NodeState) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
 // Roles are those of process.roles. A node has only one of them from chronik.membership.version 1 on.
@@ -120,11 +120,11 @@ func (x Roles) String() string {
 }
 
 func (Roles) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[1].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[1].Descriptor()
 }
 
 func (Roles) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[1]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[1]
 }
 
 func (x Roles) Number() protoreflect.EnumNumber {
@@ -133,7 +133,7 @@ func (x Roles) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Roles.Descriptor instead.
 func (Roles) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
 }
 
 type Want int32
@@ -169,11 +169,11 @@ func (x Want) String() string {
 }
 
 func (Want) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[2].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[2].Descriptor()
 }
 
 func (Want) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[2]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[2]
 }
 
 func (x Want) Number() protoreflect.EnumNumber {
@@ -182,7 +182,7 @@ func (x Want) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Want.Descriptor instead.
 func (Want) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 type Storage int32
@@ -233,11 +233,11 @@ func (x Storage) String() string {
 }
 
 func (Storage) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[3].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[3].Descriptor()
 }
 
 func (Storage) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[3]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[3]
 }
 
 func (x Storage) Number() protoreflect.EnumNumber {
@@ -246,7 +246,7 @@ func (x Storage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Storage.Descriptor instead.
 func (Storage) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
 }
 
 // ConfigOp is Kafka's number of what is done to a setting, plus one.
@@ -290,11 +290,11 @@ func (x ConfigOp) String() string {
 }
 
 func (ConfigOp) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[4].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[4].Descriptor()
 }
 
 func (ConfigOp) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[4]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[4]
 }
 
 func (x ConfigOp) Number() protoreflect.EnumNumber {
@@ -303,7 +303,7 @@ func (x ConfigOp) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConfigOp.Descriptor instead.
 func (ConfigOp) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 // UpgradeType is Kafka's number of what may become of a feature's level.
@@ -346,11 +346,11 @@ func (x UpgradeType) String() string {
 }
 
 func (UpgradeType) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[5].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[5].Descriptor()
 }
 
 func (UpgradeType) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[5]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[5]
 }
 
 func (x UpgradeType) Number() protoreflect.EnumNumber {
@@ -359,7 +359,7 @@ func (x UpgradeType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpgradeType.Descriptor instead.
 func (UpgradeType) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 type FenceCause int32
@@ -401,11 +401,11 @@ func (x FenceCause) String() string {
 }
 
 func (FenceCause) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[6].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[6].Descriptor()
 }
 
 func (FenceCause) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[6]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[6]
 }
 
 func (x FenceCause) Number() protoreflect.EnumNumber {
@@ -414,7 +414,7 @@ func (x FenceCause) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FenceCause.Descriptor instead.
 func (FenceCause) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 type AlterPartitionReassignments_Origin int32
@@ -452,11 +452,11 @@ func (x AlterPartitionReassignments_Origin) String() string {
 }
 
 func (AlterPartitionReassignments_Origin) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_v1_cluster_proto_enumTypes[7].Descriptor()
+	return file_chronik_cluster_v1_cluster_proto_enumTypes[7].Descriptor()
 }
 
 func (AlterPartitionReassignments_Origin) Type() protoreflect.EnumType {
-	return &file_cluster_v1_cluster_proto_enumTypes[7]
+	return &file_chronik_cluster_v1_cluster_proto_enumTypes[7]
 }
 
 func (x AlterPartitionReassignments_Origin) Number() protoreflect.EnumNumber {
@@ -465,7 +465,7 @@ func (x AlterPartitionReassignments_Origin) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AlterPartitionReassignments_Origin.Descriptor instead.
 func (AlterPartitionReassignments_Origin) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type IdentifyRequest struct {
@@ -476,7 +476,7 @@ type IdentifyRequest struct {
 
 func (x *IdentifyRequest) Reset() {
 	*x = IdentifyRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[0]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +488,7 @@ func (x *IdentifyRequest) String() string {
 func (*IdentifyRequest) ProtoMessage() {}
 
 func (x *IdentifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[0]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +501,7 @@ func (x *IdentifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyRequest.ProtoReflect.Descriptor instead.
 func (*IdentifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
 }
 
 type IdentifyResponse struct {
@@ -512,7 +512,7 @@ type IdentifyResponse struct {
 
 func (x *IdentifyResponse) Reset() {
 	*x = IdentifyResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[1]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -524,7 +524,7 @@ func (x *IdentifyResponse) String() string {
 func (*IdentifyResponse) ProtoMessage() {}
 
 func (x *IdentifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[1]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -537,7 +537,7 @@ func (x *IdentifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyResponse.ProtoReflect.Descriptor instead.
 func (*IdentifyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
 }
 
 type ProbeRequest struct {
@@ -548,7 +548,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +560,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +573,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 type ProbeResponse struct {
@@ -584,7 +584,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +596,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +609,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
 }
 
 type LogEndsRequest struct {
@@ -623,7 +623,7 @@ type LogEndsRequest struct {
 
 func (x *LogEndsRequest) Reset() {
 	*x = LogEndsRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +635,7 @@ func (x *LogEndsRequest) String() string {
 func (*LogEndsRequest) ProtoMessage() {}
 
 func (x *LogEndsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +648,7 @@ func (x *LogEndsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEndsRequest.ProtoReflect.Descriptor instead.
 func (*LogEndsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LogEndsRequest) GetShown() uint64 {
@@ -675,7 +675,7 @@ type LogEndsResponse struct {
 
 func (x *LogEndsResponse) Reset() {
 	*x = LogEndsResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +687,7 @@ func (x *LogEndsResponse) String() string {
 func (*LogEndsResponse) ProtoMessage() {}
 
 func (x *LogEndsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +700,7 @@ func (x *LogEndsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEndsResponse.ProtoReflect.Descriptor instead.
 func (*LogEndsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LogEndsResponse) GetEnds() []*LogEndsResponse_LogEnd {
@@ -719,7 +719,7 @@ type HighWatermarksRequest struct {
 
 func (x *HighWatermarksRequest) Reset() {
 	*x = HighWatermarksRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +731,7 @@ func (x *HighWatermarksRequest) String() string {
 func (*HighWatermarksRequest) ProtoMessage() {}
 
 func (x *HighWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +744,7 @@ func (x *HighWatermarksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HighWatermarksRequest.ProtoReflect.Descriptor instead.
 func (*HighWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HighWatermarksRequest) GetPartitions() []*HighWatermarksRequest_Partition {
@@ -764,7 +764,7 @@ type HighWatermarksResponse struct {
 
 func (x *HighWatermarksResponse) Reset() {
 	*x = HighWatermarksResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +776,7 @@ func (x *HighWatermarksResponse) String() string {
 func (*HighWatermarksResponse) ProtoMessage() {}
 
 func (x *HighWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +789,7 @@ func (x *HighWatermarksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HighWatermarksResponse.ProtoReflect.Descriptor instead.
 func (*HighWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HighWatermarksResponse) GetOffsets() []int64 {
@@ -808,7 +808,7 @@ type BacklogsRequest struct {
 
 func (x *BacklogsRequest) Reset() {
 	*x = BacklogsRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -820,7 +820,7 @@ func (x *BacklogsRequest) String() string {
 func (*BacklogsRequest) ProtoMessage() {}
 
 func (x *BacklogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -833,7 +833,7 @@ func (x *BacklogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacklogsRequest.ProtoReflect.Descriptor instead.
 func (*BacklogsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BacklogsRequest) GetPositions() []*BacklogsRequest_Position {
@@ -853,7 +853,7 @@ type BacklogsResponse struct {
 
 func (x *BacklogsResponse) Reset() {
 	*x = BacklogsResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +865,7 @@ func (x *BacklogsResponse) String() string {
 func (*BacklogsResponse) ProtoMessage() {}
 
 func (x *BacklogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +878,7 @@ func (x *BacklogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacklogsResponse.ProtoReflect.Descriptor instead.
 func (*BacklogsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BacklogsResponse) GetBacklogs() []*BacklogsResponse_Backlog {
@@ -899,7 +899,7 @@ type Founder struct {
 
 func (x *Founder) Reset() {
 	*x = Founder{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +911,7 @@ func (x *Founder) String() string {
 func (*Founder) ProtoMessage() {}
 
 func (x *Founder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +924,7 @@ func (x *Founder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founder.ProtoReflect.Descriptor instead.
 func (*Founder) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Founder) GetNodeId() int32 {
@@ -983,7 +983,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +995,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1008,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Hello) GetProtocolMin() uint32 {
@@ -1169,7 +1169,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1181,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1194,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Ping) GetHello() *Hello {
@@ -1265,7 +1265,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1277,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1290,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JoinRequest) GetNodeId() int32 {
@@ -1362,7 +1362,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1374,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1387,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JoinResponse) GetCode() int32 {
@@ -1455,7 +1455,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1467,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1480,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LeaveRequest) GetNodeId() int32 {
@@ -1499,7 +1499,7 @@ type CurrentIndexRequest struct {
 
 func (x *CurrentIndexRequest) Reset() {
 	*x = CurrentIndexRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1511,7 @@ func (x *CurrentIndexRequest) String() string {
 func (*CurrentIndexRequest) ProtoMessage() {}
 
 func (x *CurrentIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1524,7 @@ func (x *CurrentIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CurrentIndexRequest.ProtoReflect.Descriptor instead.
 func (*CurrentIndexRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CurrentIndexRequest) GetShown() uint64 {
@@ -1552,7 +1552,7 @@ type CurrentIndexResponse struct {
 
 func (x *CurrentIndexResponse) Reset() {
 	*x = CurrentIndexResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1564,7 @@ func (x *CurrentIndexResponse) String() string {
 func (*CurrentIndexResponse) ProtoMessage() {}
 
 func (x *CurrentIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1577,7 @@ func (x *CurrentIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CurrentIndexResponse.ProtoReflect.Descriptor instead.
 func (*CurrentIndexResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CurrentIndexResponse) GetTerm() uint64 {
@@ -1636,7 +1636,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1648,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1661,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Listener) GetName() string {
@@ -1704,7 +1704,7 @@ type FeatureRange struct {
 
 func (x *FeatureRange) Reset() {
 	*x = FeatureRange{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1716,7 @@ func (x *FeatureRange) String() string {
 func (*FeatureRange) ProtoMessage() {}
 
 func (x *FeatureRange) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1729,7 @@ func (x *FeatureRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureRange.ProtoReflect.Descriptor instead.
 func (*FeatureRange) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FeatureRange) GetName() string {
@@ -1790,7 +1790,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1802,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1815,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegisterRequest) GetNodeId() int32 {
@@ -1950,7 +1950,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +1962,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +1975,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RegisterResponse) GetBrokerEpoch() int64 {
@@ -2028,7 +2028,7 @@ type Beat struct {
 
 func (x *Beat) Reset() {
 	*x = Beat{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2040,7 @@ func (x *Beat) String() string {
 func (*Beat) ProtoMessage() {}
 
 func (x *Beat) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2053,7 @@ func (x *Beat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Beat.ProtoReflect.Descriptor instead.
 func (*Beat) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Beat) GetBrokerId() int32 {
@@ -2146,7 +2146,7 @@ type BeatReply struct {
 
 func (x *BeatReply) Reset() {
 	*x = BeatReply{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +2158,7 @@ func (x *BeatReply) String() string {
 func (*BeatReply) ProtoMessage() {}
 
 func (x *BeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +2171,7 @@ func (x *BeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatReply.ProtoReflect.Descriptor instead.
 func (*BeatReply) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BeatReply) GetTerm() uint64 {
@@ -2240,7 +2240,7 @@ type PeerAddress struct {
 
 func (x *PeerAddress) Reset() {
 	*x = PeerAddress{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2252,7 @@ func (x *PeerAddress) String() string {
 func (*PeerAddress) ProtoMessage() {}
 
 func (x *PeerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2265,7 @@ func (x *PeerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddress.ProtoReflect.Descriptor instead.
 func (*PeerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PeerAddress) GetNodeId() int32 {
@@ -2294,7 +2294,7 @@ type RequestId struct {
 
 func (x *RequestId) Reset() {
 	*x = RequestId{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2306,7 @@ func (x *RequestId) String() string {
 func (*RequestId) ProtoMessage() {}
 
 func (x *RequestId) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2319,7 @@ func (x *RequestId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestId.ProtoReflect.Descriptor instead.
 func (*RequestId) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RequestId) GetNode() int32 {
@@ -2355,7 +2355,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2367,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2380,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Client) GetUser() string {
@@ -2441,7 +2441,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2453,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2466,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Command) GetRequestId() *RequestId {
@@ -2948,7 +2948,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2960,7 +2960,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2973,7 +2973,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -3264,7 +3264,7 @@ type ConfigEntry struct {
 
 func (x *ConfigEntry) Reset() {
 	*x = ConfigEntry{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3276,7 @@ func (x *ConfigEntry) String() string {
 func (*ConfigEntry) ProtoMessage() {}
 
 func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3289,7 @@ func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigEntry.ProtoReflect.Descriptor instead.
 func (*ConfigEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ConfigEntry) GetName() string {
@@ -3317,7 +3317,7 @@ type ReplicaAssignment struct {
 
 func (x *ReplicaAssignment) Reset() {
 	*x = ReplicaAssignment{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3329,7 @@ func (x *ReplicaAssignment) String() string {
 func (*ReplicaAssignment) ProtoMessage() {}
 
 func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3342,7 @@ func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaAssignment.ProtoReflect.Descriptor instead.
 func (*ReplicaAssignment) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReplicaAssignment) GetPartition() int32 {
@@ -3369,7 +3369,7 @@ type CreateTopics struct {
 
 func (x *CreateTopics) Reset() {
 	*x = CreateTopics{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3381,7 @@ func (x *CreateTopics) String() string {
 func (*CreateTopics) ProtoMessage() {}
 
 func (x *CreateTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3394,7 @@ func (x *CreateTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics.ProtoReflect.Descriptor instead.
 func (*CreateTopics) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CreateTopics) GetTopics() []*CreateTopics_Topic {
@@ -3420,7 +3420,7 @@ type CreateTopicsAnswer struct {
 
 func (x *CreateTopicsAnswer) Reset() {
 	*x = CreateTopicsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3432,7 @@ func (x *CreateTopicsAnswer) String() string {
 func (*CreateTopicsAnswer) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3445,7 @@ func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateTopicsAnswer) GetTopics() []*CreateTopicsAnswer_Topic {
@@ -3464,7 +3464,7 @@ type DeleteTopics struct {
 
 func (x *DeleteTopics) Reset() {
 	*x = DeleteTopics{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3476,7 @@ func (x *DeleteTopics) String() string {
 func (*DeleteTopics) ProtoMessage() {}
 
 func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3489,7 @@ func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics.ProtoReflect.Descriptor instead.
 func (*DeleteTopics) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteTopics) GetTopics() []*DeleteTopics_Topic {
@@ -3508,7 +3508,7 @@ type DeleteTopicsAnswer struct {
 
 func (x *DeleteTopicsAnswer) Reset() {
 	*x = DeleteTopicsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3520,7 @@ func (x *DeleteTopicsAnswer) String() string {
 func (*DeleteTopicsAnswer) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3533,7 @@ func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteTopicsAnswer) GetTopics() []*DeleteTopicsAnswer_Topic {
@@ -3553,7 +3553,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3565,7 +3565,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3578,7 +3578,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CreatePartitions) GetTopics() []*CreatePartitions_Topic {
@@ -3604,7 +3604,7 @@ type CreatePartitionsAnswer struct {
 
 func (x *CreatePartitionsAnswer) Reset() {
 	*x = CreatePartitionsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3616,7 +3616,7 @@ func (x *CreatePartitionsAnswer) String() string {
 func (*CreatePartitionsAnswer) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3629,7 +3629,7 @@ func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CreatePartitionsAnswer) GetTopics() []*CreatePartitionsAnswer_Topic {
@@ -3649,7 +3649,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3661,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3674,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AllocateProducerIds) GetBrokerId() int32 {
@@ -3701,7 +3701,7 @@ type AllocateProducerIdsAnswer struct {
 
 func (x *AllocateProducerIdsAnswer) Reset() {
 	*x = AllocateProducerIdsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3713,7 @@ func (x *AllocateProducerIdsAnswer) String() string {
 func (*AllocateProducerIdsAnswer) ProtoMessage() {}
 
 func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3726,7 @@ func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIdsAnswer.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIdsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AllocateProducerIdsAnswer) GetFirst() int64 {
@@ -3754,7 +3754,7 @@ type AlterConfigs struct {
 
 func (x *AlterConfigs) Reset() {
 	*x = AlterConfigs{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3766,7 +3766,7 @@ func (x *AlterConfigs) String() string {
 func (*AlterConfigs) ProtoMessage() {}
 
 func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3779,7 +3779,7 @@ func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs.ProtoReflect.Descriptor instead.
 func (*AlterConfigs) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AlterConfigs) GetResources() []*AlterConfigs_Resource {
@@ -3806,7 +3806,7 @@ type AlterConfigsAnswer struct {
 
 func (x *AlterConfigsAnswer) Reset() {
 	*x = AlterConfigsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3818,7 +3818,7 @@ func (x *AlterConfigsAnswer) String() string {
 func (*AlterConfigsAnswer) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3831,7 +3831,7 @@ func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AlterConfigsAnswer) GetResources() []*AlterConfigsAnswer_Resource {
@@ -3855,7 +3855,7 @@ type QuotaEntity struct {
 
 func (x *QuotaEntity) Reset() {
 	*x = QuotaEntity{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3867,7 +3867,7 @@ func (x *QuotaEntity) String() string {
 func (*QuotaEntity) ProtoMessage() {}
 
 func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3880,7 +3880,7 @@ func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaEntity.ProtoReflect.Descriptor instead.
 func (*QuotaEntity) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *QuotaEntity) GetUser() string {
@@ -3915,7 +3915,7 @@ type QuotaValue struct {
 
 func (x *QuotaValue) Reset() {
 	*x = QuotaValue{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3927,7 +3927,7 @@ func (x *QuotaValue) String() string {
 func (*QuotaValue) ProtoMessage() {}
 
 func (x *QuotaValue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3940,7 +3940,7 @@ func (x *QuotaValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaValue.ProtoReflect.Descriptor instead.
 func (*QuotaValue) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *QuotaValue) GetKey() string {
@@ -3968,7 +3968,7 @@ type AlterClientQuotas struct {
 
 func (x *AlterClientQuotas) Reset() {
 	*x = AlterClientQuotas{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +3980,7 @@ func (x *AlterClientQuotas) String() string {
 func (*AlterClientQuotas) ProtoMessage() {}
 
 func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +3993,7 @@ func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AlterClientQuotas) GetEntries() []*AlterClientQuotas_Entry {
@@ -4020,7 +4020,7 @@ type AlterClientQuotasAnswer struct {
 
 func (x *AlterClientQuotasAnswer) Reset() {
 	*x = AlterClientQuotasAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4032,7 +4032,7 @@ func (x *AlterClientQuotasAnswer) String() string {
 func (*AlterClientQuotasAnswer) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4045,7 +4045,7 @@ func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AlterClientQuotasAnswer) GetResults() []*AlterClientQuotasAnswer_Result {
@@ -4066,7 +4066,7 @@ type AlterScramCredentials struct {
 
 func (x *AlterScramCredentials) Reset() {
 	*x = AlterScramCredentials{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4078,7 @@ func (x *AlterScramCredentials) String() string {
 func (*AlterScramCredentials) ProtoMessage() {}
 
 func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4091,7 @@ func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AlterScramCredentials) GetRemovals() []*AlterScramCredentials_Removal {
@@ -4118,7 +4118,7 @@ type AlterScramCredentialsAnswer struct {
 
 func (x *AlterScramCredentialsAnswer) Reset() {
 	*x = AlterScramCredentialsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4130,7 +4130,7 @@ func (x *AlterScramCredentialsAnswer) String() string {
 func (*AlterScramCredentialsAnswer) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4143,7 +4143,7 @@ func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentialsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AlterScramCredentialsAnswer) GetResults() []*AlterScramCredentialsAnswer_Result {
@@ -4169,7 +4169,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4181,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4194,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Acl) GetResourceType() int32 {
@@ -4256,7 +4256,7 @@ type CreateAcls struct {
 
 func (x *CreateAcls) Reset() {
 	*x = CreateAcls{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4268,7 @@ func (x *CreateAcls) String() string {
 func (*CreateAcls) ProtoMessage() {}
 
 func (x *CreateAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4281,7 @@ func (x *CreateAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAcls.ProtoReflect.Descriptor instead.
 func (*CreateAcls) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateAcls) GetAcls() []*Acl {
@@ -4301,7 +4301,7 @@ type CreateAclsAnswer struct {
 
 func (x *CreateAclsAnswer) Reset() {
 	*x = CreateAclsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4313,7 +4313,7 @@ func (x *CreateAclsAnswer) String() string {
 func (*CreateAclsAnswer) ProtoMessage() {}
 
 func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4326,7 +4326,7 @@ func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateAclsAnswer) GetResults() []*CreateAclsAnswer_Result {
@@ -4346,7 +4346,7 @@ type DeleteAcls struct {
 
 func (x *DeleteAcls) Reset() {
 	*x = DeleteAcls{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4358,7 +4358,7 @@ func (x *DeleteAcls) String() string {
 func (*DeleteAcls) ProtoMessage() {}
 
 func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4371,7 +4371,7 @@ func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls.ProtoReflect.Descriptor instead.
 func (*DeleteAcls) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteAcls) GetFilters() []*DeleteAcls_Filter {
@@ -4391,7 +4391,7 @@ type DeleteAclsAnswer struct {
 
 func (x *DeleteAclsAnswer) Reset() {
 	*x = DeleteAclsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4403,7 +4403,7 @@ func (x *DeleteAclsAnswer) String() string {
 func (*DeleteAclsAnswer) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4416,7 +4416,7 @@ func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteAclsAnswer) GetResults() []*DeleteAclsAnswer_Result {
@@ -4437,7 +4437,7 @@ type UpdateFeatures struct {
 
 func (x *UpdateFeatures) Reset() {
 	*x = UpdateFeatures{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4449,7 @@ func (x *UpdateFeatures) String() string {
 func (*UpdateFeatures) ProtoMessage() {}
 
 func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4462,7 @@ func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UpdateFeatures) GetUpdates() []*UpdateFeatures_Update {
@@ -4492,7 +4492,7 @@ type ElectLeaders struct {
 
 func (x *ElectLeaders) Reset() {
 	*x = ElectLeaders{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4504,7 @@ func (x *ElectLeaders) String() string {
 func (*ElectLeaders) ProtoMessage() {}
 
 func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4517,7 @@ func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders.ProtoReflect.Descriptor instead.
 func (*ElectLeaders) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ElectLeaders) GetUnclean() bool {
@@ -4551,7 +4551,7 @@ type ElectLeadersAnswer struct {
 
 func (x *ElectLeadersAnswer) Reset() {
 	*x = ElectLeadersAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4563,7 @@ func (x *ElectLeadersAnswer) String() string {
 func (*ElectLeadersAnswer) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4576,7 @@ func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ElectLeadersAnswer) GetTopics() []*ElectLeadersAnswer_Topic {
@@ -4600,7 +4600,7 @@ type AlterPartitionReassignments struct {
 
 func (x *AlterPartitionReassignments) Reset() {
 	*x = AlterPartitionReassignments{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4612,7 +4612,7 @@ func (x *AlterPartitionReassignments) String() string {
 func (*AlterPartitionReassignments) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4625,7 +4625,7 @@ func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionReassignments.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AlterPartitionReassignments) GetTopics() []*AlterPartitionReassignments_Topic {
@@ -4659,7 +4659,7 @@ type AlterPartitionReassignmentsAnswer struct {
 
 func (x *AlterPartitionReassignmentsAnswer) Reset() {
 	*x = AlterPartitionReassignmentsAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4671,7 @@ func (x *AlterPartitionReassignmentsAnswer) String() string {
 func (*AlterPartitionReassignmentsAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4684,7 @@ func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AlterPartitionReassignmentsAnswer) GetTopics() []*AlterPartitionReassignmentsAnswer_Topic {
@@ -4706,7 +4706,7 @@ type RegisterBroker struct {
 
 func (x *RegisterBroker) Reset() {
 	*x = RegisterBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4718,7 +4718,7 @@ func (x *RegisterBroker) String() string {
 func (*RegisterBroker) ProtoMessage() {}
 
 func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4731,7 +4731,7 @@ func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBroker.ProtoReflect.Descriptor instead.
 func (*RegisterBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RegisterBroker) GetRequest() *RegisterRequest {
@@ -4762,7 +4762,7 @@ type RegisterBrokerAnswer struct {
 
 func (x *RegisterBrokerAnswer) Reset() {
 	*x = RegisterBrokerAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +4774,7 @@ func (x *RegisterBrokerAnswer) String() string {
 func (*RegisterBrokerAnswer) ProtoMessage() {}
 
 func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +4787,7 @@ func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBrokerAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterBrokerAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RegisterBrokerAnswer) GetBrokerEpoch() int64 {
@@ -4822,7 +4822,7 @@ type FenceBroker struct {
 
 func (x *FenceBroker) Reset() {
 	*x = FenceBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4834,7 +4834,7 @@ func (x *FenceBroker) String() string {
 func (*FenceBroker) ProtoMessage() {}
 
 func (x *FenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4847,7 +4847,7 @@ func (x *FenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceBroker.ProtoReflect.Descriptor instead.
 func (*FenceBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FenceBroker) GetBrokerId() int32 {
@@ -4881,7 +4881,7 @@ type UnfenceBroker struct {
 
 func (x *UnfenceBroker) Reset() {
 	*x = UnfenceBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4893,7 +4893,7 @@ func (x *UnfenceBroker) String() string {
 func (*UnfenceBroker) ProtoMessage() {}
 
 func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4906,7 +4906,7 @@ func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceBroker.ProtoReflect.Descriptor instead.
 func (*UnfenceBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UnfenceBroker) GetBrokerId() int32 {
@@ -4934,7 +4934,7 @@ type ShutdownBroker struct {
 
 func (x *ShutdownBroker) Reset() {
 	*x = ShutdownBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +4946,7 @@ func (x *ShutdownBroker) String() string {
 func (*ShutdownBroker) ProtoMessage() {}
 
 func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +4959,7 @@ func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBroker.ProtoReflect.Descriptor instead.
 func (*ShutdownBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ShutdownBroker) GetBrokerId() int32 {
@@ -4988,7 +4988,7 @@ type AssignDirectories struct {
 
 func (x *AssignDirectories) Reset() {
 	*x = AssignDirectories{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5000,7 +5000,7 @@ func (x *AssignDirectories) String() string {
 func (*AssignDirectories) ProtoMessage() {}
 
 func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5013,7 +5013,7 @@ func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories.ProtoReflect.Descriptor instead.
 func (*AssignDirectories) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AssignDirectories) GetBrokerId() int32 {
@@ -5047,7 +5047,7 @@ type AssignDirectoriesAnswer struct {
 
 func (x *AssignDirectoriesAnswer) Reset() {
 	*x = AssignDirectoriesAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5059,7 +5059,7 @@ func (x *AssignDirectoriesAnswer) String() string {
 func (*AssignDirectoriesAnswer) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,7 +5072,7 @@ func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AssignDirectoriesAnswer) GetRefused() []*AssignDirectoriesAnswer_Refused {
@@ -5095,7 +5095,7 @@ type AlterPartition struct {
 
 func (x *AlterPartition) Reset() {
 	*x = AlterPartition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5107,7 +5107,7 @@ func (x *AlterPartition) String() string {
 func (*AlterPartition) ProtoMessage() {}
 
 func (x *AlterPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5120,7 +5120,7 @@ func (x *AlterPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition.ProtoReflect.Descriptor instead.
 func (*AlterPartition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AlterPartition) GetBrokerId() int32 {
@@ -5154,7 +5154,7 @@ type AlterPartitionAnswer struct {
 
 func (x *AlterPartitionAnswer) Reset() {
 	*x = AlterPartitionAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5166,7 @@ func (x *AlterPartitionAnswer) String() string {
 func (*AlterPartitionAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5179,7 @@ func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AlterPartitionAnswer) GetPartitions() []*AlterPartitionAnswer_Partition {
@@ -5203,7 +5203,7 @@ type FailReplicas struct {
 
 func (x *FailReplicas) Reset() {
 	*x = FailReplicas{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5215,7 +5215,7 @@ func (x *FailReplicas) String() string {
 func (*FailReplicas) ProtoMessage() {}
 
 func (x *FailReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5228,7 @@ func (x *FailReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas.ProtoReflect.Descriptor instead.
 func (*FailReplicas) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FailReplicas) GetBrokerId() int32 {
@@ -5263,7 +5263,7 @@ type FailReplicasAnswer struct {
 
 func (x *FailReplicasAnswer) Reset() {
 	*x = FailReplicasAnswer{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5275,7 +5275,7 @@ func (x *FailReplicasAnswer) String() string {
 func (*FailReplicasAnswer) ProtoMessage() {}
 
 func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5288,7 +5288,7 @@ func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicasAnswer.ProtoReflect.Descriptor instead.
 func (*FailReplicasAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FailReplicasAnswer) GetCodes() []int32 {
@@ -5312,7 +5312,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5324,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5337,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetStorage) GetBrokerId() int32 {
@@ -5375,7 +5375,7 @@ type FormCluster struct {
 
 func (x *FormCluster) Reset() {
 	*x = FormCluster{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5387,7 +5387,7 @@ func (x *FormCluster) String() string {
 func (*FormCluster) ProtoMessage() {}
 
 func (x *FormCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5400,7 +5400,7 @@ func (x *FormCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormCluster.ProtoReflect.Descriptor instead.
 func (*FormCluster) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FormCluster) GetClusterId() string {
@@ -5442,7 +5442,7 @@ type ActivateController struct {
 
 func (x *ActivateController) Reset() {
 	*x = ActivateController{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5454,7 +5454,7 @@ func (x *ActivateController) String() string {
 func (*ActivateController) ProtoMessage() {}
 
 func (x *ActivateController) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5467,7 +5467,7 @@ func (x *ActivateController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateController.ProtoReflect.Descriptor instead.
 func (*ActivateController) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ActivateController) GetNode() int32 {
@@ -5496,7 +5496,7 @@ type RepairPartitions struct {
 
 func (x *RepairPartitions) Reset() {
 	*x = RepairPartitions{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5508,7 +5508,7 @@ func (x *RepairPartitions) String() string {
 func (*RepairPartitions) ProtoMessage() {}
 
 func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5521,7 +5521,7 @@ func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairPartitions.ProtoReflect.Descriptor instead.
 func (*RepairPartitions) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
@@ -5537,7 +5537,7 @@ type UnregisterBroker struct {
 
 func (x *UnregisterBroker) Reset() {
 	*x = UnregisterBroker{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5549,7 +5549,7 @@ func (x *UnregisterBroker) String() string {
 func (*UnregisterBroker) ProtoMessage() {}
 
 func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5562,7 +5562,7 @@ func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBroker.ProtoReflect.Descriptor instead.
 func (*UnregisterBroker) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UnregisterBroker) GetBrokerId() int32 {
@@ -5598,7 +5598,7 @@ type AdmitNode struct {
 
 func (x *AdmitNode) Reset() {
 	*x = AdmitNode{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5610,7 @@ func (x *AdmitNode) String() string {
 func (*AdmitNode) ProtoMessage() {}
 
 func (x *AdmitNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5623,7 @@ func (x *AdmitNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitNode.ProtoReflect.Descriptor instead.
 func (*AdmitNode) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AdmitNode) GetRequest() *JoinRequest {
@@ -5650,7 +5650,7 @@ type LogEndsRequest_Partition struct {
 
 func (x *LogEndsRequest_Partition) Reset() {
 	*x = LogEndsRequest_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5662,7 +5662,7 @@ func (x *LogEndsRequest_Partition) String() string {
 func (*LogEndsRequest_Partition) ProtoMessage() {}
 
 func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5675,7 +5675,7 @@ func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEndsRequest_Partition.ProtoReflect.Descriptor instead.
 func (*LogEndsRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{4, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *LogEndsRequest_Partition) GetTopicId() []byte {
@@ -5709,7 +5709,7 @@ type LogEndsResponse_LogEnd struct {
 
 func (x *LogEndsResponse_LogEnd) Reset() {
 	*x = LogEndsResponse_LogEnd{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5721,7 +5721,7 @@ func (x *LogEndsResponse_LogEnd) String() string {
 func (*LogEndsResponse_LogEnd) ProtoMessage() {}
 
 func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5734,7 +5734,7 @@ func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEndsResponse_LogEnd.ProtoReflect.Descriptor instead.
 func (*LogEndsResponse_LogEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{5, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *LogEndsResponse_LogEnd) GetFailed() bool {
@@ -5782,7 +5782,7 @@ type HighWatermarksRequest_Partition struct {
 
 func (x *HighWatermarksRequest_Partition) Reset() {
 	*x = HighWatermarksRequest_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5794,7 +5794,7 @@ func (x *HighWatermarksRequest_Partition) String() string {
 func (*HighWatermarksRequest_Partition) ProtoMessage() {}
 
 func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5807,7 +5807,7 @@ func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HighWatermarksRequest_Partition.ProtoReflect.Descriptor instead.
 func (*HighWatermarksRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{6, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *HighWatermarksRequest_Partition) GetTopicId() []byte {
@@ -5836,7 +5836,7 @@ type BacklogsRequest_Position struct {
 
 func (x *BacklogsRequest_Position) Reset() {
 	*x = BacklogsRequest_Position{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5848,7 +5848,7 @@ func (x *BacklogsRequest_Position) String() string {
 func (*BacklogsRequest_Position) ProtoMessage() {}
 
 func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5861,7 +5861,7 @@ func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacklogsRequest_Position.ProtoReflect.Descriptor instead.
 func (*BacklogsRequest_Position) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{8, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{8, 0}
 }
 
 func (x *BacklogsRequest_Position) GetTopicId() []byte {
@@ -5897,7 +5897,7 @@ type BacklogsResponse_Backlog struct {
 
 func (x *BacklogsResponse_Backlog) Reset() {
 	*x = BacklogsResponse_Backlog{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5909,7 +5909,7 @@ func (x *BacklogsResponse_Backlog) String() string {
 func (*BacklogsResponse_Backlog) ProtoMessage() {}
 
 func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5922,7 +5922,7 @@ func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacklogsResponse_Backlog.ProtoReflect.Descriptor instead.
 func (*BacklogsResponse_Backlog) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{9, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *BacklogsResponse_Backlog) GetRecords() int64 {
@@ -5957,7 +5957,7 @@ type CreateTopics_Topic struct {
 
 func (x *CreateTopics_Topic) Reset() {
 	*x = CreateTopics_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5969,7 +5969,7 @@ func (x *CreateTopics_Topic) String() string {
 func (*CreateTopics_Topic) ProtoMessage() {}
 
 func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5982,7 +5982,7 @@ func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{31, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{31, 0}
 }
 
 func (x *CreateTopics_Topic) GetName() string {
@@ -6041,7 +6041,7 @@ type CreateTopicsAnswer_Topic struct {
 
 func (x *CreateTopicsAnswer_Topic) Reset() {
 	*x = CreateTopicsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6053,7 +6053,7 @@ func (x *CreateTopicsAnswer_Topic) String() string {
 func (*CreateTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6066,7 +6066,7 @@ func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{32, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32, 0}
 }
 
 func (x *CreateTopicsAnswer_Topic) GetName() string {
@@ -6122,7 +6122,7 @@ type DeleteTopics_Topic struct {
 
 func (x *DeleteTopics_Topic) Reset() {
 	*x = DeleteTopics_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6134,7 @@ func (x *DeleteTopics_Topic) String() string {
 func (*DeleteTopics_Topic) ProtoMessage() {}
 
 func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6147,7 @@ func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
 }
 
 func (x *DeleteTopics_Topic) GetName() string {
@@ -6176,7 +6176,7 @@ type DeleteTopicsAnswer_Topic struct {
 
 func (x *DeleteTopicsAnswer_Topic) Reset() {
 	*x = DeleteTopicsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6188,7 +6188,7 @@ func (x *DeleteTopicsAnswer_Topic) String() string {
 func (*DeleteTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6201,7 +6201,7 @@ func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *DeleteTopicsAnswer_Topic) GetName() string {
@@ -6246,7 +6246,7 @@ type CreatePartitions_Topic struct {
 
 func (x *CreatePartitions_Topic) Reset() {
 	*x = CreatePartitions_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6258,7 @@ func (x *CreatePartitions_Topic) String() string {
 func (*CreatePartitions_Topic) ProtoMessage() {}
 
 func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6271,7 @@ func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitions_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *CreatePartitions_Topic) GetName() string {
@@ -6306,7 +6306,7 @@ type CreatePartitionsAnswer_Topic struct {
 
 func (x *CreatePartitionsAnswer_Topic) Reset() {
 	*x = CreatePartitionsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6318,7 +6318,7 @@ func (x *CreatePartitionsAnswer_Topic) String() string {
 func (*CreatePartitionsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6331,7 +6331,7 @@ func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
 }
 
 func (x *CreatePartitionsAnswer_Topic) GetName() string {
@@ -6367,7 +6367,7 @@ type AlterConfigs_Change struct {
 
 func (x *AlterConfigs_Change) Reset() {
 	*x = AlterConfigs_Change{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6379,7 +6379,7 @@ func (x *AlterConfigs_Change) String() string {
 func (*AlterConfigs_Change) ProtoMessage() {}
 
 func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6392,7 +6392,7 @@ func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Change.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Change) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 0}
 }
 
 func (x *AlterConfigs_Change) GetName() string {
@@ -6430,7 +6430,7 @@ type AlterConfigs_Resource struct {
 
 func (x *AlterConfigs_Resource) Reset() {
 	*x = AlterConfigs_Resource{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6442,7 +6442,7 @@ func (x *AlterConfigs_Resource) String() string {
 func (*AlterConfigs_Resource) ProtoMessage() {}
 
 func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6455,7 +6455,7 @@ func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 1}
 }
 
 func (x *AlterConfigs_Resource) GetType() int32 {
@@ -6498,7 +6498,7 @@ type AlterConfigsAnswer_Resource struct {
 
 func (x *AlterConfigsAnswer_Resource) Reset() {
 	*x = AlterConfigsAnswer_Resource{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6510,7 @@ func (x *AlterConfigsAnswer_Resource) String() string {
 func (*AlterConfigsAnswer_Resource) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6523,7 @@ func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer_Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{40, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40, 0}
 }
 
 func (x *AlterConfigsAnswer_Resource) GetType() int32 {
@@ -6564,7 +6564,7 @@ type AlterClientQuotas_Entry struct {
 
 func (x *AlterClientQuotas_Entry) Reset() {
 	*x = AlterClientQuotas_Entry{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6576,7 +6576,7 @@ func (x *AlterClientQuotas_Entry) String() string {
 func (*AlterClientQuotas_Entry) ProtoMessage() {}
 
 func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6589,7 +6589,7 @@ func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas_Entry.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas_Entry) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{43, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43, 0}
 }
 
 func (x *AlterClientQuotas_Entry) GetEntity() *QuotaEntity {
@@ -6616,7 +6616,7 @@ type AlterClientQuotasAnswer_Result struct {
 
 func (x *AlterClientQuotasAnswer_Result) Reset() {
 	*x = AlterClientQuotasAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6628,7 +6628,7 @@ func (x *AlterClientQuotasAnswer_Result) String() string {
 func (*AlterClientQuotasAnswer_Result) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6641,7 +6641,7 @@ func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{44, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44, 0}
 }
 
 func (x *AlterClientQuotasAnswer_Result) GetCode() int32 {
@@ -6668,7 +6668,7 @@ type AlterScramCredentials_Removal struct {
 
 func (x *AlterScramCredentials_Removal) Reset() {
 	*x = AlterScramCredentials_Removal{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6680,7 +6680,7 @@ func (x *AlterScramCredentials_Removal) String() string {
 func (*AlterScramCredentials_Removal) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6693,7 +6693,7 @@ func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Removal.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Removal) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 0}
 }
 
 func (x *AlterScramCredentials_Removal) GetUser() string {
@@ -6724,7 +6724,7 @@ type AlterScramCredentials_Credential struct {
 
 func (x *AlterScramCredentials_Credential) Reset() {
 	*x = AlterScramCredentials_Credential{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6736,7 +6736,7 @@ func (x *AlterScramCredentials_Credential) String() string {
 func (*AlterScramCredentials_Credential) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6749,7 +6749,7 @@ func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Credential.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Credential) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 1}
 }
 
 func (x *AlterScramCredentials_Credential) GetUser() string {
@@ -6805,7 +6805,7 @@ type AlterScramCredentialsAnswer_Result struct {
 
 func (x *AlterScramCredentialsAnswer_Result) Reset() {
 	*x = AlterScramCredentialsAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6817,7 +6817,7 @@ func (x *AlterScramCredentialsAnswer_Result) String() string {
 func (*AlterScramCredentialsAnswer_Result) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6830,7 +6830,7 @@ func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use AlterScramCredentialsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *AlterScramCredentialsAnswer_Result) GetUser() string {
@@ -6864,7 +6864,7 @@ type CreateAclsAnswer_Result struct {
 
 func (x *CreateAclsAnswer_Result) Reset() {
 	*x = CreateAclsAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6876,7 +6876,7 @@ func (x *CreateAclsAnswer_Result) String() string {
 func (*CreateAclsAnswer_Result) ProtoMessage() {}
 
 func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6889,7 +6889,7 @@ func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{49, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49, 0}
 }
 
 func (x *CreateAclsAnswer_Result) GetCode() int32 {
@@ -6922,7 +6922,7 @@ type DeleteAcls_Filter struct {
 
 func (x *DeleteAcls_Filter) Reset() {
 	*x = DeleteAcls_Filter{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +6934,7 @@ func (x *DeleteAcls_Filter) String() string {
 func (*DeleteAcls_Filter) ProtoMessage() {}
 
 func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +6947,7 @@ func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls_Filter.ProtoReflect.Descriptor instead.
 func (*DeleteAcls_Filter) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{50, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50, 0}
 }
 
 func (x *DeleteAcls_Filter) GetResourceType() int32 {
@@ -7011,7 +7011,7 @@ type DeleteAclsAnswer_Result struct {
 
 func (x *DeleteAclsAnswer_Result) Reset() {
 	*x = DeleteAclsAnswer_Result{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7023,7 @@ func (x *DeleteAclsAnswer_Result) String() string {
 func (*DeleteAclsAnswer_Result) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7036,7 @@ func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *DeleteAclsAnswer_Result) GetCode() int32 {
@@ -7071,7 +7071,7 @@ type UpdateFeatures_Update struct {
 
 func (x *UpdateFeatures_Update) Reset() {
 	*x = UpdateFeatures_Update{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7083,7 +7083,7 @@ func (x *UpdateFeatures_Update) String() string {
 func (*UpdateFeatures_Update) ProtoMessage() {}
 
 func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7096,7 +7096,7 @@ func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures_Update.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures_Update) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *UpdateFeatures_Update) GetName() string {
@@ -7130,7 +7130,7 @@ type ElectLeaders_Topic struct {
 
 func (x *ElectLeaders_Topic) Reset() {
 	*x = ElectLeaders_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7142,7 @@ func (x *ElectLeaders_Topic) String() string {
 func (*ElectLeaders_Topic) ProtoMessage() {}
 
 func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7155,7 @@ func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaders_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *ElectLeaders_Topic) GetName() string {
@@ -7182,7 +7182,7 @@ type ElectLeadersAnswer_Partition struct {
 
 func (x *ElectLeadersAnswer_Partition) Reset() {
 	*x = ElectLeadersAnswer_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7194,7 +7194,7 @@ func (x *ElectLeadersAnswer_Partition) String() string {
 func (*ElectLeadersAnswer_Partition) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7207,7 +7207,7 @@ func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
 }
 
 func (x *ElectLeadersAnswer_Partition) GetIndex() int32 {
@@ -7234,7 +7234,7 @@ type ElectLeadersAnswer_Topic struct {
 
 func (x *ElectLeadersAnswer_Topic) Reset() {
 	*x = ElectLeadersAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7246,7 +7246,7 @@ func (x *ElectLeadersAnswer_Topic) String() string {
 func (*ElectLeadersAnswer_Topic) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7259,7 +7259,7 @@ func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 1}
 }
 
 func (x *ElectLeadersAnswer_Topic) GetName() string {
@@ -7291,7 +7291,7 @@ type AlterPartitionReassignments_Partition struct {
 
 func (x *AlterPartitionReassignments_Partition) Reset() {
 	*x = AlterPartitionReassignments_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7303,7 +7303,7 @@ func (x *AlterPartitionReassignments_Partition) String() string {
 func (*AlterPartitionReassignments_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7316,7 +7316,7 @@ func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AlterPartitionReassignments_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
 }
 
 func (x *AlterPartitionReassignments_Partition) GetIndex() int32 {
@@ -7357,7 +7357,7 @@ type AlterPartitionReassignments_Topic struct {
 
 func (x *AlterPartitionReassignments_Topic) Reset() {
 	*x = AlterPartitionReassignments_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7369,7 +7369,7 @@ func (x *AlterPartitionReassignments_Topic) String() string {
 func (*AlterPartitionReassignments_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7382,7 +7382,7 @@ func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignments_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 1}
 }
 
 func (x *AlterPartitionReassignments_Topic) GetName() string {
@@ -7410,7 +7410,7 @@ type AlterPartitionReassignmentsAnswer_Partition struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7422,7 +7422,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) String() string {
 func (*AlterPartitionReassignmentsAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7435,7 +7435,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflec
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) GetIndex() int32 {
@@ -7469,7 +7469,7 @@ type AlterPartitionReassignmentsAnswer_Topic struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Topic{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7481,7 +7481,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) String() string {
 func (*AlterPartitionReassignmentsAnswer_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7494,7 +7494,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 1}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) GetName() string {
@@ -7522,7 +7522,7 @@ type AssignDirectories_Assignment struct {
 
 func (x *AssignDirectories_Assignment) Reset() {
 	*x = AssignDirectories_Assignment{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7534,7 +7534,7 @@ func (x *AssignDirectories_Assignment) String() string {
 func (*AssignDirectories_Assignment) ProtoMessage() {}
 
 func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7547,7 +7547,7 @@ func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories_Assignment.ProtoReflect.Descriptor instead.
 func (*AssignDirectories_Assignment) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
 }
 
 func (x *AssignDirectories_Assignment) GetTopicId() []byte {
@@ -7583,7 +7583,7 @@ type AssignDirectoriesAnswer_Refused struct {
 
 func (x *AssignDirectoriesAnswer_Refused) Reset() {
 	*x = AssignDirectoriesAnswer_Refused{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7595,7 +7595,7 @@ func (x *AssignDirectoriesAnswer_Refused) String() string {
 func (*AssignDirectoriesAnswer_Refused) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7608,7 +7608,7 @@ func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer_Refused.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer_Refused) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 0}
 }
 
 func (x *AssignDirectoriesAnswer_Refused) GetTopicId() []byte {
@@ -7651,7 +7651,7 @@ type AlterPartition_Member struct {
 
 func (x *AlterPartition_Member) Reset() {
 	*x = AlterPartition_Member{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7663,7 +7663,7 @@ func (x *AlterPartition_Member) String() string {
 func (*AlterPartition_Member) ProtoMessage() {}
 
 func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7676,7 +7676,7 @@ func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Member.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Member) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 0}
 }
 
 func (x *AlterPartition_Member) GetBrokerId() int32 {
@@ -7710,7 +7710,7 @@ type AlterPartition_Partition struct {
 
 func (x *AlterPartition_Partition) Reset() {
 	*x = AlterPartition_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7722,7 +7722,7 @@ func (x *AlterPartition_Partition) String() string {
 func (*AlterPartition_Partition) ProtoMessage() {}
 
 func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7735,7 +7735,7 @@ func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 1}
 }
 
 func (x *AlterPartition_Partition) GetTopicId() []byte {
@@ -7796,7 +7796,7 @@ type AlterPartitionAnswer_Partition struct {
 
 func (x *AlterPartitionAnswer_Partition) Reset() {
 	*x = AlterPartitionAnswer_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7808,7 +7808,7 @@ func (x *AlterPartitionAnswer_Partition) String() string {
 func (*AlterPartitionAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7821,7 +7821,7 @@ func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{65, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65, 0}
 }
 
 func (x *AlterPartitionAnswer_Partition) GetTopicId() []byte {
@@ -7871,7 +7871,7 @@ type FailReplicas_Partition struct {
 
 func (x *FailReplicas_Partition) Reset() {
 	*x = FailReplicas_Partition{}
-	mi := &file_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7883,7 +7883,7 @@ func (x *FailReplicas_Partition) String() string {
 func (*FailReplicas_Partition) ProtoMessage() {}
 
 func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7896,7 +7896,7 @@ func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas_Partition.ProtoReflect.Descriptor instead.
 func (*FailReplicas_Partition) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_cluster_proto_rawDescGZIP(), []int{66, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66, 0}
 }
 
 func (x *FailReplicas_Partition) GetTopicId() []byte {
@@ -7920,11 +7920,11 @@ func (x *FailReplicas_Partition) GetLeaderEpoch() int32 {
 	return 0
 }
 
-var File_cluster_v1_cluster_proto protoreflect.FileDescriptor
+var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
-const file_cluster_v1_cluster_proto_rawDesc = "" +
+const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x18cluster/v1/balance.proto\"\x11\n" +
+	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a chronik/cluster/v1/balance.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -8547,20 +8547,20 @@ const file_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05Leave\x12 .chronik.cluster.v1.LeaveRequest\x1a\x1a.chronik.cluster.v1.AnswerB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
-	file_cluster_v1_cluster_proto_rawDescOnce sync.Once
-	file_cluster_v1_cluster_proto_rawDescData []byte
+	file_chronik_cluster_v1_cluster_proto_rawDescOnce sync.Once
+	file_chronik_cluster_v1_cluster_proto_rawDescData []byte
 )
 
-func file_cluster_v1_cluster_proto_rawDescGZIP() []byte {
-	file_cluster_v1_cluster_proto_rawDescOnce.Do(func() {
-		file_cluster_v1_cluster_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_cluster_v1_cluster_proto_rawDesc), len(file_cluster_v1_cluster_proto_rawDesc)))
+func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
+	file_chronik_cluster_v1_cluster_proto_rawDescOnce.Do(func() {
+		file_chronik_cluster_v1_cluster_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_cluster_proto_rawDesc), len(file_chronik_cluster_v1_cluster_proto_rawDesc)))
 	})
-	return file_cluster_v1_cluster_proto_rawDescData
+	return file_chronik_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
-var file_cluster_v1_cluster_proto_goTypes = []any{
+var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
+var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
 	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
 	(Want)(0),                                           // 2: chronik.cluster.v1.Want
@@ -8682,7 +8682,7 @@ var file_cluster_v1_cluster_proto_goTypes = []any{
 	(*SetNodeStates)(nil),                               // 118: chronik.cluster.v1.SetNodeStates
 	(*SetRebalancing)(nil),                              // 119: chronik.cluster.v1.SetRebalancing
 }
-var file_cluster_v1_cluster_proto_depIdxs = []int32{
+var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	82,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
 	83,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
 	84,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
@@ -8827,13 +8827,13 @@ var file_cluster_v1_cluster_proto_depIdxs = []int32{
 	0,   // [0:111] is the sub-list for field type_name
 }
 
-func init() { file_cluster_v1_cluster_proto_init() }
-func file_cluster_v1_cluster_proto_init() {
-	if File_cluster_v1_cluster_proto != nil {
+func init() { file_chronik_cluster_v1_cluster_proto_init() }
+func file_chronik_cluster_v1_cluster_proto_init() {
+	if File_chronik_cluster_v1_cluster_proto != nil {
 		return
 	}
-	file_cluster_v1_balance_proto_init()
-	file_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
+	file_chronik_cluster_v1_balance_proto_init()
+	file_chronik_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
 		(*Command_CreatePartitions)(nil),
@@ -8862,7 +8862,7 @@ func file_cluster_v1_cluster_proto_init() {
 		(*Command_AdmitNode)(nil),
 		(*Command_UnregisterBroker)(nil),
 	}
-	file_cluster_v1_cluster_proto_msgTypes[28].OneofWrappers = []any{
+	file_chronik_cluster_v1_cluster_proto_msgTypes[28].OneofWrappers = []any{
 		(*Answer_CreateTopics)(nil),
 		(*Answer_DeleteTopics)(nil),
 		(*Answer_CreatePartitions)(nil),
@@ -8879,26 +8879,26 @@ func file_cluster_v1_cluster_proto_init() {
 		(*Answer_AlterPartition)(nil),
 		(*Answer_FailReplicas)(nil),
 	}
-	file_cluster_v1_cluster_proto_msgTypes[41].OneofWrappers = []any{}
-	file_cluster_v1_cluster_proto_msgTypes[42].OneofWrappers = []any{}
-	file_cluster_v1_cluster_proto_msgTypes[94].OneofWrappers = []any{}
-	file_cluster_v1_cluster_proto_msgTypes[100].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[41].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[42].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[94].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[100].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_cluster_proto_rawDesc), len(file_cluster_v1_cluster_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_cluster_proto_rawDesc), len(file_chronik_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      8,
 			NumMessages:   110,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_cluster_v1_cluster_proto_goTypes,
-		DependencyIndexes: file_cluster_v1_cluster_proto_depIdxs,
-		EnumInfos:         file_cluster_v1_cluster_proto_enumTypes,
-		MessageInfos:      file_cluster_v1_cluster_proto_msgTypes,
+		GoTypes:           file_chronik_cluster_v1_cluster_proto_goTypes,
+		DependencyIndexes: file_chronik_cluster_v1_cluster_proto_depIdxs,
+		EnumInfos:         file_chronik_cluster_v1_cluster_proto_enumTypes,
+		MessageInfos:      file_chronik_cluster_v1_cluster_proto_msgTypes,
 	}.Build()
-	File_cluster_v1_cluster_proto = out.File
-	file_cluster_v1_cluster_proto_goTypes = nil
-	file_cluster_v1_cluster_proto_depIdxs = nil
+	File_chronik_cluster_v1_cluster_proto = out.File
+	file_chronik_cluster_v1_cluster_proto_goTypes = nil
+	file_chronik_cluster_v1_cluster_proto_depIdxs = nil
 }

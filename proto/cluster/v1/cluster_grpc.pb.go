@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: cluster/v1/cluster.proto
+// source: chronik/cluster/v1/cluster.proto
 
 // chronik.cluster.v1 defines the messages that nodes exchange about the cluster itself: their identities, the
 // peers that they can reach, and the commands that the controller decides.
@@ -603,5 +603,5 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
-	Metadata: "cluster/v1/cluster.proto",
+	Metadata: "chronik/cluster/v1/cluster.proto",
 }

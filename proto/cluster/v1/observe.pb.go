@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: cluster/v1/observe.proto
+// source: chronik/cluster/v1/observe.proto
 
 // Read-only queries between nodes about the state of the metadata quorum. The rules of cluster.proto apply.
 
@@ -31,7 +31,7 @@ type QuorumRequest struct {
 
 func (x *QuorumRequest) Reset() {
 	*x = QuorumRequest{}
-	mi := &file_cluster_v1_observe_proto_msgTypes[0]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +43,7 @@ func (x *QuorumRequest) String() string {
 func (*QuorumRequest) ProtoMessage() {}
 
 func (x *QuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_observe_proto_msgTypes[0]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +56,7 @@ func (x *QuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumRequest.ProtoReflect.Descriptor instead.
 func (*QuorumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{0}
+	return file_chronik_cluster_v1_observe_proto_rawDescGZIP(), []int{0}
 }
 
 type QuorumResponse struct {
@@ -74,7 +74,7 @@ type QuorumResponse struct {
 
 func (x *QuorumResponse) Reset() {
 	*x = QuorumResponse{}
-	mi := &file_cluster_v1_observe_proto_msgTypes[1]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -86,7 +86,7 @@ func (x *QuorumResponse) String() string {
 func (*QuorumResponse) ProtoMessage() {}
 
 func (x *QuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_observe_proto_msgTypes[1]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -99,7 +99,7 @@ func (x *QuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumResponse.ProtoReflect.Descriptor instead.
 func (*QuorumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{1}
+	return file_chronik_cluster_v1_observe_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *QuorumResponse) GetLeader() int32 {
@@ -160,7 +160,7 @@ type QuorumReplica struct {
 
 func (x *QuorumReplica) Reset() {
 	*x = QuorumReplica{}
-	mi := &file_cluster_v1_observe_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -172,7 +172,7 @@ func (x *QuorumReplica) String() string {
 func (*QuorumReplica) ProtoMessage() {}
 
 func (x *QuorumReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_observe_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -185,7 +185,7 @@ func (x *QuorumReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumReplica.ProtoReflect.Descriptor instead.
 func (*QuorumReplica) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{2}
+	return file_chronik_cluster_v1_observe_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *QuorumReplica) GetNodeId() int32 {
@@ -239,7 +239,7 @@ type ShardDigestsRequest struct {
 
 func (x *ShardDigestsRequest) Reset() {
 	*x = ShardDigestsRequest{}
-	mi := &file_cluster_v1_observe_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +251,7 @@ func (x *ShardDigestsRequest) String() string {
 func (*ShardDigestsRequest) ProtoMessage() {}
 
 func (x *ShardDigestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_observe_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +264,7 @@ func (x *ShardDigestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardDigestsRequest.ProtoReflect.Descriptor instead.
 func (*ShardDigestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chronik_cluster_v1_observe_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ShardDigestsRequest) GetIndex() uint64 {
@@ -285,7 +285,7 @@ type ShardDigestsResponse struct {
 
 func (x *ShardDigestsResponse) Reset() {
 	*x = ShardDigestsResponse{}
-	mi := &file_cluster_v1_observe_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +297,7 @@ func (x *ShardDigestsResponse) String() string {
 func (*ShardDigestsResponse) ProtoMessage() {}
 
 func (x *ShardDigestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_observe_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_observe_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +310,7 @@ func (x *ShardDigestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardDigestsResponse.ProtoReflect.Descriptor instead.
 func (*ShardDigestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chronik_cluster_v1_observe_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ShardDigestsResponse) GetIndex() uint64 {
@@ -334,11 +334,11 @@ func (x *ShardDigestsResponse) GetShards() []uint64 {
 	return nil
 }
 
-var File_cluster_v1_observe_proto protoreflect.FileDescriptor
+var File_chronik_cluster_v1_observe_proto protoreflect.FileDescriptor
 
-const file_cluster_v1_observe_proto_rawDesc = "" +
+const file_chronik_cluster_v1_observe_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/observe.proto\x12\x12chronik.cluster.v1\"\x0f\n" +
+	" chronik/cluster/v1/observe.proto\x12\x12chronik.cluster.v1\"\x0f\n" +
 	"\rQuorumRequest\"\x9e\x02\n" +
 	"\x0eQuorumResponse\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\x05R\x06leader\x12\x12\n" +
@@ -366,26 +366,26 @@ const file_cluster_v1_observe_proto_rawDesc = "" +
 	"\fShardDigests\x12'.chronik.cluster.v1.ShardDigestsRequest\x1a(.chronik.cluster.v1.ShardDigestsResponseB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
-	file_cluster_v1_observe_proto_rawDescOnce sync.Once
-	file_cluster_v1_observe_proto_rawDescData []byte
+	file_chronik_cluster_v1_observe_proto_rawDescOnce sync.Once
+	file_chronik_cluster_v1_observe_proto_rawDescData []byte
 )
 
-func file_cluster_v1_observe_proto_rawDescGZIP() []byte {
-	file_cluster_v1_observe_proto_rawDescOnce.Do(func() {
-		file_cluster_v1_observe_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_cluster_v1_observe_proto_rawDesc), len(file_cluster_v1_observe_proto_rawDesc)))
+func file_chronik_cluster_v1_observe_proto_rawDescGZIP() []byte {
+	file_chronik_cluster_v1_observe_proto_rawDescOnce.Do(func() {
+		file_chronik_cluster_v1_observe_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_observe_proto_rawDesc), len(file_chronik_cluster_v1_observe_proto_rawDesc)))
 	})
-	return file_cluster_v1_observe_proto_rawDescData
+	return file_chronik_cluster_v1_observe_proto_rawDescData
 }
 
-var file_cluster_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
-var file_cluster_v1_observe_proto_goTypes = []any{
+var file_chronik_cluster_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_chronik_cluster_v1_observe_proto_goTypes = []any{
 	(*QuorumRequest)(nil),        // 0: chronik.cluster.v1.QuorumRequest
 	(*QuorumResponse)(nil),       // 1: chronik.cluster.v1.QuorumResponse
 	(*QuorumReplica)(nil),        // 2: chronik.cluster.v1.QuorumReplica
 	(*ShardDigestsRequest)(nil),  // 3: chronik.cluster.v1.ShardDigestsRequest
 	(*ShardDigestsResponse)(nil), // 4: chronik.cluster.v1.ShardDigestsResponse
 }
-var file_cluster_v1_observe_proto_depIdxs = []int32{
+var file_chronik_cluster_v1_observe_proto_depIdxs = []int32{
 	2, // 0: chronik.cluster.v1.QuorumResponse.voters:type_name -> chronik.cluster.v1.QuorumReplica
 	2, // 1: chronik.cluster.v1.QuorumResponse.observers:type_name -> chronik.cluster.v1.QuorumReplica
 	0, // 2: chronik.cluster.v1.Observe.Quorum:input_type -> chronik.cluster.v1.QuorumRequest
@@ -399,27 +399,27 @@ var file_cluster_v1_observe_proto_depIdxs = []int32{
 	0, // [0:2] is the sub-list for field type_name
 }
 
-func init() { file_cluster_v1_observe_proto_init() }
-func file_cluster_v1_observe_proto_init() {
-	if File_cluster_v1_observe_proto != nil {
+func init() { file_chronik_cluster_v1_observe_proto_init() }
+func file_chronik_cluster_v1_observe_proto_init() {
+	if File_chronik_cluster_v1_observe_proto != nil {
 		return
 	}
-	file_cluster_v1_observe_proto_msgTypes[1].OneofWrappers = []any{}
+	file_chronik_cluster_v1_observe_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_observe_proto_rawDesc), len(file_cluster_v1_observe_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_observe_proto_rawDesc), len(file_chronik_cluster_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_cluster_v1_observe_proto_goTypes,
-		DependencyIndexes: file_cluster_v1_observe_proto_depIdxs,
-		MessageInfos:      file_cluster_v1_observe_proto_msgTypes,
+		GoTypes:           file_chronik_cluster_v1_observe_proto_goTypes,
+		DependencyIndexes: file_chronik_cluster_v1_observe_proto_depIdxs,
+		MessageInfos:      file_chronik_cluster_v1_observe_proto_msgTypes,
 	}.Build()
-	File_cluster_v1_observe_proto = out.File
-	file_cluster_v1_observe_proto_goTypes = nil
-	file_cluster_v1_observe_proto_depIdxs = nil
+	File_chronik_cluster_v1_observe_proto = out.File
+	file_chronik_cluster_v1_observe_proto_goTypes = nil
+	file_chronik_cluster_v1_observe_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: cluster/v1/observe.proto
+// source: chronik/cluster/v1/observe.proto
 
 // Read-only queries between nodes about the state of the metadata quorum. The rules of cluster.proto apply.
 
@@ -165,5 +165,5 @@ var Observe_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
-	Metadata: "cluster/v1/observe.proto",
+	Metadata: "chronik/cluster/v1/observe.proto",
 }

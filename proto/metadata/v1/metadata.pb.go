@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: metadata/v1/metadata.proto
+// source: chronik/metadata/v1/metadata.proto
 
 // chronik.metadata.v1 defines the contents of the entries and snapshots of __raft_metadata.
 // docs/reference/formats/metadata-log.md describes the encoding.
@@ -65,11 +65,11 @@ func (x Recovery) String() string {
 }
 
 func (Recovery) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_v1_metadata_proto_enumTypes[0].Descriptor()
+	return file_chronik_metadata_v1_metadata_proto_enumTypes[0].Descriptor()
 }
 
 func (Recovery) Type() protoreflect.EnumType {
-	return &file_metadata_v1_metadata_proto_enumTypes[0]
+	return &file_chronik_metadata_v1_metadata_proto_enumTypes[0]
 }
 
 func (x Recovery) Number() protoreflect.EnumNumber {
@@ -78,7 +78,7 @@ func (x Recovery) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Recovery.Descriptor instead.
 func (Recovery) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{0}
 }
 
 type ConfigType int32
@@ -122,11 +122,11 @@ func (x ConfigType) String() string {
 }
 
 func (ConfigType) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_v1_metadata_proto_enumTypes[1].Descriptor()
+	return file_chronik_metadata_v1_metadata_proto_enumTypes[1].Descriptor()
 }
 
 func (ConfigType) Type() protoreflect.EnumType {
-	return &file_metadata_v1_metadata_proto_enumTypes[1]
+	return &file_chronik_metadata_v1_metadata_proto_enumTypes[1]
 }
 
 func (x ConfigType) Number() protoreflect.EnumNumber {
@@ -135,7 +135,7 @@ func (x ConfigType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConfigType.Descriptor instead.
 func (ConfigType) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{1}
 }
 
 type ScramMechanism int32
@@ -172,11 +172,11 @@ func (x ScramMechanism) String() string {
 }
 
 func (ScramMechanism) Descriptor() protoreflect.EnumDescriptor {
-	return file_metadata_v1_metadata_proto_enumTypes[2].Descriptor()
+	return file_chronik_metadata_v1_metadata_proto_enumTypes[2].Descriptor()
 }
 
 func (ScramMechanism) Type() protoreflect.EnumType {
-	return &file_metadata_v1_metadata_proto_enumTypes[2]
+	return &file_chronik_metadata_v1_metadata_proto_enumTypes[2]
 }
 
 func (x ScramMechanism) Number() protoreflect.EnumNumber {
@@ -185,7 +185,7 @@ func (x ScramMechanism) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ScramMechanism.Descriptor instead.
 func (ScramMechanism) EnumDescriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{2}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{2}
 }
 
 // Envelope is the data of one entry.
@@ -205,7 +205,7 @@ type Envelope struct {
 
 func (x *Envelope) Reset() {
 	*x = Envelope{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[0]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -217,7 +217,7 @@ func (x *Envelope) String() string {
 func (*Envelope) ProtoMessage() {}
 
 func (x *Envelope) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[0]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -230,7 +230,7 @@ func (x *Envelope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Envelope.ProtoReflect.Descriptor instead.
 func (*Envelope) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Envelope) GetFormat() uint32 {
@@ -293,7 +293,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[1]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +305,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[1]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +318,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Record) GetKind() isRecord_Kind {
@@ -653,7 +653,7 @@ type ClusterFormed struct {
 
 func (x *ClusterFormed) Reset() {
 	*x = ClusterFormed{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[2]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +665,7 @@ func (x *ClusterFormed) String() string {
 func (*ClusterFormed) ProtoMessage() {}
 
 func (x *ClusterFormed) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[2]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +678,7 @@ func (x *ClusterFormed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterFormed.ProtoReflect.Descriptor instead.
 func (*ClusterFormed) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{2}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ClusterFormed) GetClusterId() string {
@@ -713,7 +713,7 @@ type ControllerActive struct {
 
 func (x *ControllerActive) Reset() {
 	*x = ControllerActive{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[3]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +725,7 @@ func (x *ControllerActive) String() string {
 func (*ControllerActive) ProtoMessage() {}
 
 func (x *ControllerActive) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[3]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +738,7 @@ func (x *ControllerActive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerActive.ProtoReflect.Descriptor instead.
 func (*ControllerActive) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{3}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ControllerActive) GetNode() int32 {
@@ -767,7 +767,7 @@ type FeatureLevel struct {
 
 func (x *FeatureLevel) Reset() {
 	*x = FeatureLevel{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[4]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +779,7 @@ func (x *FeatureLevel) String() string {
 func (*FeatureLevel) ProtoMessage() {}
 
 func (x *FeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[4]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +792,7 @@ func (x *FeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureLevel.ProtoReflect.Descriptor instead.
 func (*FeatureLevel) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{4}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FeatureLevel) GetName() string {
@@ -837,7 +837,7 @@ type Broker struct {
 
 func (x *Broker) Reset() {
 	*x = Broker{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[5]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +849,7 @@ func (x *Broker) String() string {
 func (*Broker) ProtoMessage() {}
 
 func (x *Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[5]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +862,7 @@ func (x *Broker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Broker.ProtoReflect.Descriptor instead.
 func (*Broker) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{5}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Broker) GetId() int32 {
@@ -977,7 +977,7 @@ type BrokerChange struct {
 
 func (x *BrokerChange) Reset() {
 	*x = BrokerChange{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[6]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +989,7 @@ func (x *BrokerChange) String() string {
 func (*BrokerChange) ProtoMessage() {}
 
 func (x *BrokerChange) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[6]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1002,7 @@ func (x *BrokerChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerChange.ProtoReflect.Descriptor instead.
 func (*BrokerChange) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{6}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BrokerChange) GetId() int32 {
@@ -1043,7 +1043,7 @@ type BrokerRemoved struct {
 
 func (x *BrokerRemoved) Reset() {
 	*x = BrokerRemoved{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[7]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1055,7 @@ func (x *BrokerRemoved) String() string {
 func (*BrokerRemoved) ProtoMessage() {}
 
 func (x *BrokerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[7]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1068,7 @@ func (x *BrokerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerRemoved.ProtoReflect.Descriptor instead.
 func (*BrokerRemoved) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{7}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BrokerRemoved) GetId() int32 {
@@ -1089,7 +1089,7 @@ type NodeStateChange struct {
 
 func (x *NodeStateChange) Reset() {
 	*x = NodeStateChange{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[8]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1101,7 @@ func (x *NodeStateChange) String() string {
 func (*NodeStateChange) ProtoMessage() {}
 
 func (x *NodeStateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[8]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1114,7 @@ func (x *NodeStateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStateChange.ProtoReflect.Descriptor instead.
 func (*NodeStateChange) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{8}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NodeStateChange) GetId() int32 {
@@ -1144,7 +1144,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[9]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1156,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[9]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1169,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{9}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Balancer) GetAutoByDefault() bool {
@@ -1197,7 +1197,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[10]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1209,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[10]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1222,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{10}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Topic) GetId() []byte {
@@ -1249,7 +1249,7 @@ type TopicRemoved struct {
 
 func (x *TopicRemoved) Reset() {
 	*x = TopicRemoved{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[11]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1261,7 @@ func (x *TopicRemoved) String() string {
 func (*TopicRemoved) ProtoMessage() {}
 
 func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[11]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1274,7 @@ func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRemoved.ProtoReflect.Descriptor instead.
 func (*TopicRemoved) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{11}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TopicRemoved) GetId() []byte {
@@ -1319,7 +1319,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1331,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1344,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Partition) GetTopicId() []byte {
@@ -1486,7 +1486,7 @@ type PartitionChange struct {
 
 func (x *PartitionChange) Reset() {
 	*x = PartitionChange{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1498,7 @@ func (x *PartitionChange) String() string {
 func (*PartitionChange) ProtoMessage() {}
 
 func (x *PartitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1511,7 @@ func (x *PartitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange.ProtoReflect.Descriptor instead.
 func (*PartitionChange) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PartitionChange) GetTopicId() []byte {
@@ -1638,7 +1638,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1650,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1663,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -1698,7 +1698,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1710,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1723,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -1755,7 +1755,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +1767,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +1780,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -1836,7 +1836,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1848,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1861,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -1881,7 +1881,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1893,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +1906,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -1929,7 +1929,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +1941,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +1954,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -1987,7 +1987,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +1999,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2012,7 @@ func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Nodes.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Nodes) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *PartitionChange_Nodes) GetIds() []int32 {
@@ -2031,7 +2031,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2043,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2056,7 @@ func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Directories.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Directories) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 1}
 }
 
 func (x *PartitionChange_Directories) GetIds() [][]byte {
@@ -2076,7 +2076,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2088,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2101,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_metadata_v1_metadata_proto_rawDescGZIP(), []int{14, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -2118,11 +2118,11 @@ func (x *Config_Entry) GetValue() string {
 	return ""
 }
 
-var File_metadata_v1_metadata_proto protoreflect.FileDescriptor
+var File_chronik_metadata_v1_metadata_proto protoreflect.FileDescriptor
 
-const file_metadata_v1_metadata_proto_rawDesc = "" +
+const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1ametadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a\x18cluster/v1/balance.proto\x1a\x18cluster/v1/cluster.proto\"\x84\x01\n" +
+	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\"\x84\x01\n" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
@@ -2301,20 +2301,20 @@ const file_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x17SCRAM_MECHANISM_SHA_512\x10\x02B@Z>github.com/chronik-stream/chronik/proto/metadata/v1;metadatav1b\x06proto3"
 
 var (
-	file_metadata_v1_metadata_proto_rawDescOnce sync.Once
-	file_metadata_v1_metadata_proto_rawDescData []byte
+	file_chronik_metadata_v1_metadata_proto_rawDescOnce sync.Once
+	file_chronik_metadata_v1_metadata_proto_rawDescData []byte
 )
 
-func file_metadata_v1_metadata_proto_rawDescGZIP() []byte {
-	file_metadata_v1_metadata_proto_rawDescOnce.Do(func() {
-		file_metadata_v1_metadata_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_metadata_v1_metadata_proto_rawDesc), len(file_metadata_v1_metadata_proto_rawDesc)))
+func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
+	file_chronik_metadata_v1_metadata_proto_rawDescOnce.Do(func() {
+		file_chronik_metadata_v1_metadata_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)))
 	})
-	return file_metadata_v1_metadata_proto_rawDescData
+	return file_chronik_metadata_v1_metadata_proto_rawDescData
 }
 
-var file_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
-var file_metadata_v1_metadata_proto_goTypes = []any{
+var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
 	(ScramMechanism)(0),                 // 2: chronik.metadata.v1.ScramMechanism
@@ -2353,7 +2353,7 @@ var file_metadata_v1_metadata_proto_goTypes = []any{
 	(*v1.RequestId)(nil),                // 35: chronik.cluster.v1.RequestId
 	(*v1.Answer)(nil),                   // 36: chronik.cluster.v1.Answer
 }
-var file_metadata_v1_metadata_proto_depIdxs = []int32{
+var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
 	5,  // 1: chronik.metadata.v1.Record.cluster_formed:type_name -> chronik.metadata.v1.ClusterFormed
 	6,  // 2: chronik.metadata.v1.Record.controller_active:type_name -> chronik.metadata.v1.ControllerActive
@@ -2405,12 +2405,12 @@ var file_metadata_v1_metadata_proto_depIdxs = []int32{
 	0,  // [0:44] is the sub-list for field type_name
 }
 
-func init() { file_metadata_v1_metadata_proto_init() }
-func file_metadata_v1_metadata_proto_init() {
-	if File_metadata_v1_metadata_proto != nil {
+func init() { file_chronik_metadata_v1_metadata_proto_init() }
+func file_chronik_metadata_v1_metadata_proto_init() {
+	if File_chronik_metadata_v1_metadata_proto != nil {
 		return
 	}
-	file_metadata_v1_metadata_proto_msgTypes[1].OneofWrappers = []any{
+	file_chronik_metadata_v1_metadata_proto_msgTypes[1].OneofWrappers = []any{
 		(*Record_ClusterFormed)(nil),
 		(*Record_ControllerActive)(nil),
 		(*Record_FeatureLevel)(nil),
@@ -2432,25 +2432,25 @@ func file_metadata_v1_metadata_proto_init() {
 		(*Record_ProducerIds)(nil),
 		(*Record_CommandResult)(nil),
 	}
-	file_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
-	file_metadata_v1_metadata_proto_msgTypes[13].OneofWrappers = []any{}
-	file_metadata_v1_metadata_proto_msgTypes[22].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[13].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_v1_metadata_proto_rawDesc), len(file_metadata_v1_metadata_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
 			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_metadata_v1_metadata_proto_goTypes,
-		DependencyIndexes: file_metadata_v1_metadata_proto_depIdxs,
-		EnumInfos:         file_metadata_v1_metadata_proto_enumTypes,
-		MessageInfos:      file_metadata_v1_metadata_proto_msgTypes,
+		GoTypes:           file_chronik_metadata_v1_metadata_proto_goTypes,
+		DependencyIndexes: file_chronik_metadata_v1_metadata_proto_depIdxs,
+		EnumInfos:         file_chronik_metadata_v1_metadata_proto_enumTypes,
+		MessageInfos:      file_chronik_metadata_v1_metadata_proto_msgTypes,
 	}.Build()
-	File_metadata_v1_metadata_proto = out.File
-	file_metadata_v1_metadata_proto_goTypes = nil
-	file_metadata_v1_metadata_proto_depIdxs = nil
+	File_chronik_metadata_v1_metadata_proto = out.File
+	file_chronik_metadata_v1_metadata_proto_goTypes = nil
+	file_chronik_metadata_v1_metadata_proto_depIdxs = nil
 }

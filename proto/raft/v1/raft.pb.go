@@ -8,7 +8,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: raft/v1/raft.proto
+// source: chronik/raft/v1/raft.proto
 
 package raftv1
 
@@ -99,11 +99,11 @@ func (x Refusal_Reason) String() string {
 }
 
 func (Refusal_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_raft_v1_raft_proto_enumTypes[0].Descriptor()
+	return file_chronik_raft_v1_raft_proto_enumTypes[0].Descriptor()
 }
 
 func (Refusal_Reason) Type() protoreflect.EnumType {
-	return &file_raft_v1_raft_proto_enumTypes[0]
+	return &file_chronik_raft_v1_raft_proto_enumTypes[0]
 }
 
 func (x Refusal_Reason) Number() protoreflect.EnumNumber {
@@ -112,7 +112,7 @@ func (x Refusal_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Refusal_Reason.Descriptor instead.
 func (Refusal_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{16, 0}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{16, 0}
 }
 
 // Header is raft.RPCHeader: who sent this, in which protocol.
@@ -127,7 +127,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_raft_v1_raft_proto_msgTypes[0]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -139,7 +139,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[0]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -152,7 +152,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{0}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Header) GetProtocolVersion() int32 {
@@ -192,7 +192,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_raft_v1_raft_proto_msgTypes[1]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -204,7 +204,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[1]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -217,7 +217,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{1}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Entry) GetIndex() uint64 {
@@ -279,7 +279,7 @@ type AppendEntriesRequest struct {
 
 func (x *AppendEntriesRequest) Reset() {
 	*x = AppendEntriesRequest{}
-	mi := &file_raft_v1_raft_proto_msgTypes[2]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -291,7 +291,7 @@ func (x *AppendEntriesRequest) String() string {
 func (*AppendEntriesRequest) ProtoMessage() {}
 
 func (x *AppendEntriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[2]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -304,7 +304,7 @@ func (x *AppendEntriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendEntriesRequest.ProtoReflect.Descriptor instead.
 func (*AppendEntriesRequest) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{2}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AppendEntriesRequest) GetTopic() string {
@@ -385,7 +385,7 @@ type AppendEntriesResponse struct {
 
 func (x *AppendEntriesResponse) Reset() {
 	*x = AppendEntriesResponse{}
-	mi := &file_raft_v1_raft_proto_msgTypes[3]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +397,7 @@ func (x *AppendEntriesResponse) String() string {
 func (*AppendEntriesResponse) ProtoMessage() {}
 
 func (x *AppendEntriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[3]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +410,7 @@ func (x *AppendEntriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendEntriesResponse.ProtoReflect.Descriptor instead.
 func (*AppendEntriesResponse) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{3}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AppendEntriesResponse) GetTopic() string {
@@ -478,7 +478,7 @@ type RequestVoteRequest struct {
 
 func (x *RequestVoteRequest) Reset() {
 	*x = RequestVoteRequest{}
-	mi := &file_raft_v1_raft_proto_msgTypes[4]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +490,7 @@ func (x *RequestVoteRequest) String() string {
 func (*RequestVoteRequest) ProtoMessage() {}
 
 func (x *RequestVoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[4]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +503,7 @@ func (x *RequestVoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestVoteRequest.ProtoReflect.Descriptor instead.
 func (*RequestVoteRequest) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{4}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RequestVoteRequest) GetTopic() string {
@@ -576,7 +576,7 @@ type RequestVoteResponse struct {
 
 func (x *RequestVoteResponse) Reset() {
 	*x = RequestVoteResponse{}
-	mi := &file_raft_v1_raft_proto_msgTypes[5]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +588,7 @@ func (x *RequestVoteResponse) String() string {
 func (*RequestVoteResponse) ProtoMessage() {}
 
 func (x *RequestVoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[5]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +601,7 @@ func (x *RequestVoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestVoteResponse.ProtoReflect.Descriptor instead.
 func (*RequestVoteResponse) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{5}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RequestVoteResponse) GetTopic() string {
@@ -660,7 +660,7 @@ type RequestPreVoteRequest struct {
 
 func (x *RequestPreVoteRequest) Reset() {
 	*x = RequestPreVoteRequest{}
-	mi := &file_raft_v1_raft_proto_msgTypes[6]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +672,7 @@ func (x *RequestPreVoteRequest) String() string {
 func (*RequestPreVoteRequest) ProtoMessage() {}
 
 func (x *RequestPreVoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[6]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +685,7 @@ func (x *RequestPreVoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestPreVoteRequest.ProtoReflect.Descriptor instead.
 func (*RequestPreVoteRequest) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{6}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RequestPreVoteRequest) GetTopic() string {
@@ -743,7 +743,7 @@ type RequestPreVoteResponse struct {
 
 func (x *RequestPreVoteResponse) Reset() {
 	*x = RequestPreVoteResponse{}
-	mi := &file_raft_v1_raft_proto_msgTypes[7]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +755,7 @@ func (x *RequestPreVoteResponse) String() string {
 func (*RequestPreVoteResponse) ProtoMessage() {}
 
 func (x *RequestPreVoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[7]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +768,7 @@ func (x *RequestPreVoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestPreVoteResponse.ProtoReflect.Descriptor instead.
 func (*RequestPreVoteResponse) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{7}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RequestPreVoteResponse) GetTopic() string {
@@ -819,7 +819,7 @@ type TimeoutNowRequest struct {
 
 func (x *TimeoutNowRequest) Reset() {
 	*x = TimeoutNowRequest{}
-	mi := &file_raft_v1_raft_proto_msgTypes[8]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +831,7 @@ func (x *TimeoutNowRequest) String() string {
 func (*TimeoutNowRequest) ProtoMessage() {}
 
 func (x *TimeoutNowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[8]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +844,7 @@ func (x *TimeoutNowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeoutNowRequest.ProtoReflect.Descriptor instead.
 func (*TimeoutNowRequest) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{8}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TimeoutNowRequest) GetTopic() string {
@@ -886,7 +886,7 @@ type TimeoutNowResponse struct {
 
 func (x *TimeoutNowResponse) Reset() {
 	*x = TimeoutNowResponse{}
-	mi := &file_raft_v1_raft_proto_msgTypes[9]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +898,7 @@ func (x *TimeoutNowResponse) String() string {
 func (*TimeoutNowResponse) ProtoMessage() {}
 
 func (x *TimeoutNowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[9]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +911,7 @@ func (x *TimeoutNowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeoutNowResponse.ProtoReflect.Descriptor instead.
 func (*TimeoutNowResponse) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{9}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TimeoutNowResponse) GetTopic() string {
@@ -956,7 +956,7 @@ type InstallSnapshotRequest struct {
 
 func (x *InstallSnapshotRequest) Reset() {
 	*x = InstallSnapshotRequest{}
-	mi := &file_raft_v1_raft_proto_msgTypes[10]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +968,7 @@ func (x *InstallSnapshotRequest) String() string {
 func (*InstallSnapshotRequest) ProtoMessage() {}
 
 func (x *InstallSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[10]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +981,7 @@ func (x *InstallSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*InstallSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{10}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InstallSnapshotRequest) GetTopic() string {
@@ -1081,7 +1081,7 @@ type InstallSnapshotResponse struct {
 
 func (x *InstallSnapshotResponse) Reset() {
 	*x = InstallSnapshotResponse{}
-	mi := &file_raft_v1_raft_proto_msgTypes[11]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1093,7 @@ func (x *InstallSnapshotResponse) String() string {
 func (*InstallSnapshotResponse) ProtoMessage() {}
 
 func (x *InstallSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[11]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1106,7 @@ func (x *InstallSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*InstallSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{11}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InstallSnapshotResponse) GetTopic() string {
@@ -1161,7 +1161,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_raft_v1_raft_proto_msgTypes[12]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1173,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[12]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1186,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{12}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SnapshotChunk) GetTopic() string {
@@ -1273,7 +1273,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_raft_v1_raft_proto_msgTypes[13]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1285,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[13]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1298,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{13}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SnapshotData) GetOffset() int64 {
@@ -1334,7 +1334,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_raft_v1_raft_proto_msgTypes[14]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1346,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[14]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1359,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{14}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SnapshotEnd) GetSize() int64 {
@@ -1393,7 +1393,7 @@ type SnapshotReply struct {
 
 func (x *SnapshotReply) Reset() {
 	*x = SnapshotReply{}
-	mi := &file_raft_v1_raft_proto_msgTypes[15]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1405,7 @@ func (x *SnapshotReply) String() string {
 func (*SnapshotReply) ProtoMessage() {}
 
 func (x *SnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[15]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1418,7 @@ func (x *SnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotReply.ProtoReflect.Descriptor instead.
 func (*SnapshotReply) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{15}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SnapshotReply) GetTopic() string {
@@ -1510,7 +1510,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_raft_v1_raft_proto_msgTypes[16]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1522,7 +1522,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_raft_v1_raft_proto_msgTypes[16]
+	mi := &file_chronik_raft_v1_raft_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1535,7 +1535,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_raft_v1_raft_proto_rawDescGZIP(), []int{16}
+	return file_chronik_raft_v1_raft_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Refusal) GetReason() Refusal_Reason {
@@ -1566,11 +1566,11 @@ func (x *Refusal) GetNodeId() int32 {
 	return 0
 }
 
-var File_raft_v1_raft_proto protoreflect.FileDescriptor
+var File_chronik_raft_v1_raft_proto protoreflect.FileDescriptor
 
-const file_raft_v1_raft_proto_rawDesc = "" +
+const file_chronik_raft_v1_raft_proto_rawDesc = "" +
 	"\n" +
-	"\x12raft/v1/raft.proto\x12\x0fchronik.raft.v1\"W\n" +
+	"\x1achronik/raft/v1/raft.proto\x12\x0fchronik.raft.v1\"W\n" +
 	"\x06Header\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\x05R\x0fprotocolVersion\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -1719,20 +1719,20 @@ const file_raft_v1_raft_proto_rawDesc = "" +
 	"\x0fInstallSnapshot\x12\x1e.chronik.raft.v1.SnapshotChunk\x1a\x1e.chronik.raft.v1.SnapshotReply(\x010\x01B8Z6github.com/chronik-stream/chronik/proto/raft/v1;raftv1b\x06proto3"
 
 var (
-	file_raft_v1_raft_proto_rawDescOnce sync.Once
-	file_raft_v1_raft_proto_rawDescData []byte
+	file_chronik_raft_v1_raft_proto_rawDescOnce sync.Once
+	file_chronik_raft_v1_raft_proto_rawDescData []byte
 )
 
-func file_raft_v1_raft_proto_rawDescGZIP() []byte {
-	file_raft_v1_raft_proto_rawDescOnce.Do(func() {
-		file_raft_v1_raft_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_raft_v1_raft_proto_rawDesc), len(file_raft_v1_raft_proto_rawDesc)))
+func file_chronik_raft_v1_raft_proto_rawDescGZIP() []byte {
+	file_chronik_raft_v1_raft_proto_rawDescOnce.Do(func() {
+		file_chronik_raft_v1_raft_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_raft_v1_raft_proto_rawDesc), len(file_chronik_raft_v1_raft_proto_rawDesc)))
 	})
-	return file_raft_v1_raft_proto_rawDescData
+	return file_chronik_raft_v1_raft_proto_rawDescData
 }
 
-var file_raft_v1_raft_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raft_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
-var file_raft_v1_raft_proto_goTypes = []any{
+var file_chronik_raft_v1_raft_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_chronik_raft_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_chronik_raft_v1_raft_proto_goTypes = []any{
 	(Refusal_Reason)(0),             // 0: chronik.raft.v1.Refusal.Reason
 	(*Header)(nil),                  // 1: chronik.raft.v1.Header
 	(*Entry)(nil),                   // 2: chronik.raft.v1.Entry
@@ -1752,7 +1752,7 @@ var file_raft_v1_raft_proto_goTypes = []any{
 	(*SnapshotReply)(nil),           // 16: chronik.raft.v1.SnapshotReply
 	(*Refusal)(nil),                 // 17: chronik.raft.v1.Refusal
 }
-var file_raft_v1_raft_proto_depIdxs = []int32{
+var file_chronik_raft_v1_raft_proto_depIdxs = []int32{
 	1,  // 0: chronik.raft.v1.AppendEntriesRequest.header:type_name -> chronik.raft.v1.Header
 	2,  // 1: chronik.raft.v1.AppendEntriesRequest.entries:type_name -> chronik.raft.v1.Entry
 	1,  // 2: chronik.raft.v1.AppendEntriesResponse.header:type_name -> chronik.raft.v1.Header
@@ -1788,18 +1788,18 @@ var file_raft_v1_raft_proto_depIdxs = []int32{
 	0,  // [0:16] is the sub-list for field type_name
 }
 
-func init() { file_raft_v1_raft_proto_init() }
-func file_raft_v1_raft_proto_init() {
-	if File_raft_v1_raft_proto != nil {
+func init() { file_chronik_raft_v1_raft_proto_init() }
+func file_chronik_raft_v1_raft_proto_init() {
+	if File_chronik_raft_v1_raft_proto != nil {
 		return
 	}
-	file_raft_v1_raft_proto_msgTypes[1].OneofWrappers = []any{}
-	file_raft_v1_raft_proto_msgTypes[12].OneofWrappers = []any{
+	file_chronik_raft_v1_raft_proto_msgTypes[1].OneofWrappers = []any{}
+	file_chronik_raft_v1_raft_proto_msgTypes[12].OneofWrappers = []any{
 		(*SnapshotChunk_Start)(nil),
 		(*SnapshotChunk_Data)(nil),
 		(*SnapshotChunk_End)(nil),
 	}
-	file_raft_v1_raft_proto_msgTypes[15].OneofWrappers = []any{
+	file_chronik_raft_v1_raft_proto_msgTypes[15].OneofWrappers = []any{
 		(*SnapshotReply_ResumeFrom)(nil),
 		(*SnapshotReply_Installing)(nil),
 		(*SnapshotReply_Response)(nil),
@@ -1808,18 +1808,18 @@ func file_raft_v1_raft_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raft_v1_raft_proto_rawDesc), len(file_raft_v1_raft_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_raft_v1_raft_proto_rawDesc), len(file_chronik_raft_v1_raft_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_raft_v1_raft_proto_goTypes,
-		DependencyIndexes: file_raft_v1_raft_proto_depIdxs,
-		EnumInfos:         file_raft_v1_raft_proto_enumTypes,
-		MessageInfos:      file_raft_v1_raft_proto_msgTypes,
+		GoTypes:           file_chronik_raft_v1_raft_proto_goTypes,
+		DependencyIndexes: file_chronik_raft_v1_raft_proto_depIdxs,
+		EnumInfos:         file_chronik_raft_v1_raft_proto_enumTypes,
+		MessageInfos:      file_chronik_raft_v1_raft_proto_msgTypes,
 	}.Build()
-	File_raft_v1_raft_proto = out.File
-	file_raft_v1_raft_proto_goTypes = nil
-	file_raft_v1_raft_proto_depIdxs = nil
+	File_chronik_raft_v1_raft_proto = out.File
+	file_chronik_raft_v1_raft_proto_goTypes = nil
+	file_chronik_raft_v1_raft_proto_depIdxs = nil
 }

@@ -8,7 +8,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: raft/v1/raft.proto
+// source: chronik/raft/v1/raft.proto
 
 package raftv1
 
@@ -324,5 +324,5 @@ var Raft_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
-	Metadata: "raft/v1/raft.proto",
+	Metadata: "chronik/raft/v1/raft.proto",
 }

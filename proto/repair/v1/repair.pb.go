@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: repair/v1/repair.proto
+// source: chronik/repair/v1/repair.proto
 
 // chronik.repair.v1 lets a replica read a range of records from any other replica, to replace corrupt data.
 // Nodes before version 0.4.0 do not have this service.
@@ -40,7 +40,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_repair_v1_repair_proto_msgTypes[0]
+	mi := &file_chronik_repair_v1_repair_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -52,7 +52,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_repair_v1_repair_proto_msgTypes[0]
+	mi := &file_chronik_repair_v1_repair_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -65,7 +65,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_repair_v1_repair_proto_rawDescGZIP(), []int{0}
+	return file_chronik_repair_v1_repair_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *ReadRequest) GetTopic() string {
@@ -122,7 +122,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_repair_v1_repair_proto_msgTypes[1]
+	mi := &file_chronik_repair_v1_repair_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -134,7 +134,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_repair_v1_repair_proto_msgTypes[1]
+	mi := &file_chronik_repair_v1_repair_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -147,7 +147,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_repair_v1_repair_proto_rawDescGZIP(), []int{1}
+	return file_chronik_repair_v1_repair_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ReadResponse) GetNext() int64 {
@@ -199,11 +199,11 @@ func (x *ReadResponse) GetPurgeOffset() int64 {
 	return 0
 }
 
-var File_repair_v1_repair_proto protoreflect.FileDescriptor
+var File_chronik_repair_v1_repair_proto protoreflect.FileDescriptor
 
-const file_repair_v1_repair_proto_rawDesc = "" +
+const file_chronik_repair_v1_repair_proto_rawDesc = "" +
 	"\n" +
-	"\x16repair/v1/repair.proto\x12\x11chronik.repair.v1\"\x80\x01\n" +
+	"\x1echronik/repair/v1/repair.proto\x12\x11chronik.repair.v1\"\x80\x01\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1c\n" +
@@ -223,23 +223,23 @@ const file_repair_v1_repair_proto_rawDesc = "" +
 	"\x04Read\x12\x1e.chronik.repair.v1.ReadRequest\x1a\x1f.chronik.repair.v1.ReadResponse0\x01B<Z:github.com/chronik-stream/chronik/proto/repair/v1;repairv1b\x06proto3"
 
 var (
-	file_repair_v1_repair_proto_rawDescOnce sync.Once
-	file_repair_v1_repair_proto_rawDescData []byte
+	file_chronik_repair_v1_repair_proto_rawDescOnce sync.Once
+	file_chronik_repair_v1_repair_proto_rawDescData []byte
 )
 
-func file_repair_v1_repair_proto_rawDescGZIP() []byte {
-	file_repair_v1_repair_proto_rawDescOnce.Do(func() {
-		file_repair_v1_repair_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_repair_v1_repair_proto_rawDesc), len(file_repair_v1_repair_proto_rawDesc)))
+func file_chronik_repair_v1_repair_proto_rawDescGZIP() []byte {
+	file_chronik_repair_v1_repair_proto_rawDescOnce.Do(func() {
+		file_chronik_repair_v1_repair_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_repair_v1_repair_proto_rawDesc), len(file_chronik_repair_v1_repair_proto_rawDesc)))
 	})
-	return file_repair_v1_repair_proto_rawDescData
+	return file_chronik_repair_v1_repair_proto_rawDescData
 }
 
-var file_repair_v1_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
-var file_repair_v1_repair_proto_goTypes = []any{
+var file_chronik_repair_v1_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_chronik_repair_v1_repair_proto_goTypes = []any{
 	(*ReadRequest)(nil),  // 0: chronik.repair.v1.ReadRequest
 	(*ReadResponse)(nil), // 1: chronik.repair.v1.ReadResponse
 }
-var file_repair_v1_repair_proto_depIdxs = []int32{
+var file_chronik_repair_v1_repair_proto_depIdxs = []int32{
 	0, // 0: chronik.repair.v1.Repair.Read:input_type -> chronik.repair.v1.ReadRequest
 	1, // 1: chronik.repair.v1.Repair.Read:output_type -> chronik.repair.v1.ReadResponse
 	1, // [1:2] is the sub-list for method output_type
@@ -249,26 +249,26 @@ var file_repair_v1_repair_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for field type_name
 }
 
-func init() { file_repair_v1_repair_proto_init() }
-func file_repair_v1_repair_proto_init() {
-	if File_repair_v1_repair_proto != nil {
+func init() { file_chronik_repair_v1_repair_proto_init() }
+func file_chronik_repair_v1_repair_proto_init() {
+	if File_chronik_repair_v1_repair_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_repair_v1_repair_proto_rawDesc), len(file_repair_v1_repair_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_repair_v1_repair_proto_rawDesc), len(file_chronik_repair_v1_repair_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_repair_v1_repair_proto_goTypes,
-		DependencyIndexes: file_repair_v1_repair_proto_depIdxs,
-		MessageInfos:      file_repair_v1_repair_proto_msgTypes,
+		GoTypes:           file_chronik_repair_v1_repair_proto_goTypes,
+		DependencyIndexes: file_chronik_repair_v1_repair_proto_depIdxs,
+		MessageInfos:      file_chronik_repair_v1_repair_proto_msgTypes,
 	}.Build()
-	File_repair_v1_repair_proto = out.File
-	file_repair_v1_repair_proto_goTypes = nil
-	file_repair_v1_repair_proto_depIdxs = nil
+	File_chronik_repair_v1_repair_proto = out.File
+	file_chronik_repair_v1_repair_proto_goTypes = nil
+	file_chronik_repair_v1_repair_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: repair/v1/repair.proto
+// source: chronik/repair/v1/repair.proto
 
 // chronik.repair.v1 lets a replica read a range of records from any other replica, to replace corrupt data.
 // Nodes before version 0.4.0 do not have this service.
@@ -129,5 +129,5 @@ var Repair_ServiceDesc = grpc.ServiceDesc{
 			ServerStreams: true,
 		},
 	},
-	Metadata: "repair/v1/repair.proto",
+	Metadata: "chronik/repair/v1/repair.proto",
 }

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: replica/v1/replica.proto
+// source: chronik/replica/v1/replica.proto
 
 // chronik.replica.v1 defines the messages between a follower and a partition leader, on a stream of the Raft port
 // (internal/rpc/stream.go). Each message is preceded by its length as a 4-byte big-endian integer. Record batches
@@ -68,11 +68,11 @@ func (x Records_Refusal) String() string {
 }
 
 func (Records_Refusal) Descriptor() protoreflect.EnumDescriptor {
-	return file_replica_v1_replica_proto_enumTypes[0].Descriptor()
+	return file_chronik_replica_v1_replica_proto_enumTypes[0].Descriptor()
 }
 
 func (Records_Refusal) Type() protoreflect.EnumType {
-	return &file_replica_v1_replica_proto_enumTypes[0]
+	return &file_chronik_replica_v1_replica_proto_enumTypes[0]
 }
 
 func (x Records_Refusal) Number() protoreflect.EnumNumber {
@@ -81,7 +81,7 @@ func (x Records_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Records_Refusal.Descriptor instead.
 func (Records_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_replica_v1_replica_proto_rawDescGZIP(), []int{1, 0}
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{1, 0}
 }
 
 // Fetch goes to the leader. The stream keeps what was said of a partition, so that a message names only the partitions that have changed.
@@ -104,7 +104,7 @@ type Fetch struct {
 
 func (x *Fetch) Reset() {
 	*x = Fetch{}
-	mi := &file_replica_v1_replica_proto_msgTypes[0]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -116,7 +116,7 @@ func (x *Fetch) String() string {
 func (*Fetch) ProtoMessage() {}
 
 func (x *Fetch) ProtoReflect() protoreflect.Message {
-	mi := &file_replica_v1_replica_proto_msgTypes[0]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -129,7 +129,7 @@ func (x *Fetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fetch.ProtoReflect.Descriptor instead.
 func (*Fetch) Descriptor() ([]byte, []int) {
-	return file_replica_v1_replica_proto_rawDescGZIP(), []int{0}
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Fetch) GetBrokerEpoch() int64 {
@@ -186,7 +186,7 @@ type Records struct {
 
 func (x *Records) Reset() {
 	*x = Records{}
-	mi := &file_replica_v1_replica_proto_msgTypes[1]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -198,7 +198,7 @@ func (x *Records) String() string {
 func (*Records) ProtoMessage() {}
 
 func (x *Records) ProtoReflect() protoreflect.Message {
-	mi := &file_replica_v1_replica_proto_msgTypes[1]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -211,7 +211,7 @@ func (x *Records) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Records.ProtoReflect.Descriptor instead.
 func (*Records) Descriptor() ([]byte, []int) {
-	return file_replica_v1_replica_proto_rawDescGZIP(), []int{1}
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Records) GetPartitions() []*Records_Partition {
@@ -255,7 +255,7 @@ type Fetch_Partition struct {
 
 func (x *Fetch_Partition) Reset() {
 	*x = Fetch_Partition{}
-	mi := &file_replica_v1_replica_proto_msgTypes[2]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -267,7 +267,7 @@ func (x *Fetch_Partition) String() string {
 func (*Fetch_Partition) ProtoMessage() {}
 
 func (x *Fetch_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_replica_v1_replica_proto_msgTypes[2]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -280,7 +280,7 @@ func (x *Fetch_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fetch_Partition.ProtoReflect.Descriptor instead.
 func (*Fetch_Partition) Descriptor() ([]byte, []int) {
-	return file_replica_v1_replica_proto_rawDescGZIP(), []int{0, 0}
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *Fetch_Partition) GetNumber() uint32 {
@@ -390,7 +390,7 @@ type Records_Partition struct {
 
 func (x *Records_Partition) Reset() {
 	*x = Records_Partition{}
-	mi := &file_replica_v1_replica_proto_msgTypes[3]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -402,7 +402,7 @@ func (x *Records_Partition) String() string {
 func (*Records_Partition) ProtoMessage() {}
 
 func (x *Records_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_replica_v1_replica_proto_msgTypes[3]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -415,7 +415,7 @@ func (x *Records_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Records_Partition.ProtoReflect.Descriptor instead.
 func (*Records_Partition) Descriptor() ([]byte, []int) {
-	return file_replica_v1_replica_proto_rawDescGZIP(), []int{1, 0}
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *Records_Partition) GetNumber() uint32 {
@@ -523,11 +523,11 @@ func (x *Records_Partition) GetSparse() bool {
 	return false
 }
 
-var File_replica_v1_replica_proto protoreflect.FileDescriptor
+var File_chronik_replica_v1_replica_proto protoreflect.FileDescriptor
 
-const file_replica_v1_replica_proto_rawDesc = "" +
+const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\n" +
-	"\x18replica/v1/replica.proto\x12\x12chronik.replica.v1\"\x8f\x04\n" +
+	" chronik/replica/v1/replica.proto\x12\x12chronik.replica.v1\"\x8f\x04\n" +
 	"\x05Fetch\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12C\n" +
 	"\n" +
@@ -581,27 +581,27 @@ const file_replica_v1_replica_proto_rawDesc = "" +
 	"\x0fREFUSAL_STORAGE\x10\x03B>Z<github.com/chronik-stream/chronik/proto/replica/v1;replicav1b\x06proto3"
 
 var (
-	file_replica_v1_replica_proto_rawDescOnce sync.Once
-	file_replica_v1_replica_proto_rawDescData []byte
+	file_chronik_replica_v1_replica_proto_rawDescOnce sync.Once
+	file_chronik_replica_v1_replica_proto_rawDescData []byte
 )
 
-func file_replica_v1_replica_proto_rawDescGZIP() []byte {
-	file_replica_v1_replica_proto_rawDescOnce.Do(func() {
-		file_replica_v1_replica_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_replica_v1_replica_proto_rawDesc), len(file_replica_v1_replica_proto_rawDesc)))
+func file_chronik_replica_v1_replica_proto_rawDescGZIP() []byte {
+	file_chronik_replica_v1_replica_proto_rawDescOnce.Do(func() {
+		file_chronik_replica_v1_replica_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_replica_v1_replica_proto_rawDesc), len(file_chronik_replica_v1_replica_proto_rawDesc)))
 	})
-	return file_replica_v1_replica_proto_rawDescData
+	return file_chronik_replica_v1_replica_proto_rawDescData
 }
 
-var file_replica_v1_replica_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_replica_v1_replica_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-var file_replica_v1_replica_proto_goTypes = []any{
+var file_chronik_replica_v1_replica_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_chronik_replica_v1_replica_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_chronik_replica_v1_replica_proto_goTypes = []any{
 	(Records_Refusal)(0),      // 0: chronik.replica.v1.Records.Refusal
 	(*Fetch)(nil),             // 1: chronik.replica.v1.Fetch
 	(*Records)(nil),           // 2: chronik.replica.v1.Records
 	(*Fetch_Partition)(nil),   // 3: chronik.replica.v1.Fetch.Partition
 	(*Records_Partition)(nil), // 4: chronik.replica.v1.Records.Partition
 }
-var file_replica_v1_replica_proto_depIdxs = []int32{
+var file_chronik_replica_v1_replica_proto_depIdxs = []int32{
 	3, // 0: chronik.replica.v1.Fetch.partitions:type_name -> chronik.replica.v1.Fetch.Partition
 	4, // 1: chronik.replica.v1.Records.partitions:type_name -> chronik.replica.v1.Records.Partition
 	0, // 2: chronik.replica.v1.Records.Partition.refusal:type_name -> chronik.replica.v1.Records.Refusal
@@ -612,27 +612,27 @@ var file_replica_v1_replica_proto_depIdxs = []int32{
 	0, // [0:3] is the sub-list for field type_name
 }
 
-func init() { file_replica_v1_replica_proto_init() }
-func file_replica_v1_replica_proto_init() {
-	if File_replica_v1_replica_proto != nil {
+func init() { file_chronik_replica_v1_replica_proto_init() }
+func file_chronik_replica_v1_replica_proto_init() {
+	if File_chronik_replica_v1_replica_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replica_v1_replica_proto_rawDesc), len(file_replica_v1_replica_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_replica_v1_replica_proto_rawDesc), len(file_chronik_replica_v1_replica_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_replica_v1_replica_proto_goTypes,
-		DependencyIndexes: file_replica_v1_replica_proto_depIdxs,
-		EnumInfos:         file_replica_v1_replica_proto_enumTypes,
-		MessageInfos:      file_replica_v1_replica_proto_msgTypes,
+		GoTypes:           file_chronik_replica_v1_replica_proto_goTypes,
+		DependencyIndexes: file_chronik_replica_v1_replica_proto_depIdxs,
+		EnumInfos:         file_chronik_replica_v1_replica_proto_enumTypes,
+		MessageInfos:      file_chronik_replica_v1_replica_proto_msgTypes,
 	}.Build()
-	File_replica_v1_replica_proto = out.File
-	file_replica_v1_replica_proto_goTypes = nil
-	file_replica_v1_replica_proto_depIdxs = nil
+	File_chronik_replica_v1_replica_proto = out.File
+	file_chronik_replica_v1_replica_proto_goTypes = nil
+	file_chronik_replica_v1_replica_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: share/v1/share.proto
+// source: chronik/share/v1/share.proto
 
 // chronik.share.v1 defines the messages of share groups on the Raft port.
 //
@@ -90,11 +90,11 @@ func (x Operation) String() string {
 }
 
 func (Operation) Descriptor() protoreflect.EnumDescriptor {
-	return file_share_v1_share_proto_enumTypes[0].Descriptor()
+	return file_chronik_share_v1_share_proto_enumTypes[0].Descriptor()
 }
 
 func (Operation) Type() protoreflect.EnumType {
-	return &file_share_v1_share_proto_enumTypes[0]
+	return &file_chronik_share_v1_share_proto_enumTypes[0]
 }
 
 func (x Operation) Number() protoreflect.EnumNumber {
@@ -103,7 +103,7 @@ func (x Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Operation.Descriptor instead.
 func (Operation) EnumDescriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{0}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{0}
 }
 
 type Status int32
@@ -146,11 +146,11 @@ func (x Status) String() string {
 }
 
 func (Status) Descriptor() protoreflect.EnumDescriptor {
-	return file_share_v1_share_proto_enumTypes[1].Descriptor()
+	return file_chronik_share_v1_share_proto_enumTypes[1].Descriptor()
 }
 
 func (Status) Type() protoreflect.EnumType {
-	return &file_share_v1_share_proto_enumTypes[1]
+	return &file_chronik_share_v1_share_proto_enumTypes[1]
 }
 
 func (x Status) Number() protoreflect.EnumNumber {
@@ -159,7 +159,7 @@ func (x Status) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Status.Descriptor instead.
 func (Status) EnumDescriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{1}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{1}
 }
 
 type Requests struct {
@@ -173,7 +173,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_share_v1_share_proto_msgTypes[0]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -185,7 +185,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_share_v1_share_proto_msgTypes[0]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -198,7 +198,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{0}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Requests) GetRequests() []*Request {
@@ -224,7 +224,7 @@ type Responses struct {
 
 func (x *Responses) Reset() {
 	*x = Responses{}
-	mi := &file_share_v1_share_proto_msgTypes[1]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -236,7 +236,7 @@ func (x *Responses) String() string {
 func (*Responses) ProtoMessage() {}
 
 func (x *Responses) ProtoReflect() protoreflect.Message {
-	mi := &file_share_v1_share_proto_msgTypes[1]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -249,7 +249,7 @@ func (x *Responses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Responses.ProtoReflect.Descriptor instead.
 func (*Responses) Descriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{1}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Responses) GetResponses() []*Response {
@@ -282,7 +282,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_share_v1_share_proto_msgTypes[2]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +294,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_share_v1_share_proto_msgTypes[2]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +307,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{2}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Request) GetId() uint64 {
@@ -392,7 +392,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_share_v1_share_proto_msgTypes[3]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +404,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_share_v1_share_proto_msgTypes[3]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +417,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{3}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Snapshot) GetStartOffset() int64 {
@@ -453,7 +453,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_share_v1_share_proto_msgTypes[4]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +465,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_share_v1_share_proto_msgTypes[4]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +478,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{4}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Batch) GetFirst() int64 {
@@ -529,7 +529,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_share_v1_share_proto_msgTypes[5]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +541,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_share_v1_share_proto_msgTypes[5]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +554,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_share_v1_share_proto_rawDescGZIP(), []int{5}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Response) GetId() uint64 {
@@ -620,11 +620,11 @@ func (x *Response) GetEndOffset() int64 {
 	return 0
 }
 
-var File_share_v1_share_proto protoreflect.FileDescriptor
+var File_chronik_share_v1_share_proto protoreflect.FileDescriptor
 
-const file_share_v1_share_proto_rawDesc = "" +
+const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"\n" +
-	"\x14share/v1/share.proto\x12\x10chronik.share.v1\"Y\n" +
+	"\x1cchronik/share/v1/share.proto\x12\x10chronik.share.v1\"Y\n" +
 	"\bRequests\x125\n" +
 	"\brequests\x18\x01 \x03(\v2\x19.chronik.share.v1.RequestR\brequests\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\"E\n" +
@@ -689,20 +689,20 @@ const file_share_v1_share_proto_rawDesc = "" +
 	"\vDeadLetters\x12\x1a.chronik.share.v1.Requests\x1a\x1b.chronik.share.v1.Responses(\x010\x01B:Z8github.com/chronik-stream/chronik/proto/share/v1;sharev1b\x06proto3"
 
 var (
-	file_share_v1_share_proto_rawDescOnce sync.Once
-	file_share_v1_share_proto_rawDescData []byte
+	file_chronik_share_v1_share_proto_rawDescOnce sync.Once
+	file_chronik_share_v1_share_proto_rawDescData []byte
 )
 
-func file_share_v1_share_proto_rawDescGZIP() []byte {
-	file_share_v1_share_proto_rawDescOnce.Do(func() {
-		file_share_v1_share_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_share_v1_share_proto_rawDesc), len(file_share_v1_share_proto_rawDesc)))
+func file_chronik_share_v1_share_proto_rawDescGZIP() []byte {
+	file_chronik_share_v1_share_proto_rawDescOnce.Do(func() {
+		file_chronik_share_v1_share_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_share_v1_share_proto_rawDesc), len(file_chronik_share_v1_share_proto_rawDesc)))
 	})
-	return file_share_v1_share_proto_rawDescData
+	return file_chronik_share_v1_share_proto_rawDescData
 }
 
-var file_share_v1_share_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_share_v1_share_proto_goTypes = []any{
+var file_chronik_share_v1_share_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chronik_share_v1_share_proto_goTypes = []any{
 	(Operation)(0),    // 0: chronik.share.v1.Operation
 	(Status)(0),       // 1: chronik.share.v1.Status
 	(*Requests)(nil),  // 2: chronik.share.v1.Requests
@@ -712,7 +712,7 @@ var file_share_v1_share_proto_goTypes = []any{
 	(*Batch)(nil),     // 6: chronik.share.v1.Batch
 	(*Response)(nil),  // 7: chronik.share.v1.Response
 }
-var file_share_v1_share_proto_depIdxs = []int32{
+var file_chronik_share_v1_share_proto_depIdxs = []int32{
 	4, // 0: chronik.share.v1.Requests.requests:type_name -> chronik.share.v1.Request
 	7, // 1: chronik.share.v1.Responses.responses:type_name -> chronik.share.v1.Response
 	0, // 2: chronik.share.v1.Request.operation:type_name -> chronik.share.v1.Operation
@@ -731,27 +731,27 @@ var file_share_v1_share_proto_depIdxs = []int32{
 	0, // [0:7] is the sub-list for field type_name
 }
 
-func init() { file_share_v1_share_proto_init() }
-func file_share_v1_share_proto_init() {
-	if File_share_v1_share_proto != nil {
+func init() { file_chronik_share_v1_share_proto_init() }
+func file_chronik_share_v1_share_proto_init() {
+	if File_chronik_share_v1_share_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_share_v1_share_proto_rawDesc), len(file_share_v1_share_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_share_v1_share_proto_rawDesc), len(file_chronik_share_v1_share_proto_rawDesc)),
 			NumEnums:      2,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_share_v1_share_proto_goTypes,
-		DependencyIndexes: file_share_v1_share_proto_depIdxs,
-		EnumInfos:         file_share_v1_share_proto_enumTypes,
-		MessageInfos:      file_share_v1_share_proto_msgTypes,
+		GoTypes:           file_chronik_share_v1_share_proto_goTypes,
+		DependencyIndexes: file_chronik_share_v1_share_proto_depIdxs,
+		EnumInfos:         file_chronik_share_v1_share_proto_enumTypes,
+		MessageInfos:      file_chronik_share_v1_share_proto_msgTypes,
 	}.Build()
-	File_share_v1_share_proto = out.File
-	file_share_v1_share_proto_goTypes = nil
-	file_share_v1_share_proto_depIdxs = nil
+	File_chronik_share_v1_share_proto = out.File
+	file_chronik_share_v1_share_proto_goTypes = nil
+	file_chronik_share_v1_share_proto_depIdxs = nil
 }

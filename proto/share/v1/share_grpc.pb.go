@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: share/v1/share.proto
+// source: chronik/share/v1/share.proto
 
 // chronik.share.v1 defines the messages of share groups on the Raft port.
 //
@@ -157,5 +157,5 @@ var Shares_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
-	Metadata: "share/v1/share.proto",
+	Metadata: "chronik/share/v1/share.proto",
 }

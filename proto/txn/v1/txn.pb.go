@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: txn/v1/txn.proto
+// source: chronik/txn/v1/txn.proto
 
 // chronik.txn.v1 defines the messages between transaction coordinators and partition leaders, on the Raft port.
 //
@@ -76,11 +76,11 @@ func (x Status) String() string {
 }
 
 func (Status) Descriptor() protoreflect.EnumDescriptor {
-	return file_txn_v1_txn_proto_enumTypes[0].Descriptor()
+	return file_chronik_txn_v1_txn_proto_enumTypes[0].Descriptor()
 }
 
 func (Status) Type() protoreflect.EnumType {
-	return &file_txn_v1_txn_proto_enumTypes[0]
+	return &file_chronik_txn_v1_txn_proto_enumTypes[0]
 }
 
 func (x Status) Number() protoreflect.EnumNumber {
@@ -89,7 +89,7 @@ func (x Status) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Status.Descriptor instead.
 func (Status) EnumDescriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{0}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{0}
 }
 
 type Requests struct {
@@ -103,7 +103,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_txn_v1_txn_proto_msgTypes[0]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -115,7 +115,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[0]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -128,7 +128,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{0}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Requests) GetRequests() []*Request {
@@ -154,7 +154,7 @@ type Responses struct {
 
 func (x *Responses) Reset() {
 	*x = Responses{}
-	mi := &file_txn_v1_txn_proto_msgTypes[1]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -166,7 +166,7 @@ func (x *Responses) String() string {
 func (*Responses) ProtoMessage() {}
 
 func (x *Responses) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[1]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -179,7 +179,7 @@ func (x *Responses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Responses.ProtoReflect.Descriptor instead.
 func (*Responses) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{1}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Responses) GetResponses() []*Response {
@@ -209,7 +209,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_txn_v1_txn_proto_msgTypes[2]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +221,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[2]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +234,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{2}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Request) GetId() uint64 {
@@ -328,7 +328,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_txn_v1_txn_proto_msgTypes[3]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -340,7 +340,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[3]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -353,7 +353,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{3}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Partition) GetTopicId() []byte {
@@ -395,7 +395,7 @@ type Verify struct {
 
 func (x *Verify) Reset() {
 	*x = Verify{}
-	mi := &file_txn_v1_txn_proto_msgTypes[4]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -407,7 +407,7 @@ func (x *Verify) String() string {
 func (*Verify) ProtoMessage() {}
 
 func (x *Verify) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[4]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -420,7 +420,7 @@ func (x *Verify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verify.ProtoReflect.Descriptor instead.
 func (*Verify) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{4}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Verify) GetTransactionalId() []byte {
@@ -442,7 +442,7 @@ type WriteMarkers struct {
 
 func (x *WriteMarkers) Reset() {
 	*x = WriteMarkers{}
-	mi := &file_txn_v1_txn_proto_msgTypes[5]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +454,7 @@ func (x *WriteMarkers) String() string {
 func (*WriteMarkers) ProtoMessage() {}
 
 func (x *WriteMarkers) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[5]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +467,7 @@ func (x *WriteMarkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkers.ProtoReflect.Descriptor instead.
 func (*WriteMarkers) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{5}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WriteMarkers) GetCommit() bool {
@@ -495,7 +495,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_txn_v1_txn_proto_msgTypes[6]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -507,7 +507,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[6]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -520,7 +520,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{6}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Response) GetId() uint64 {
@@ -550,7 +550,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_txn_v1_txn_proto_msgTypes[7]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +562,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_txn_v1_txn_proto_msgTypes[7]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +575,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_txn_v1_txn_proto_rawDescGZIP(), []int{7}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Result) GetStatus() Status {
@@ -599,11 +599,11 @@ func (x *Result) GetFencedBy() int32 {
 	return 0
 }
 
-var File_txn_v1_txn_proto protoreflect.FileDescriptor
+var File_chronik_txn_v1_txn_proto protoreflect.FileDescriptor
 
-const file_txn_v1_txn_proto_rawDesc = "" +
+const file_chronik_txn_v1_txn_proto_rawDesc = "" +
 	"\n" +
-	"\x10txn/v1/txn.proto\x12\x0echronik.txn.v1\"W\n" +
+	"\x18chronik/txn/v1/txn.proto\x12\x0echronik.txn.v1\"W\n" +
 	"\bRequests\x123\n" +
 	"\brequests\x18\x01 \x03(\v2\x17.chronik.txn.v1.RequestR\brequests\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\"C\n" +
@@ -651,20 +651,20 @@ const file_txn_v1_txn_proto_rawDesc = "" +
 	"\bExchange\x12\x18.chronik.txn.v1.Requests\x1a\x19.chronik.txn.v1.Responses(\x010\x01B6Z4github.com/chronik-stream/chronik/proto/txn/v1;txnv1b\x06proto3"
 
 var (
-	file_txn_v1_txn_proto_rawDescOnce sync.Once
-	file_txn_v1_txn_proto_rawDescData []byte
+	file_chronik_txn_v1_txn_proto_rawDescOnce sync.Once
+	file_chronik_txn_v1_txn_proto_rawDescData []byte
 )
 
-func file_txn_v1_txn_proto_rawDescGZIP() []byte {
-	file_txn_v1_txn_proto_rawDescOnce.Do(func() {
-		file_txn_v1_txn_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_txn_v1_txn_proto_rawDesc), len(file_txn_v1_txn_proto_rawDesc)))
+func file_chronik_txn_v1_txn_proto_rawDescGZIP() []byte {
+	file_chronik_txn_v1_txn_proto_rawDescOnce.Do(func() {
+		file_chronik_txn_v1_txn_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_chronik_txn_v1_txn_proto_rawDesc), len(file_chronik_txn_v1_txn_proto_rawDesc)))
 	})
-	return file_txn_v1_txn_proto_rawDescData
+	return file_chronik_txn_v1_txn_proto_rawDescData
 }
 
-var file_txn_v1_txn_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_txn_v1_txn_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
-var file_txn_v1_txn_proto_goTypes = []any{
+var file_chronik_txn_v1_txn_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_chronik_txn_v1_txn_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronik_txn_v1_txn_proto_goTypes = []any{
 	(Status)(0),          // 0: chronik.txn.v1.Status
 	(*Requests)(nil),     // 1: chronik.txn.v1.Requests
 	(*Responses)(nil),    // 2: chronik.txn.v1.Responses
@@ -675,7 +675,7 @@ var file_txn_v1_txn_proto_goTypes = []any{
 	(*Response)(nil),     // 7: chronik.txn.v1.Response
 	(*Result)(nil),       // 8: chronik.txn.v1.Result
 }
-var file_txn_v1_txn_proto_depIdxs = []int32{
+var file_chronik_txn_v1_txn_proto_depIdxs = []int32{
 	3, // 0: chronik.txn.v1.Requests.requests:type_name -> chronik.txn.v1.Request
 	7, // 1: chronik.txn.v1.Responses.responses:type_name -> chronik.txn.v1.Response
 	4, // 2: chronik.txn.v1.Request.partitions:type_name -> chronik.txn.v1.Partition
@@ -692,12 +692,12 @@ var file_txn_v1_txn_proto_depIdxs = []int32{
 	0, // [0:7] is the sub-list for field type_name
 }
 
-func init() { file_txn_v1_txn_proto_init() }
-func file_txn_v1_txn_proto_init() {
-	if File_txn_v1_txn_proto != nil {
+func init() { file_chronik_txn_v1_txn_proto_init() }
+func file_chronik_txn_v1_txn_proto_init() {
+	if File_chronik_txn_v1_txn_proto != nil {
 		return
 	}
-	file_txn_v1_txn_proto_msgTypes[2].OneofWrappers = []any{
+	file_chronik_txn_v1_txn_proto_msgTypes[2].OneofWrappers = []any{
 		(*Request_Verify)(nil),
 		(*Request_WriteMarkers)(nil),
 	}
@@ -705,18 +705,18 @@ func file_txn_v1_txn_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_txn_v1_txn_proto_rawDesc), len(file_txn_v1_txn_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_txn_v1_txn_proto_rawDesc), len(file_chronik_txn_v1_txn_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_txn_v1_txn_proto_goTypes,
-		DependencyIndexes: file_txn_v1_txn_proto_depIdxs,
-		EnumInfos:         file_txn_v1_txn_proto_enumTypes,
-		MessageInfos:      file_txn_v1_txn_proto_msgTypes,
+		GoTypes:           file_chronik_txn_v1_txn_proto_goTypes,
+		DependencyIndexes: file_chronik_txn_v1_txn_proto_depIdxs,
+		EnumInfos:         file_chronik_txn_v1_txn_proto_enumTypes,
+		MessageInfos:      file_chronik_txn_v1_txn_proto_msgTypes,
 	}.Build()
-	File_txn_v1_txn_proto = out.File
-	file_txn_v1_txn_proto_goTypes = nil
-	file_txn_v1_txn_proto_depIdxs = nil
+	File_chronik_txn_v1_txn_proto = out.File
+	file_chronik_txn_v1_txn_proto_goTypes = nil
+	file_chronik_txn_v1_txn_proto_depIdxs = nil
 }

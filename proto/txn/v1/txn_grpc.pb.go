@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             (unknown)
-// source: txn/v1/txn.proto
+// source: chronik/txn/v1/txn.proto
 
 // chronik.txn.v1 defines the messages between transaction coordinators and partition leaders, on the Raft port.
 //
@@ -123,5 +123,5 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
-	Metadata: "txn/v1/txn.proto",
+	Metadata: "chronik/txn/v1/txn.proto",
 }
