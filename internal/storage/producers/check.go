@@ -67,6 +67,8 @@ func (s *State) Guard(id int64, epoch int16, sequence int32) (*Guard, error) {
 		return nil, p.fenced(id, epoch)
 	case p.inTransaction(epoch):
 		return nil, nil
+	case p.n == 0:
+		s.await(id, epoch, sequence)
 	}
 	return &Guard{state: s, id: id, epoch: epoch, after: s.lastOffset}, nil
 }
@@ -119,7 +121,7 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 	}
 	switch {
 	case err != nil, rules.Unsequenced:
-	case p == nil:
+	case p == nil, p.lacksSequence(b):
 		err = s.checkUnknown(b, rules)
 	default:
 		err = p.checkSequence(b)
@@ -165,6 +167,12 @@ func (s *State) checkTransaction(p *producer, b record.Batch, g *Guard) error {
 	return nil
 }
 
+// lacksSequence reports whether a transactional batch continues an epoch of which the log knows only markers. In
+// version 1, sequences span transactions, and the earlier batches may have been deleted or forgotten.
+func (p *producer) lacksSequence(b record.Batch) bool {
+	return p.n == 0 && p.epoch == b.ProducerEpoch() && b.IsTransactional() && b.BaseSequence() > 0
+}
+
 func (p *producer) nextSequence(epoch int16) int32 {
 	if epoch == p.epoch && p.n > 0 {
 		return record.AddSequence(p.last().lastSeq, 1)
@@ -184,7 +192,7 @@ func (p *producer) checkSequence(b record.Batch) error {
 	return fmt.Errorf("%w: producer %d, epoch %d: sequence %d, expected %d", ErrOutOfOrderSequence, id, epoch, first, expected)
 }
 
-// checkUnknown checks the sequence of a producer that the log does not know.
+// checkUnknown checks the sequence of a producer of which the log knows no batch.
 //
 // It may start with any sequence, because the log may have forgotten it: it was idle for long, or its records
 // or the topic were deleted. That is accepted only at the second attempt: the previous batch may just have been

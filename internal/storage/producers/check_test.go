@@ -134,6 +134,22 @@ func TestTransactionRules(t *testing.T) {
 			}
 			l.open(t, 1, 0, 0)
 		},
+		"in version 1 a sequence continues after a marker whose batches are gone": func(t *testing.T, l *log) {
+			l.expect(t, nil, commit(1, 0), v1)
+			l.restart(t)
+			l.expect(t, ErrFirstBatchMissing, transactional(t, 1, 0, 7), l.guarded(t, 1, 0, 7))
+			l.open(t, 1, 0, 7)
+			l.expect(t, ErrOutOfOrderSequence, transactional(t, 1, 0, 9), v1)
+		},
+		"no batch overtakes the first one after a marker": func(t *testing.T, l *log) {
+			l.expect(t, nil, abort(1, 0, 0), v1)
+			l.guarded(t, 1, 0, 0)
+			l.expect(t, nil, abort(1, 0, 1), v1) // repeated by a new coordinator
+			for range 3 {
+				l.expect(t, ErrOutOfOrderSequence, transactional(t, 1, 0, 1), l.guarded(t, 1, 0, 1))
+			}
+			l.open(t, 1, 0, 0)
+		},
 		"a marker fences older epochs": func(t *testing.T, l *log) {
 			l.open(t, 1, 0, 0)
 			l.expect(t, nil, abort(1, 1, 0), v2)

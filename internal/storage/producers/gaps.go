@@ -14,7 +14,7 @@ import (
 // between the returned offset and end.
 func (s *State) Skips(b record.Batch, rules Rules, end int64) (from int64, ok bool) {
 	p := s.byID[b.ProducerID()]
-	if p == nil || p.txnStart >= 0 || rules.Version2 && b.IsTransactional() || b.BaseSequence() < 0 {
+	if p == nil || p.txnStart >= 0 || p.lacksSequence(b) || rules.Version2 && b.IsTransactional() || b.BaseSequence() < 0 {
 		return 0, false
 	}
 	from = p.lastDataOffset() + 1

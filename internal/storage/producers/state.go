@@ -139,6 +139,8 @@ func (s *State) Stage(b record.Batch, rules Rules, now int64) (Change, error) {
 	if p == nil {
 		p = &producer{epoch: epoch, coordinatorEpoch: -1, txnStart: -1, marker: -1, epochMarker: -1}
 		s.byID[id] = p
+	}
+	if p.n == 0 && !b.IsControl() {
 		delete(s.awaited, id)
 	}
 	if len(s.early) > 0 {
