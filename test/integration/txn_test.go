@@ -157,7 +157,7 @@ func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 
 	s.await("produce orders after", "offset 2")
 	s.want(0, "consume orders --read-committed", "^before\n$")
-	s.want(0, "txn find-hanging --min-age 2h", "no hanging transactions")
+	s.want(0, "txn find-hanging --min-age 2h", "no hanging transactions\n.*add --min-age 0")
 	s.want(1, "txn find-hanging", `orders +0 +1 +777777 +3 (?s:.*)txn abort --topic orders --partition 0 --start-offset 1`)
 	s.want(3, "txn abort --topic orders --partition 0 --start-offset 0", "no open transaction starts at offset 0")
 	s.want(0, "txn abort --topic orders --partition 0 --start-offset 1", "aborted the transaction at offset 1 of orders-0")

@@ -54,7 +54,7 @@ func (c *client) findHanging() *cobra.Command {
 			}
 			found, err := c.hangingIn(ctx, details.TopicsSet(), minAge)
 			if err == nil {
-				err = c.Print(hangingResult(found))
+				err = c.Print(hangingResult(found, minAge))
 			}
 			if err == nil && len(found) > 0 {
 				err = command.ErrReported
@@ -159,10 +159,13 @@ func owns(t kadm.DescribedTransaction, p kadm.DescribedProducer) bool {
 	return txns.IsOpen(t.State) && t.Topics.Lookup(p.Topic, p.Partition)
 }
 
-func hangingResult(found []hanging) command.Result {
+func hangingResult(found []hanging, minAge time.Duration) command.Result {
 	r := command.Result{Value: found, Table: func(t *command.Table) {
 		if len(found) == 0 {
 			t.Line("no hanging transactions")
+			if minAge > 0 {
+				t.Line("transactions with a write in the last %s were not checked; add --min-age 0 to include them", minAge)
+			}
 			return
 		}
 		t.Head("TOPIC", "PARTITION", "START-OFFSET", "PRODUCER-ID", "EPOCH", "IDLE")
