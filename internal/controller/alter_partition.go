@@ -30,7 +30,7 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 }
 
 // alterISR makes the change of one partition, and returns its state after that; nil if the change is refused. A leader
-// that asks for an ISR serves the partition, so an earlier recovery is over.
+// that asks for an ISR serves the partition, so an earlier recovery is over, unless the leader extends it.
 func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition) (*metadata.Partition, int16) {
 	id, _ := toID(a.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, a.GetIndex())
@@ -52,11 +52,14 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 	if code != metadata.CodeNone {
 		return nil, code
 	}
-	n := d.withISR(t, p, isr, a.GetDurable())
+	n := d.withISR(t, p, isr, a)
 	if n.PartitionEpoch == p.PartitionEpoch {
 		return n, metadata.CodeNone
 	}
 	r := changeRecord(id, p, *n)
+	if n.Recovering && p.Recovering { // a member that joins and takes over is not elected uncleanly
+		r.GetPartitionChange().Recovery = nil
+	}
 	if !d.fits(r) {
 		d.more = false // a command that is decided again would find the partitions before this one changed
 		return nil, metadata.CodeRequestTimedOut
@@ -100,9 +103,9 @@ func (d *decision) mayJoin(p *metadata.Partition, m *clusterv1.AlterPartition_Me
 }
 
 // withISR returns p with another ISR, whose members are all available.
-func (d *decision) withISR(t *metadata.Topic, p *metadata.Partition, isr []int32, durable bool) *metadata.Partition {
+func (d *decision) withISR(t *metadata.Topic, p *metadata.Partition, isr []int32, a *clusterv1.AlterPartition_Partition) *metadata.Partition {
 	n := *p
-	n.ISR, n.Recovering, n.Durable = isr, false, durable
+	n.ISR, n.Recovering, n.Durable = isr, p.Recovering && a.GetRecovering(), a.GetDurable()
 	d.endReassignment(t, &n)
 	return d.settled(t, p, &n)
 }

@@ -113,7 +113,10 @@ func (n *Node) changeISRs(ctx context.Context, changes []*replica.ISRChange) err
 	}
 	cmd := &clusterv1.AlterPartition{BrokerId: n.cfg.NodeID, BrokerEpoch: epoch}
 	for _, c := range changes {
-		p := &clusterv1.AlterPartition_Partition{TopicId: c.TopicID[:], Index: c.Partition, LeaderEpoch: c.LeaderEpoch, PartitionEpoch: c.PartitionEpoch, Durable: c.Durable}
+		p := &clusterv1.AlterPartition_Partition{
+			TopicId: c.TopicID[:], Index: c.Partition, LeaderEpoch: c.LeaderEpoch, PartitionEpoch: c.PartitionEpoch,
+			Durable: c.Durable, Recovering: c.Recovering,
+		}
 		for _, m := range c.ISR {
 			p.Isr = append(p.Isr, &clusterv1.AlterPartition_Member{BrokerId: m.Broker, BrokerEpoch: m.BrokerEpoch})
 		}

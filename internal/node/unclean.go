@@ -33,7 +33,8 @@ func (u *uncleanElections) OnImage(img *metadata.Image, d *metadata.Delta) {
 	for _, td := range d.Topics() {
 		t := img.TopicByID(td.ID)
 		for p := range td.Partitions(t) {
-			if len(p.Replicas) > 1 {
+			// An unclean election leaves an ISR of one. A recovery that open transactions extend is no further election.
+			if len(p.Replicas) > 1 && (!p.Recovering || len(p.ISR) == 1) {
 				u.note(fmt.Sprintf("%s-%d", t.Name, p.Index), p.Leader, p.Recovering)
 			}
 		}

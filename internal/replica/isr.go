@@ -20,6 +20,8 @@ type ISRChange struct {
 	ISR            []ISRMember
 	// Durable: every member has flushed all that was acknowledged, and records are acknowledged only when they are flushed.
 	Durable bool
+	// Recovering extends the recovery from an unclean election.
+	Recovering bool
 
 	// The answer: Kafka's error code, and the state after the change.
 	Code              int16
@@ -43,11 +45,13 @@ const isrPause = 50 * time.Millisecond
 // changeISRLocked queues a change of the partition's ISR if one is due. A fetch, the clock, or a new image can be the reason. keep says that no replica
 // is to be taken out for its lag, because only the scan does that.
 func (p *Partition) changeISRLocked(m *moment, keep bool) {
+	p.lead.inherited = p.lead.recovering && p.inheritsTransactionLocked()
 	members := p.lead.change(p.hw.Load(), m, keep)
 	if members == nil {
 		return
 	}
 	c := &ISRChange{TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, PartitionEpoch: p.lead.partitionEpoch, Durable: p.lead.askedDurable, of: p, was: p.lead.isr}
+	c.Recovering = p.lead.inherited
 	for _, member := range members {
 		c.ISR = append(c.ISR, ISRMember{member.id, member.brokerEpoch})
 	}

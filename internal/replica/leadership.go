@@ -23,6 +23,11 @@ type leadership struct {
 	minISR         int // min.insync.replicas, at most the number of replicas that are not being added
 	// recovering: after an unclean election, until the leader has asked for an ISR. That may be what a reassignment waits for.
 	recovering bool
+	// inherited: the partition is recovering, and a transaction of an earlier leader epoch is open. It may have lost
+	// its marker, so the leader extends the recovery, from which later leaders learn of the risk.
+	inherited bool
+	// confirmed: the controller has found nothing to change in this partition epoch.
+	confirmed bool
 
 	// durable: every member of the ISR has flushed all that was acknowledged, so that one that loses power stays in it. Then a record counts only when
 	// it is flushed, also with write.caching. cached is how far the watermark may have gone without that.
@@ -111,7 +116,7 @@ func (l *leadership) follow(p *metadata.Partition, minISR int) {
 	}
 	before, known := l.isr, l.followers
 	l.partitionEpoch, l.isr, l.elr, l.durable, l.asked = p.PartitionEpoch, p.ISR, p.ELR, p.Durable, nil
-	l.recovering = p.Recovering
+	l.recovering, l.confirmed = p.Recovering, false
 	l.followers = make([]follower, 0, max(0, len(p.Replicas)-1))
 	for _, id := range p.Replicas {
 		if id == l.self {
@@ -281,7 +286,8 @@ func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 	if l.asked != nil || l.refusedOn == m.img {
 		return nil
 	}
-	changes := l.recovering || l.durableWith(l.isr, m) != l.durable
+	extended := l.inherited && l.confirmed
+	changes := l.recovering && !extended || l.durableWith(l.isr, m) != l.durable
 	for i := range l.followers {
 		f := &l.followers[i]
 		changes = changes || l.belongs(f, hw, m, keep) != slices.Contains(l.isr, f.id)
@@ -343,7 +349,7 @@ func (l *leadership) answered(before, after int32, code int16) (again bool) {
 		return true
 	case before != l.partitionEpoch:
 	case code == metadata.CodeNone && after == before: // there was nothing to change
-		l.asked = nil
+		l.asked, l.confirmed = nil, true
 	case code == metadata.CodeIneligibleReplica:
 		l.asked, l.refusedOn = nil, l.askedOn
 	}

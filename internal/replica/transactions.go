@@ -37,6 +37,13 @@ func (p *Partition) NeedsVerification(producerID int64, epoch int16) bool {
 	return v.err != nil || !v.log.InTransaction(producerID, epoch)
 }
 
+// inheritsTransactionLocked reports whether a transaction that was open at this leader's election still lacks a
+// committed marker.
+func (p *Partition) inheritsTransactionLocked() bool {
+	start := p.lead.epochStart
+	return p.log.LastStable(max(p.hw.Load(), start)) < start
+}
+
 // Marker ends a producer's transaction on a partition.
 type Marker struct {
 	ProducerID       int64

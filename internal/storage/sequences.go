@@ -43,7 +43,7 @@ func (l *Log) gapless(from, to int64) bool {
 	return next >= to
 }
 
-// LostTail reports that the current leader epoch began with an unclean election. See producers.State.LostTail.
+// LostTail reports that batches from before the current leader epoch may be lost. See producers.State.LostTail.
 func (l *Log) LostTail() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -75,6 +75,16 @@ var takeoverMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "lost-marker-forgotten",
+		Bug:   "the next leader after an unclean election lets a commit cover aborted records",
+		Tests: tests{"test/replication": "TestALostMarkerCommitsNothing"},
+		Edits: []edit{{
+			File: "internal/replica/isr.go",
+			Old:  `c.Recovering = p.lead.inherited`,
+			New:  `c.Recovering = p.lead.inherited && !MUTATED`,
+		}},
+	},
+	{
 		Name:  "override-any-coordinator-epoch",
 		Bug:   "a marker that overrides one coordinator epoch also overrides a successor's",
 		Tests: tests{"internal/storage/producers": "TestTransactionRules"},

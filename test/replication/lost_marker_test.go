@@ -16,9 +16,17 @@ import (
 func TestALostMarkerCommitsNothing(t *testing.T) {
 	for name, tc := range map[string]struct {
 		versions *kversion.Versions
-		commits  bool // the producer commits although its write was rejected
+		commits  bool        // the producer commits although its write was rejected
+		then     func(*shop) // runs once the ISR is complete again
 	}{
-		"version 1":           {versions: kversion.V3_7_0()},
+		"version 1": {versions: kversion.V3_7_0()},
+		"version 1, a restart": {versions: kversion.V3_7_0(), then: func(s *shop) {
+			s.Node(3).Kill()
+			s.Node(3).Start()
+		}},
+		"version 1, a move": {versions: kversion.V3_7_0(), then: func(s *shop) {
+			s.place(1, 2)
+		}},
 		"version 2":           {versions: kversion.Stable()},
 		"version 2, a commit": {versions: kversion.Stable(), commits: true},
 	} {
@@ -45,6 +53,12 @@ func TestALostMarkerCommitsNothing(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				must(s.elect(0))
 				s.await("node 3 leads", func(p kadm.PartitionDetail) bool { return p.Leader == 3 })
+				if tc.then != nil {
+					s.Node(2).Start()
+					s.await("node 2 is in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 2 })
+					tc.then(s)
+					time.Sleep(5 * time.Second)
+				}
 
 				if err := write("rejected"); !errors.Is(err, kerr.InvalidTxnState) {
 					s.t.Fatalf("the next transaction's write: error %v, want INVALID_TXN_STATE", err)
@@ -70,6 +84,13 @@ func TestALostMarkerCommitsNothing(t *testing.T) {
 				must(fetches.Err())
 				if got := string(fetches.Records()[0].Value); got != "visible" {
 					s.t.Errorf("the first committed record is %q", got)
+				}
+
+				if tc.then != nil { // the recovery is over, so a transaction survives a leader change
+					must(write("before"))
+					s.place(1, 3)
+					must(s.Node(1).Stop())
+					must(k.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte("after")}).FirstErr())
 				}
 			})
 		})

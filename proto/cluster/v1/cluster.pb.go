@@ -7703,7 +7703,10 @@ type AlterPartition_Partition struct {
 	Isr            []*AlterPartition_Member `protobuf:"bytes,5,rep,name=isr,proto3" json:"isr,omitempty"`
 	// See Partition.durable of metadata/v1. Every member of isr has flushed what was written while write.caching was on.
 	// While the partition has eligible replicas outside of its in-sync set, which were not asked, it does not become durable.
-	Durable       bool `protobuf:"varint,6,opt,name=durable,proto3" json:"durable,omitempty"`
+	Durable bool `protobuf:"varint,6,opt,name=durable,proto3" json:"durable,omitempty"`
+	// The partition stays in recovery, because an open transaction may have lost its marker in the unclean election.
+	// Controllers up to 0.3.0 ignore this and end the recovery.
+	Recovering    bool `protobuf:"varint,7,opt,name=recovering,proto3" json:"recovering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7776,6 +7779,13 @@ func (x *AlterPartition_Partition) GetIsr() []*AlterPartition_Member {
 func (x *AlterPartition_Partition) GetDurable() bool {
 	if x != nil {
 		return x.Durable
+	}
+	return false
+}
+
+func (x *AlterPartition_Partition) GetRecovering() bool {
+	if x != nil {
+		return x.Recovering
 	}
 	return false
 }
@@ -8428,7 +8438,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\"\xca\x03\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\"\xea\x03\n" +
 	"\x0eAlterPartition\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12L\n" +
@@ -8437,14 +8447,17 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"partitions\x1aH\n" +
 	"\x06Member\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x1a\xdf\x01\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x1a\xff\x01\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12'\n" +
 	"\x0fpartition_epoch\x18\x04 \x01(\x05R\x0epartitionEpoch\x12;\n" +
 	"\x03isr\x18\x05 \x03(\v2).chronik.cluster.v1.AlterPartition.MemberR\x03isr\x12\x18\n" +
-	"\adurable\x18\x06 \x01(\bR\adurable\"\xf8\x01\n" +
+	"\adurable\x18\x06 \x01(\bR\adurable\x12\x1e\n" +
+	"\n" +
+	"recovering\x18\a \x01(\bR\n" +
+	"recovering\"\xf8\x01\n" +
 	"\x14AlterPartitionAnswer\x12R\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v22.chronik.cluster.v1.AlterPartitionAnswer.PartitionR\n" +
