@@ -143,6 +143,8 @@ type Options struct {
 	Unclean func() []string
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
+	// ProblemsOf returns the health problems that any node detects.
+	ProblemsOf func(ctx context.Context, node int32) ([]problem.Problem, error)
 
 	Settings Settings
 }

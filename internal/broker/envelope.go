@@ -2,6 +2,7 @@ package broker
 
 import (
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -50,14 +51,18 @@ func (b *Broker) runOperation(c *call, tags *kmsg.Tags) (*adminv1.Response, erro
 	return op.handle(b, c, req)
 }
 
-// listProblems returns this node's problems. One that the client may not see is anonymized and not omitted, so that
+// listProblems returns a node's problems. One that the client may not see is anonymized and not omitted, so that
 // the cluster does not appear healthy.
-func (b *Broker) listProblems(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
+func (b *Broker) listProblems(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	problems, err := b.requestedProblems(c, req.GetListProblems())
+	if err != nil {
+		return nil, err
+	}
 	hidden := func(on acl.ResourceType, name string) bool {
 		return name != "" && !c.session.allowed(acl.Describe, on, name)
 	}
 	list := &adminv1.ListProblemsResponse{}
-	for _, p := range b.o.Problems() {
+	for _, p := range problems {
 		if hidden(acl.Topic, p.Topic) || hidden(acl.Group, p.Group) {
 			p = problem.Problem{Kind: p.Kind, Warning: p.Warning, Message: "the health check \"" + string(p.Kind) +
 				"\" reports a topic or group on which you lack DESCRIBE permission"}
@@ -65,4 +70,12 @@ func (b *Broker) listProblems(c *call, _ *adminv1.Request) (*adminv1.Response, e
 		list.Problems = append(list.Problems, wire.EncodeProblem(p))
 	}
 	return &adminv1.Response{Result: &adminv1.Response_ListProblems{ListProblems: list}}, nil
+}
+
+func (b *Broker) requestedProblems(c *call, req *adminv1.ListProblemsRequest) ([]problem.Problem, error) {
+	if req.NodeId == nil {
+		return b.o.Problems(), nil
+	}
+	defer c.awaited(time.Now())
+	return b.o.ProblemsOf(c.ctx, req.GetNodeId())
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/rpc"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -140,6 +141,7 @@ func (c *Cluster) Listen(ctx context.Context) error {
 	clusterv1.RegisterClusterServer(s, service{c: c})
 	clusterv1.RegisterObserveServer(s, service{c: c})
 	clusterv1.RegisterBalanceServer(s, balanceService{c: c})
+	adminv1.RegisterRelayServer(s, relayService{c: c})
 	return nil
 }
 

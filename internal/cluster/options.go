@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/rpc"
@@ -158,6 +159,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// Health is called before each heartbeat. Default: always healthy.
 	Health func() Health
+	// Problems returns the health problems of the whole node. It may be nil.
+	Problems func() []problem.Problem
 
 	Timing Timing
 	Limits Limits

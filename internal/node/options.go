@@ -51,6 +51,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Logger:       n.loggers.Logger("cluster"),
 		Registerer:   n.env.Registry,
 		Health:       n.health,
+		Problems:     n.problems,
 
 		UncleanElection: c.UncleanLeaderElection, MinInsyncReplicas: c.MinInsyncReplicas, ReplicationFactor: int32(c.DefaultReplicationFactor),
 		LogEnd: n.logEnd, HighWatermark: n.highWatermark, Backlogs: n.answerBacklogs, DiskUsage: n.diskUsage, CopyRate: n.copyRate,
@@ -264,6 +265,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Audit:      n.audit,
 		Unclean:    n.unclean.texts,
 		Problems:   n.problems,
+		ProblemsOf: n.cluster.ProblemsOf,
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,

@@ -156,7 +156,7 @@ func (m *Placement) FailedLogs(ctx context.Context, cl *kgo.Client, partitions [
 	for _, p := range partitions {
 		s.leads(p.Leader, p.Topic, p.Partition)
 	}
-	s.logs(ctx, cl, patience)
+	s.collectLogs(ctx, cl, patience)
 	byLeader := map[int32][]Leaderless{}
 	for _, p := range partitions {
 		if _, offline := slices.BinarySearch(s.Offline, fmt.Sprintf("%s-%d", p.Topic, p.Partition)); offline {

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,23 +24,37 @@ const fencedTimeout = 500 * time.Millisecond
 // report is what only one node knows.
 type report struct {
 	lostPeers []int32
-	problems  []problem.Problem // Kafka, and Chronik up to 0.3.0, send none
+	problems  []problem.Problem         // Kafka, and Chronik up to 0.3.0, send none
+	logs      *kmsg.ListOffsetsResponse // nil if the node leads nothing
 }
 
-// collectReports requests the report of every reachable node.
-func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, patience time.Duration) {
+// collectReports requests the report of every reachable node. source relays the reports of nodes that have no
+// address for clients, such as dedicated controllers.
+func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, source *kgo.Broker, patience time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	reports, errs := make([]report, len(s.Nodes)), make([]error, len(s.Nodes))
 	var all sync.WaitGroup
 	for i, n := range s.Nodes {
-		if n.reachable() {
-			all.Go(func() { reports[i], errs[i] = requestReport(ctx, cl, n, patience) })
+		switch {
+		case n.reachable():
+			all.Go(func() { reports[i], errs[i] = s.requestReport(ctx, cl, n) })
+		case n.Addr == "-" && !n.Fenced:
+			all.Go(func() { reports[i], errs[i] = requestProblems(ctx, retrying{source}, &n.ID) })
 		}
 	}
 	all.Wait()
 	lost := make([][]int32, len(s.Nodes))
 	for i, n := range s.Nodes {
-		if errs[i] != nil && !n.Fenced {
+		switch {
+		case errs[i] == nil || n.Fenced:
+		case errors.Is(errs[i], context.DeadlineExceeded):
+			s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report its health within %s; check its process and its log", n.ID, patience))
+		default:
 			s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report its health: %s", n.ID, ops.ErrorText(errs[i], "")))
+		}
+		if reports[i].logs != nil {
+			s.addLogs(reports[i].logs)
 		}
 		lost[i], s.reported = reports[i].lostPeers, append(s.reported, reports[i].problems...)
 	}
@@ -48,29 +63,52 @@ func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, patience ti
 
 func (n Node) reachable() bool { return n.Addr != "-" && n.Unreached == "" }
 
-func requestReport(ctx context.Context, cl *kgo.Client, n Node, patience time.Duration) (report, error) {
-	request := cl.Broker(int(n.ID)).RetriableRequest
-	if n.Fenced { // the client's metadata omits it
+// retrying is a kmsg.Requestor that retries after a closed connection.
+type retrying struct{ broker *kgo.Broker }
+
+func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return r.broker.RetriableRequest(ctx, req)
+}
+
+func (s *Status) requestReport(ctx context.Context, cl *kgo.Client, n Node) (report, error) {
+	var node kmsg.Requestor = retrying{cl.Broker(int(n.ID))}
+	// The client's metadata omits a fenced node. Without a leader, the unanswered DescribeQuorum request still blocks
+	// one of the client's connections.
+	if n.Fenced || s.Leader < 0 {
 		direct, err := kgo.NewClient(slices.Concat(cl.Opts(), []kgo.Opt{kgo.SeedBrokers(n.Addr)})...)
 		if err != nil {
 			return report{}, err
 		}
 		defer direct.Close()
-		request, patience = direct.SeedBrokers()[0].Request, fencedTimeout
+		node = direct.SeedBrokers()[0]
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
+	if n.Fenced {
+		ctx, cancel := context.WithTimeout(ctx, fencedTimeout)
+		defer cancel()
+		return requestProblems(ctx, node, nil)
+	}
+	r, err := requestProblems(ctx, node, nil)
+	if led := s.led[n.ID]; err == nil && len(led) > 0 {
+		r.logs, err = logsRequest(led).RequestWith(ctx, node)
+	}
+	return r, err
+}
+
+// requestProblems requests a node's own problems and broken links, or the problems that it relays for another node.
+func requestProblems(ctx context.Context, node kmsg.Requestor, relayFor *int32) (report, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(wire.TagBrokenLinks, []byte{})
-	list := &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{}}}
+	if relayFor == nil {
+		req.UnknownTags.Set(wire.TagBrokenLinks, []byte{})
+	}
+	list := &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{NodeId: relayFor}}}
 	if err := wire.SetMessage(&req.UnknownTags, wire.TagEnvelope, list); err != nil {
 		return report{}, err
 	}
-	resp, err := request(ctx, req)
+	resp, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return report{}, err
 	}
-	return decodeReport(resp.(*kmsg.DescribeClusterResponse))
+	return decodeReport(resp)
 }
 
 func decodeReport(resp *kmsg.DescribeClusterResponse) (report, error) {

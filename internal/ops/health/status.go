@@ -95,8 +95,9 @@ func CheckOver(ctx context.Context, d Dialer, cl *kgo.Client, brokers []*kgo.Bro
 	s := &Status{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Warnings: []string{}, Nodes: []Node{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
 	s.Overdue, s.StuckQueues = []OverdueTransaction{}, []wire.StuckQueue{}
 	var failed error
-	for _, b := range brokers {
-		if failed = s.ask(ctx, b, patience); failed == nil {
+	var source *kgo.Broker
+	for _, source = range brokers {
+		if failed = s.ask(ctx, source, patience); failed == nil {
 			break
 		}
 	}
@@ -105,8 +106,7 @@ func CheckOver(ctx context.Context, d Dialer, cl *kgo.Client, brokers []*kgo.Bro
 	}
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	s.dial(ctx, d)
-	s.logs(ctx, cl, patience)
-	s.collectReports(ctx, cl, patience)
+	s.collectReports(ctx, cl, source, patience)
 	s.judge()
 	return s, nil
 }
@@ -248,56 +248,6 @@ func waitingPartitions(ctx context.Context, b *kgo.Broker, topics []kmsg.Metadat
 		}
 	}
 	return list
-}
-
-// logs asks the nodes where the partitions end that they lead: a log that cannot be used is known to its leader alone.
-func (s *Status) logs(ctx context.Context, cl *kgo.Client, patience time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	for _, n := range s.Nodes {
-		if n.Fenced || n.Unreached != "" || len(s.led[n.ID]) == 0 {
-			continue
-		}
-		all.Go(func() {
-			req := kmsg.NewPtrListOffsetsRequest()
-			req.ReplicaID, req.Topics = -1, s.led[n.ID]
-			req.UnknownTags.Set(wire.TagUnreadable, []byte{})
-			req.UnknownTags.Set(wire.TagOverdueTransaction, []byte{})
-			req.UnknownTags.Set(wire.TagStuckQueues, []byte{})
-			resp, err := cl.Broker(int(n.ID)).Request(ctx, req)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report the state of its logs", n.ID))
-				return
-			}
-			offsets := resp.(*kmsg.ListOffsetsResponse)
-			s.addStuckQueues(&offsets.UnknownTags)
-			for _, t := range offsets.Topics {
-				for _, p := range t.Partitions {
-					name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
-					if p.ErrorCode == kerr.KafkaStorageError.Code {
-						s.Offline = append(s.Offline, name)
-						s.reported = append(s.reported, problem.OfflineLog(t.Topic, p.Partition))
-					}
-					p.UnknownTags.Each(func(tag uint32, value []byte) {
-						switch tag {
-						case wire.TagUnreadable:
-							s.Unreadable = append(s.Unreadable, name)
-							s.reported = append(s.reported, problem.UnreadableRecords(t.Topic, p.Partition))
-						case wire.TagOverdueTransaction:
-							s.addOverdue(t.Topic, p.Partition, value)
-						}
-					})
-				}
-			}
-		})
-	}
-	all.Wait()
-	slices.Sort(s.Offline)
-	slices.Sort(s.Unreadable)
 }
 
 // dial connects to every node at its advertised address, which is the most frequent mistake in a configuration.

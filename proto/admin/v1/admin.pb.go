@@ -177,9 +177,11 @@ type Response_ListProblems struct {
 
 func (*Response_ListProblems) isResponse_Result() {}
 
-// ListProblemsRequest requests the problems that the receiving node detects.
+// ListProblemsRequest requests the problems that a node detects.
 type ListProblemsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The default is the receiving node.
+	NodeId        *int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3,oneof" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -212,6 +214,13 @@ func (x *ListProblemsRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ListProblemsRequest) Descriptor() ([]byte, []int) {
 	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListProblemsRequest) GetNodeId() int32 {
+	if x != nil && x.NodeId != nil {
+		return *x.NodeId
+	}
+	return 0
 }
 
 type ListProblemsResponse struct {
@@ -365,8 +374,11 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
 	"\rerror_message\x18\x02 \x01(\tR\ferrorMessage\x12M\n" +
 	"\rlist_problems\x18\x03 \x01(\v2&.chronik.admin.v1.ListProblemsResponseH\x00R\flistProblemsB\b\n" +
-	"\x06result\"\x15\n" +
-	"\x13ListProblemsRequest\"M\n" +
+	"\x06result\"?\n" +
+	"\x13ListProblemsRequest\x12\x1c\n" +
+	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
+	"\n" +
+	"\b_node_id\"M\n" +
 	"\x14ListProblemsResponse\x125\n" +
 	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\"\xb3\x01\n" +
 	"\aProblem\x12\x12\n" +
@@ -376,7 +388,9 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\tpartition\x18\x04 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05group\x18\x05 \x01(\fR\x05group\x12\x18\n" +
 	"\amessage\x18\x06 \x01(\fR\amessage\x12\x16\n" +
-	"\x06detail\x18\a \x01(\fR\x06detailB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
+	"\x06detail\x18\a \x01(\fR\x06detail2f\n" +
+	"\x05Relay\x12]\n" +
+	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_chronik_admin_v1_admin_proto_rawDescOnce sync.Once
@@ -402,8 +416,10 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2, // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	3, // 1: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
 	4, // 2: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
+	2, // 3: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3, // 4: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	4, // [4:5] is the sub-list for method output_type
+	3, // [3:4] is the sub-list for method input_type
 	3, // [3:3] is the sub-list for extension type_name
 	3, // [3:3] is the sub-list for extension extendee
 	0, // [0:3] is the sub-list for field type_name
@@ -420,6 +436,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
 	}
+	file_chronik_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
@@ -428,7 +445,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			NumEnums:      0,
 			NumMessages:   5,
 			NumExtensions: 0,
-			NumServices:   0,
+			NumServices:   1,
 		},
 		GoTypes:           file_chronik_admin_v1_admin_proto_goTypes,
 		DependencyIndexes: file_chronik_admin_v1_admin_proto_depIdxs,

@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/wire"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// relayTimeout is short, because a client's later requests wait behind the relayed one.
+const relayTimeout = time.Second
+
+// ProblemsOf returns the problems that a node detects. Releases up to 0.3.0 report none.
+func (c *Cluster) ProblemsOf(ctx context.Context, node int32) (problems []problem.Problem, err error) {
+	if node == c.o.NodeID {
+		return c.nodeProblems(), nil
+	}
+	if c.Image().Broker(node) == nil {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "node %d is not registered", node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	defer cancel()
+	resp, err := adminv1.NewRelayClient(c.conn(node)).ListProblems(ctx, &adminv1.ListProblemsRequest{})
+	if err != nil && status.Code(err) != codes.Unimplemented {
+		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "node %d cannot reach the Raft port of node %d: %s",
+			c.o.NodeID, node, status.Convert(err).Message())
+	}
+	for _, p := range resp.GetProblems() {
+		problems = append(problems, wire.DecodeProblem(p))
+	}
+	return problems, nil
+}
+
+func (c *Cluster) nodeProblems() []problem.Problem {
+	if c.o.Problems == nil {
+		return nil
+	}
+	return c.o.Problems()
+}
+
+// relayService serves ProblemsOf for other nodes.
+type relayService struct {
+	adminv1.UnimplementedRelayServer
+	c *Cluster
+}
+
+// ListProblems implements adminv1.RelayServer.
+func (s relayService) ListProblems(context.Context, *adminv1.ListProblemsRequest) (*adminv1.ListProblemsResponse, error) {
+	resp := &adminv1.ListProblemsResponse{}
+	for _, p := range s.c.nodeProblems() {
+		resp.Problems = append(resp.Problems, wire.EncodeProblem(p))
+	}
+	return resp, nil
+}
