@@ -69,8 +69,11 @@ func (r *replay) write(l *replayedLog, e *wal.Entry) error {
 			r.sync(1)
 			f, err = r.fs.OpenReadWrite(name)
 		}
+		if line := r.points.line(l.id); errors.Is(err, fs.ErrNotExist) && line.id.Known() && e.End > line.start {
+			f, err = r.recreate(name, e.Segment)
+		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it was deleted; if it was lost instead, recovery finds that the log ends too early
+			return nil // the segment or its log was deleted
 		}
 		if err != nil {
 			return err
@@ -81,6 +84,19 @@ func (r *replay) write(l *replayedLog, e *wal.Entry) error {
 		_, err := l.file.WriteAt(e.Data, e.Position)
 		return err
 	})
+}
+
+// recreate creates a lost segment file, because the WAL has the only copy of some of its records. Without the index,
+// recovery reads the file from its start and finds that the other records are missing.
+func (r *replay) recreate(name string, base int64) (vfs.File, error) {
+	f, err := r.fs.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := removeFiles(r.fs, filepath.Dir(name), offsetName(base, indexSuffix)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 func (l *replayedLog) sync() {
@@ -147,6 +163,7 @@ func (d *Directory) expects(id LogID, removed map[string]bool) bool {
 // replayLog makes the WAL entries of a failed or closed log durable in its segments.
 func (d *Directory) replayLog(l *Log) error {
 	r := d.newReplay()
+	r.points = nil // they are outdated
 	r.logs[l.id.walKey()] = &replayedLog{id: l.id}
 	err := d.wal.Replay(l.id.walKey(), r.apply)
 	return errors.Join(err, r.finish())

@@ -157,7 +157,7 @@ func (t *trial) checkKept(intact map[string]bool) {
 func (t *trial) acceptLoss(intact map[string]bool) {
 	t.must(t.victim.Stop())
 	t.must(storage.ReplayWAL(t.victim.Files(), testcluster.DataDir))
-	found, err := storage.FindDamage(t.victim.Files(), testcluster.DataDir)
+	found, err := storage.FindDamage(t.victim.Files(), testcluster.DataDir, orders.String(), prices.String())
 	t.must(err)
 	for _, damage := range found {
 		t.must(damage.Repair(t.victim.Files(), testcluster.DataDir))
@@ -170,7 +170,23 @@ func (t *trial) acceptLoss(intact map[string]bool) {
 	t.client.Close() // its sequence numbers may be ahead of the log
 	t.client = t.producer()
 	t.admin = kadm.NewClient(t.client)
+	t.abortHanging()
 	t.must(t.verify())
+}
+
+// abortHanging does what "txn abort" does, for a transaction whose marker was among the lost offsets.
+func (t *trial) abortHanging() {
+	set := kadm.TopicsSet{orders.topic: {orders.index: {}}}
+	described, err := t.admin.DescribeProducers(t.ctx(), set)
+	t.must(err)
+	for _, p := range described.SortedProducers() {
+		if p.CurrentTxnStartOffset >= 0 {
+			_, err := t.admin.WriteTxnMarkers(t.ctx(), kadm.TxnMarkers{
+				ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set,
+			})
+			t.must(err)
+		}
+	}
 }
 
 var (

@@ -61,6 +61,11 @@ func (k kind) faults() []fault {
 	faults := []fault{
 		{"deleted", func(t *trial) { t.must(t.victim.Files().Remove(t.target())) }},
 		edit("emptied", func([]byte) []byte { return nil }),
+		edit("sector-zeroed", func(p []byte) []byte { // the first sector of the middle block
+			block := p[used(p)/2/4096*4096:]
+			clear(block[:min(512, len(block))])
+			return p
+		}),
 		edit("halved", func(p []byte) []byte { return p[:used(p)/2] }),
 		edit("shortened", func(p []byte) []byte { return p[:max(0, used(p)-2)] }),
 	}
@@ -113,6 +118,9 @@ var sample = []string{
 	"recovery-point/deleted/follower/power-loss",
 	"txnindex/producer-id-low/single/shutdown",
 	"meta.properties/node.id-low/follower/shutdown",
+	"active-segment/deleted/single/power-loss",
+	"sealed-segment/base-offset-low/leader/shutdown",
+	"compacted-segment/records-low/single/shutdown",
 	"raft.db/deleted/single/shutdown",
 }
 
