@@ -16,7 +16,7 @@ import (
 // dotted is a name in backticks that may be a property.
 var dotted = regexp.MustCompile("`(-o )?([a-z]+(\\.[a-z]+)+)(=[^`]*)?`")
 
-var generatedPages = []string{"CLI.md", "COMPATIBILITY.md", "CONFIGURATION.md", "MUTANTS.md", "PROTOCOL.md"}
+var generatedPages = []string{"CLI.md", "COMPATIBILITY.md", "CONFIGURATION.md", "METRICS.md", "MUTANTS.md", "PROTOCOL.md"}
 
 // Properties that the documents name exist.
 func TestDocumentsNameRealProperties(t *testing.T) {
@@ -43,7 +43,7 @@ func isProperty(name string) bool {
 		}
 	}
 	ofClients := []string{
-		"fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
+		"check.crcs", "fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
 		"partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
