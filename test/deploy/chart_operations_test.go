@@ -33,7 +33,10 @@ func testOperations(t *testing.T) {
 	o.recoverFromOneVolume()
 }
 
-func cli(pod string) command { return podman.with("exec", pod, "chronik-server") }
+// cli bootstraps without DNS, because a lookup can time out just after Podman has removed a container.
+func cli(pod string) command {
+	return podman.with("exec", "--env=CHRONIK_BOOTSTRAP_SERVER=127.0.0.1:9092", pod, "chronik-server")
+}
 
 // until runs the pods until a condition holds.
 func (o *operations) until(what string, holds func() bool) {
