@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	grpcmd "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -26,8 +28,10 @@ func (c *Cluster) ProblemsOf(ctx context.Context, node int32) (problems []proble
 	}
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
-	resp, err := adminv1.NewRelayClient(c.conn(node)).ListProblems(ctx, &adminv1.ListProblemsRequest{})
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	var header grpcmd.MD
+	resp, err := adminv1.NewRelayClient(c.conn(node)).ListProblems(ctx, &adminv1.ListProblemsRequest{}, grpc.Header(&header))
+	// A node rejects an unknown service with UNAVAILABLE. Unlike a failed connection, that response has a header.
+	if unsupported := status.Code(err) == codes.Unavailable && len(header) > 0; err != nil && !unsupported {
 		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "node %d cannot reach the Raft port of node %d: %s",
 			c.o.NodeID, node, status.Convert(err).Message())
 	}
