@@ -22,21 +22,26 @@ mkdir -m 1777 tmp
 ln -s usr/bin bin
 cp /etc/ssl/certs/ca-certificates.crt etc/ssl/certs/
 
-# The health checks and init steps of compose files expect Bash and the usual utilities. The static BusyBox does not
-# fit: in "timeout 5 nc -z", it would run its built-in nc instead of the one on the PATH.
+# The health checks and init steps of compose files expect Bash and the usual utilities.
 dpkg --add-architecture "$arch"
 apt-get -qq update
-for package in bash-static busybox libc6; do
+for package in bash-static busybox-static busybox libc6; do
 	mkdir usr/share/doc/$package
-	unpack "$package:$arch" "$work/target" >usr/share/doc/$package/version
-	cp "$work/target/usr/share/doc/$package/copyright" usr/share/doc/$package/
+	unpack "$package:$arch" "$work/$package" >usr/share/doc/$package/version
+	cp "$work/$package/usr/share/doc/$package/copyright" usr/share/doc/$package/
 done
 cp -R /usr/share/common-licenses usr/share/
-install "$work/target/bin/bash-static" usr/bin/bash
-install "$work/target/bin/busybox" usr/bin/
-(cd "$work/target" && find lib* \( -name 'ld-linux*' -o -name libc.so.6 -o -name libresolv.so.2 \) -exec cp -P --parents -t "$root" {} +)
+install "$work/bash-static/bin/bash-static" usr/bin/bash
+install "$work/busybox-static/bin/busybox" usr/bin/
 ln -s bash usr/bin/sh
-unpack "busybox:$(dpkg --print-architecture)" "$work/native"
+# The static BusyBox has more commands, but it prefers them to those on the PATH, which breaks "timeout 5 nc -z".
+# The commands that run other programs therefore come from the dynamic build.
+install "$work/busybox/bin/busybox" usr/libexec/
+(cd "$work/libc6" && find lib* \( -name 'ld-linux*' -o -name libc.so.6 -o -name libresolv.so.2 \) -exec cp -P --parents -t "$root" {} +)
+for applet in ash env find ionice setsid taskset time timeout watch xargs; do
+	ln -s ../libexec/busybox usr/bin/$applet
+done
+unpack "busybox-static:$(dpkg --print-architecture)" "$work/native"
 applets=$("$work/native/bin/busybox" --list)
 for applet in $applets; do
 	[ -e "usr/bin/$applet" ] || ln -s busybox "usr/bin/$applet"

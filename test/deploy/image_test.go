@@ -62,17 +62,31 @@ func TestImageContents(t *testing.T) {
 			}
 			root := podman.run(t, "image", "mount", name)
 			defer podman.run(t, "image", "unmount", name)
-			for _, program := range []string{"chronik-server", "bash"} {
+			for _, program := range []string{"chronik-server", "bash", "busybox"} {
 				if got := staticMachine(t, filepath.Join(root, "usr/bin", program)); got != machine {
 					t.Errorf("%s is built for %v", program, got)
 				}
 			}
-			checkLibraries(t, root, "usr/bin/busybox", machine)
-			for _, file := range []string{"etc/ssl/certs/ca-certificates.crt", "usr/share/doc/busybox/copyright", "usr/share/doc/libc6/copyright"} {
+			checkLibraries(t, root, "usr/libexec/busybox", machine)
+			for _, file := range []string{"etc/ssl/certs/ca-certificates.crt", "usr/share/doc/busybox-static/copyright", "usr/share/doc/libc6/copyright"} {
 				_, err := os.Stat(filepath.Join(root, file))
 				must(t, err)
 			}
 		})
+	}
+}
+
+// Scripts that were written for a released image may use any of its commands.
+func TestImageKeepsReleasedCommands(t *testing.T) {
+	commands, err := os.ReadFile("testdata/commands-0.3.0.txt")
+	must(t, err)
+	const script = `for name; do
+		path=$(type -P "$name") && program=$(realpath "$path") &&
+			{ [[ $program != */busybox ]] || "$program" --list | grep -qxF "$name"; } || echo "$name"
+	done`
+	check := podman.with("run", "--rm", "--network=none", image, "bash", "-c", script, "bash")
+	if missing := check.run(t, strings.Fields(string(commands))...); missing != "" {
+		t.Errorf("the image lacks %v", strings.Fields(missing))
 	}
 }
 
