@@ -24,6 +24,11 @@ func TestKafkaQuickStart(t *testing.T) {
 	contains(t, shell.run(t, "cat /tmp/out"), "first event\nsecond event\n", "Processed a total of 2 messages")
 
 	contains(t, shell.run(t, "bin/kafka-cluster.sh cluster-id --bootstrap-server localhost:9092"), id)
+
+	// A second start fails, and keeps the log of the running node.
+	shell.run(t, "bin/kafka-server-start.sh -daemon config/server.properties")
+	shell.await(t, "grep 'in use' logs/server.log && test $(grep -c msg=starting logs/server.log) = 2")
+
 	shell.run(t, "bin/kafka-server-stop.sh")
 	shell.await(t, "grep msg=stopped logs/server.log")
 }
