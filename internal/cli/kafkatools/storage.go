@@ -2,6 +2,8 @@ package kafkatools
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +16,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -59,7 +63,7 @@ func (t *tool) formatStorage(fsys vfs.FS, args formatArgs) error {
 	if t.File == "" || args.ClusterID == "" {
 		return command.Usagef("format needs --config FILE and --cluster-id ID")
 	}
-	if _, err := config.ParseInitialUsers(strings.Join(args.Users, ",")); err != nil {
+	if err := args.saltPasswords(); err != nil {
 		return command.Usagef("--add-scram: %w", err)
 	}
 	if t.given("initial-controllers") {
@@ -103,7 +107,37 @@ func isFormatted(fsys vfs.FS, dir string) (bool, error) {
 	return vfs.Exists(fsys, filepath.Join(dir, formatFile))
 }
 
-func (a formatArgs) save(fsys vfs.FS, dir string) error {
+// saltPasswords rewrites the users so that no password is stored as plain text.
+func (a *formatArgs) saltPasswords() error {
+	users, err := config.ParseInitialUsers(strings.Join(a.Users, ","))
+	if err != nil {
+		return err
+	}
+	a.Users = nil
+	for _, u := range users {
+		if len(u.Salt) == 0 {
+			// All nodes of a cluster derive the same salt. Otherwise they would report that their passwords differ.
+			sum := sha256.Sum256([]byte(a.ClusterID + " " + u.Mechanism + " " + u.Name))
+			u.Salt = sum[:]
+		}
+		if u.Password != "" {
+			mechanism := metadata.ScramSHA256
+			if u.Mechanism == metadata.ScramSHA512.String() {
+				mechanism = metadata.ScramSHA512
+			}
+			u.SaltedPassword = sasl.Salted(mechanism, u.Password, u.Salt, int(u.Iterations))
+		}
+		if !strings.Contains(u.Name, `"`) { // the syntax has no escapes
+			u.Name = `"` + u.Name + `"`
+		}
+		encode := base64.StdEncoding.EncodeToString
+		a.Users = append(a.Users, fmt.Sprintf("%s=[name=%s,iterations=%d,salt=%s,saltedpassword=%s]",
+			u.Mechanism, u.Name, u.Iterations, encode(u.Salt), encode(u.SaltedPassword)))
+	}
+	return nil
+}
+
+func (a *formatArgs) save(fsys vfs.FS, dir string) error {
 	content, err := json.Marshal(a)
 	if err != nil {
 		return err
@@ -111,15 +145,29 @@ func (a formatArgs) save(fsys vfs.FS, dir string) error {
 	if err := vfs.MkdirAllDurable(fsys, dir); err != nil {
 		return err
 	}
-	path := filepath.Join(dir, formatFile)
-	if err := vfs.ReplaceFileDurable(fsys, path, content); err != nil {
-		return err
+	if len(a.Users) > 0 { // a salted password suffices to authenticate
+		fsys = privateFS{fsys}
 	}
-	return fsys.Protect(path)
+	return vfs.ReplaceFileDurable(fsys, filepath.Join(dir, formatFile), content)
+}
+
+// privateFS restricts a new file to its owner before anything is written to it.
+type privateFS struct{ vfs.FS }
+
+// Create implements vfs.FS.
+func (p privateFS) Create(name string) (vfs.File, error) {
+	file, err := p.FS.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.Protect(name); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
 // ApplyFormat adds the cluster ID and the users of a preceding "kafka-storage format" to a node's configuration. Call
-// the returned function when the node is ready: it deletes the record, with its passwords.
+// the returned function when the node is ready: it deletes the record, with its credentials.
 func ApplyFormat(fsys vfs.FS, cfg *config.Config, logger *slog.Logger) (done func(), err error) {
 	path := filepath.Join(cfg.DataDir, formatFile)
 	if found, _ := vfs.Exists(fsys, path); !found { // the node reports a directory that it cannot access

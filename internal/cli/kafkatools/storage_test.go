@@ -1,17 +1,50 @@
 package kafkatools
 
 import (
+	"bytes"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
+func TestFormatStoresNoPassword(t *testing.T) {
+	var nodes [2]config.Config
+	for i := range nodes {
+		cfg := &nodes[i]
+		cfg.DataDir = t.TempDir()
+		run(t, t.Output(), "kafka-storage format -t id -c "+writeFile(t, "log.dirs="+filepath.ToSlash(cfg.DataDir))+
+			` --add-scram SCRAM-SHA-512=[name="a,b",password=secret,iterations=5000]`)
+		path := filepath.Join(cfg.DataDir, formatFile)
+		if content, err := os.ReadFile(path); err != nil || bytes.Contains(content, []byte("secret")) {
+			t.Fatalf("the file contains %s, error %v", content, err)
+		}
+		if info, err := os.Stat(path); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
+			t.Errorf("got %v, error %v; want mode 0600", info, err)
+		}
+		if _, err := ApplyFormat(vfs.OS{}, cfg, slog.New(slog.DiscardHandler)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	users, err := config.ParseInitialUsers(nodes[0].InitialUsers)
+	if err != nil || len(users) != 1 || nodes[0].InitialUsers != nodes[1].InitialUsers {
+		t.Fatalf("got %s and %s, error %v; want the same user", nodes[0].InitialUsers, nodes[1].InitialUsers, err)
+	}
+	u := users[0]
+	if u.Name != "a,b" || u.Iterations != 5000 || !bytes.Equal(u.SaltedPassword, sasl.Salted(metadata.ScramSHA512, "secret", u.Salt, 5000)) {
+		t.Errorf("wrong credential: %+v", u)
+	}
+}
+
 func TestFormatAppliesToTheFirstStart(t *testing.T) {
-	const user = "SCRAM-SHA-256=[name=alice,password=secret]"
+	const user = `SCRAM-SHA-256=[name="alice",iterations=4096,salt=c2FsdA==,saltedpassword=a2V5]`
 	dir := filepath.Join(t.TempDir(), "data")
 	file := writeFile(t, "log.dirs="+filepath.ToSlash(dir))
 	format := func(options string, succeeds bool) {
