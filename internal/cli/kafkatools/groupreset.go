@@ -23,7 +23,7 @@ func (t *consumerGroups) addResetFlags() {
 	flags.Bool("all-topics", false, "reset all partitions that have a committed offset")
 	flags.Bool("to-earliest", false, "reset to the log start offset")
 	flags.Bool("to-latest", false, "reset to the end offset")
-	flags.Bool("to-current", false, "keep the committed offsets")
+	flags.Bool("to-current", false, "keep the committed offsets, and use the end offset where there is none")
 	flags.Int64("to-offset", 0, "reset to this `offset`")
 	flags.Int64("shift-by", 0, "move the offsets by `n`, which may be negative")
 	flags.String("to-datetime", "", "reset to this `time`, such as 2026-01-02T15:04:05.000")
@@ -52,9 +52,11 @@ func (t *consumerGroups) parseReset(now time.Time) (r groups.Reset, err error) {
 	case "to-offset":
 		r.Mode = groups.ToOffset
 		r.N, err = t.cmd.Flags().GetInt64(target)
-	case "to-current", "shift-by":
+	case "to-current":
+		r.Mode = groups.ToCurrent
+	case "shift-by":
 		r.Mode = groups.ShiftBy
-		r.N, err = t.cmd.Flags().GetInt64("shift-by")
+		r.N, err = t.cmd.Flags().GetInt64(target)
 	case "to-datetime":
 		r.Mode = groups.ToTime
 		r.N, err = ops.ParseTime("--to-datetime", value, now)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ const (
 	ToOffset  // the offset N
 	ShiftBy   // the committed offset plus N
 	ToOffsets // Reset.Offsets
+	ToCurrent // the committed offset, or the end offset if there is none
 )
 
 // Reset specifies new committed offsets for a group.
@@ -190,6 +192,8 @@ func (p *Plan) add(r Reset, o topicops.Offsets, committed kadm.OffsetResponses) 
 			return nil
 		}
 		wanted = *change.Committed + min(r.N, math.MaxInt64-*change.Committed)
+	case ToCurrent:
+		wanted = *cmp.Or(change.Committed, o.End)
 	case ToOffsets:
 		wanted = r.Offsets[o.Topic][o.Partition].At
 	}
