@@ -262,7 +262,7 @@ func TestUnreadableRecordsAreTold(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = f.WriteAt([]byte{7}, 16) // the version of the format
+	_, err = f.WriteAt([]byte{7}, 27) // covered by the CRC, so the node cannot correct it
 	if err := errors.Join(err, f.Close(), n.Start(), n.WaitReady(ctx)); err != nil {
 		t.Fatal(err)
 	}
