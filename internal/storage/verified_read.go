@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -19,11 +20,14 @@ import (
 // trustPeriod bounds "recently": batches are trusted for at most two periods.
 const trustPeriod = 5 * time.Minute
 
+// trustedRanges is how many consumers at different offsets of a log keep their verified ranges.
+const trustedRanges = 16
+
 // trust holds the offsets of a log that reads need not verify.
 type trust struct {
-	written  atomic.Int64 // the records from here on are recent
-	aging    atomic.Int64 // the log end at the start of this period
-	verified atomic.Pointer[offsetRange]
+	written  atomic.Int64                  // the records from here on are recent
+	aging    atomic.Int64                  // the log end at the start of this period
+	verified atomic.Pointer[[]offsetRange] // disjoint; the most recently extended one is last
 }
 
 type offsetRange struct{ from, to int64 }
@@ -42,10 +46,34 @@ func (t *trust) reset(end int64) {
 
 // add records verified offsets, so that several consumers of the same records share the cost.
 func (t *trust) add(from, to int64) {
-	if r := t.verified.Load(); r != nil && from <= r.to && r.from <= to {
-		from, to = min(from, r.from), max(to, r.to)
+	var ranges []offsetRange
+	old := t.verified.Load()
+	if old != nil {
+		for _, r := range *old {
+			if from <= r.to && r.from <= to {
+				from, to = min(from, r.from), max(to, r.to)
+			} else {
+				ranges = append(ranges, r)
+			}
+		}
 	}
-	t.verified.Store(&offsetRange{from, to})
+	ranges = append(ranges[max(0, len(ranges)+1-trustedRanges):], offsetRange{from, to})
+	t.verified.CompareAndSwap(old, &ranges) // a lost update only repeats a verification
+}
+
+// until returns the first offset at or above from that needs verification.
+func (t *trust) until(from int64) int64 {
+	if ranges := t.verified.Load(); ranges != nil {
+		for _, r := range *ranges {
+			if r.from <= from && from < r.to {
+				from = r.to
+			}
+		}
+	}
+	if from < t.written.Load() {
+		return from
+	}
+	return math.MaxInt64
 }
 
 // runAging ends the trust in old writes until ctx ends.
@@ -57,26 +85,34 @@ func (d *Directory) runAging(ctx context.Context) {
 	}
 }
 
-// readTrusted is read for batches that need no verification. It reports false if they do, or if the result is
-// suspicious.
+// readTrusted is read from a batch that needs no verification. It reports false for any other batch, or if the
+// result is suspicious.
 func (l *Log) readTrusted(from, below int64, maxBytes int, minOne bool) (Slice, bool) {
 	if l.health.unreadable.Load() != nil || l.health.corrupt.all() != nil {
 		return Slice{}, false
 	}
-	limit := below
-	if t := &l.health.trust; from < t.written.Load() {
-		r := t.verified.Load()
-		if r == nil || from < r.from || from >= r.to {
-			return Slice{}, false
-		}
-		limit = r.to
+	limit := l.health.trust.until(from)
+	if limit == from {
+		return Slice{}, false
 	}
 	s, err := l.read(*l.segments.Load(), from, below, maxBytes, minOne)
-	if err != nil || s.Next > limit || s.Len == 0 && minOne && from < min(below, l.End()) {
+	if err != nil || s.Next > limit && !l.verifyRest(&s, limit) || s.Len == 0 && minOne && from < min(below, l.End()) {
 		s.Release()
 		return Slice{}, false
 	}
 	return s, true
+}
+
+// verifyRest reports whether a slice is intact from an offset on. Reads overlap when a consumer uses only the start
+// of each, as share groups do.
+func (l *Log) verifyRest(s *Slice, from int64) bool {
+	rest, err := s.segment.readVerified(from, s.Next, s.Len, false)
+	defer rest.Release()
+	if err != nil || rest.Off+int64(rest.Len) != s.Off+int64(s.Len) {
+		return false
+	}
+	l.health.trust.add(from, rest.Next)
+	return true
 }
 
 // readVerified is read with verification. The slice ends before the next corrupt range.
@@ -101,18 +137,27 @@ func (s *logSegment) readVerified(from, below int64, maxBytes int, minOne bool) 
 		return Slice{}, err
 	}
 	defer done()
-	v.LimitReads(maxBytes)
-	b, err := s.seekVerified(v, from, truncations)
-	if errors.Is(err, io.EOF) || err == nil && b.Size > int64(maxBytes) && !minOne {
+	maxFirst := int64(maxBytes)
+	if minOne {
+		maxFirst = math.MaxInt64
+	}
+	v.LimitReadAhead(0)
+	b, err := s.seekVerified(v, from, maxFirst, truncations)
+	if errors.Is(err, io.EOF) || err == nil && b.Size > maxFirst {
 		return Slice{}, nil
 	}
 	if err != nil {
 		return Slice{}, err
 	}
 	first, last := b.Pos, mark{offset: b.NextOffset(), pos: b.End()}
-	for last.offset < below && last.pos-first < int64(maxBytes) {
+	limit := first + min(int64(maxBytes), math.MaxInt32)
+	v.LimitReadAhead(limit)
+	for last.offset < below && last.pos < limit {
+		if size, _ := v.Peek(); last.pos+size > limit {
+			break
+		}
 		b, err := s.nextVerified(v, truncations)
-		if err != nil || b.NextOffset() > below || b.End()-first > int64(maxBytes) {
+		if err != nil || b.NextOffset() > below || b.End() > limit {
 			break
 		}
 		last = mark{offset: b.NextOffset(), pos: b.End()}
@@ -148,9 +193,9 @@ func (s *logSegment) nextVerified(v *segment.Verifier, truncations uint64) (segm
 	return b, s.log.readFailed(s.path(logSuffix), err)
 }
 
-// seekVerified returns the first batch that ends at or above an offset. It rejects an index that is wrong or
-// incomplete, unless corrupt data explains that.
-func (s *logSegment) seekVerified(v *segment.Verifier, offset int64, truncations uint64) (segment.Batch, error) {
+// seekVerified returns the first batch that ends at or above an offset, or io.EOF if it exceeds maxSize. It rejects
+// an index that is wrong or incomplete, unless corrupt data explains that.
+func (s *logSegment) seekVerified(v *segment.Verifier, offset, maxSize int64, truncations uint64) (segment.Batch, error) {
 	known := s.log.health.corrupt.before(s, offset)
 	if known != nil {
 		if offset < known.To {
@@ -161,6 +206,9 @@ func (s *logSegment) seekVerified(v *segment.Verifier, offset int64, truncations
 	indexErr := s.approach(v, offset)
 	began, walked, intact := v.Pos(), int64(0), true
 	for {
+		if size, next := v.Peek(); next > offset && size > maxSize {
+			return segment.Batch{}, io.EOF
+		}
 		b, err := s.nextVerified(v, truncations)
 		if _, corrupt := errors.AsType[*segment.RangeError](err); corrupt && v.Offset() <= offset {
 			intact = false

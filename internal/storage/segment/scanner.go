@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -57,6 +58,7 @@ type Scanner struct {
 
 	file  io.ReaderAt
 	end   int64
+	ahead int64 // reads extend little beyond this position, unless those bytes are needed
 	check bool
 
 	buffer []byte
@@ -73,7 +75,7 @@ func NewScanner(file io.ReaderAt, pos, end int64, mode Mode) *Scanner {
 		pool = &checkers
 	}
 	s := pool.Get().(*Scanner)
-	s.file, s.Pos, s.end, s.window, s.held = file, pos, end, s.buffer, nil
+	s.file, s.Pos, s.end, s.ahead, s.window, s.held = file, pos, end, end, s.buffer, nil
 	return s
 }
 
@@ -93,7 +95,7 @@ func (s *Scanner) Reset(file io.ReaderAt, size int64, buffer int) {
 	if buffer = max(buffer, record.HeaderSize); len(s.window) < buffer {
 		s.window = make([]byte, buffer)
 	}
-	s.file, s.Pos, s.end, s.held = file, 0, size, nil
+	s.file, s.Pos, s.end, s.ahead, s.held = file, 0, size, size, nil
 }
 
 // Remaining returns the number of bytes from Pos to the end of the range.
@@ -107,15 +109,25 @@ func (s *Scanner) Narrow(gap int64) {
 	}
 }
 
+// heldFrom returns the buffered bytes from pos on.
+func (s *Scanner) heldFrom(pos int64) []byte {
+	if i := pos - s.heldAt; i >= 0 && i < int64(len(s.held)) {
+		return s.held[i:]
+	}
+	return nil
+}
+
 // bytes returns n bytes at pos, n being at most the window.
 func (s *Scanner) bytes(pos int64, n int) ([]byte, error) {
-	if i := pos - s.heldAt; i >= 0 && i+int64(n) <= int64(len(s.held)) {
-		return s.held[i : i+int64(n)], nil
+	held := s.heldFrom(pos)
+	if len(held) >= n {
+		return held[:n], nil
 	}
 	s.held = nil
-	want := min(int64(len(s.window)), s.end-pos)
-	got, err := s.file.ReadAt(s.window[:want], pos)
-	if got < n {
+	want := min(int64(len(s.window)), s.end-pos, max(int64(n), s.ahead-pos)+walkWindow)
+	kept := copy(s.window[:want], held)
+	got, err := s.file.ReadAt(s.window[kept:want], pos+int64(kept))
+	if got += kept; got < n {
 		if err == nil || errors.Is(err, io.EOF) {
 			err = ErrTorn
 		}
@@ -227,7 +239,8 @@ func (s *Scanner) checkCRC(b *Batch) error {
 	b.Header = record.Batch(s.large[:copy(s.large[:], b.Header)])
 	var sum uint32
 	for pos := b.Pos + crcFrom; pos < b.End(); {
-		p, err := s.bytes(pos, int(min(b.End()-pos, int64(len(s.window)))))
+		n := cmp.Or(len(s.heldFrom(pos)), len(s.window))
+		p, err := s.bytes(pos, int(min(b.End()-pos, int64(n))))
 		if err != nil {
 			return err
 		}

@@ -75,10 +75,16 @@ func (v *Verifier) Pos() int64 { return v.scan.Pos }
 // MoveTo continues at a known boundary, such as either end of a RangeError.
 func (v *Verifier) MoveTo(pos, offset int64) { v.scan.Pos, v.next = pos, offset }
 
-// LimitReads avoids reading far ahead if the caller needs only about n bytes.
-func (v *Verifier) LimitReads(n int) {
-	const slack = 4 * walkWindow
-	v.scan.window = v.scan.window[:slack+max(0, min(n, len(v.scan.window)-slack))]
+// LimitReadAhead avoids reading bytes beyond a position before they are needed.
+func (v *Verifier) LimitReadAhead(pos int64) { v.scan.ahead = pos }
+
+// Peek returns the unverified size of the next batch and the offset after it, or zeros if it has no valid header.
+func (v *Verifier) Peek() (size, next int64) {
+	b, err := v.scan.Peek()
+	if err != nil {
+		return 0, 0
+	}
+	return b.Size, b.NextOffset()
 }
 
 // UseBuffer reads through buf, if that is larger than the default buffer.
@@ -149,11 +155,11 @@ func (v *Verifier) frameAt(pos int64) (frame, bool) {
 	if pos < 0 || pos+record.HeaderSize > v.r.Size {
 		return frame{}, false
 	}
-	var h []byte
-	if i := pos - v.scan.heldAt; i >= 0 && i+record.HeaderSize <= int64(len(v.scan.held)) {
-		h = v.scan.held[i:]
-	} else if h = make([]byte, record.HeaderSize); ReadFull(v.r.File, h, pos) != nil {
-		return frame{}, false
+	h := v.scan.heldFrom(pos)
+	if len(h) < record.HeaderSize {
+		if h = make([]byte, record.HeaderSize); ReadFull(v.r.File, h, pos) != nil {
+			return frame{}, false
+		}
 	}
 	_, err := record.Size(h)
 	return frameOf(pos, h), err == nil
