@@ -138,6 +138,35 @@ func addEpoch(all []Epoch, epoch int32, start int64) []Epoch {
 	return append(all, Epoch{Epoch: epoch, Start: start})
 }
 
+// epochRebuild derives the epochs of a log from its batch headers. No CRC covers that field, and one epoch that is
+// too high would make all later batches look corrupt. So two later batches outvote an epoch that only one batch has.
+type epochRebuild struct {
+	epochs    []Epoch
+	confirmed bool    // a second batch has the last epoch
+	lower     []Epoch // the batches that contradict it
+}
+
+func (r *epochRebuild) add(batch Epoch) {
+	switch last := len(r.epochs) - 1; {
+	case batch.Epoch < 0:
+	case last < 0 || batch.Epoch > r.epochs[last].Epoch:
+		*r = epochRebuild{epochs: addEpoch(r.epochs, batch.Epoch, batch.Start)}
+	case batch.Epoch == r.epochs[last].Epoch:
+		r.confirmed = true
+	case !r.confirmed:
+		if r.lower = append(r.lower, batch); len(r.lower) < 2 {
+			return
+		}
+		first := r.lower[0]
+		if last == 0 {
+			first.Start = r.epochs[0].Start
+		}
+		*r = epochRebuild{epochs: r.epochs[:last], confirmed: true}
+		r.add(first)
+		r.add(batch)
+	}
+}
+
 // cutEpochs returns the epochs of a log that ends at end. An epoch that begins at end goes too: its leader may have been
 // elected without records that this log has lost (KAFKA-10706).
 func cutEpochs(all []Epoch, end int64) []Epoch {

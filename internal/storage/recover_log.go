@@ -383,14 +383,16 @@ func (r *recovery) loadEpochs(offset int64) error {
 		l.dir.logger.Warn("leader-epoch-checkpoint is corrupt; rebuilding it", "log", l.id.String(), "error", err)
 	}
 	l.mu.checkpoint.epochsCut = true
+	var rebuilt epochRebuild
 	for _, s := range *l.segments.Load() {
 		if err := s.walk(s.base, offset, func(b *segment.Batch, _ *segment.Scanner) error {
-			r.noteEpoch(b.Header)
+			rebuilt.add(Epoch{Epoch: b.Header.LeaderEpoch(), Start: b.Header.BaseOffset()})
 			return nil
 		}); err != nil {
 			return err
 		}
 	}
+	r.epochs = rebuilt.epochs
 	return nil
 }
 
