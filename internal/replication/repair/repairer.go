@@ -185,7 +185,8 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 		}
 		p := problem.Problem{Kind: problem.Records, Topic: log.ID().Topic, Partition: log.ID().Partition}
 		if len(lost) > 0 {
-			p.Message = "with lost records of which no replica has an intact copy; restore a backup, or accept the loss with 'chronik-server repair-log'"
+			p.Message = "with lost records of which no replica has an intact copy; restore a backup, or stop the leader and " +
+				"accept the loss with 'chronik-server repair-log DATA-DIR TOPIC-PARTITION'"
 			p.Detail = describe(lost)
 			list = append(list, p)
 		}
