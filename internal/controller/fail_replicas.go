@@ -41,6 +41,8 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 		return metadata.CodeNotController
 	case f.GetLeaderEpoch() < p.LeaderEpoch: // the broker may have made the log anew since
 		return metadata.CodeFencedLeaderEpoch
+	case f.GetUsable() && !d.election(t, p).canSpare(p, broker):
+		return metadata.CodeEligibleLeadersNotAvailable
 	}
 	if e := d.election(t, p); p.Leader == metadata.NoLeader && !e.unclean {
 		return d.awaitLeader(id, p, broker, e)
@@ -55,6 +57,16 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 	}
 	d.emitAndApply(r)
 	return metadata.CodeNone
+}
+
+// canSpare reports whether p stays complete and writable without a broker's replica. The broker cannot decide that:
+// the ISR may have shrunk since its report, or have members that are down but not yet fenced.
+func (e election) canSpare(p *metadata.Partition, broker int32) bool {
+	others := without(p.ISR, func(b int32) bool { return b == broker || !e.mayLead(p, b) })
+	if slices.Contains(p.ISR, broker) && len(others) < e.minISR {
+		return false
+	}
+	return p.Leader != metadata.NoLeader && len(others) > 0
 }
 
 // awaitLeader answers for a failed log of a partition that nobody leads. Who leads is found out by comparing the logs, where this one counts as failed. Before

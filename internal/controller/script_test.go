@@ -568,7 +568,7 @@ func failReplicas(img *metadata.Image, w words, id int32, epoch int64) *clusterv
 			continue
 		}
 		n, _ := strconv.Atoi(part)
-		r := &clusterv1.FailReplicas_Partition{TopicId: wordBytes(topic), Index: int32(n)}
+		r := &clusterv1.FailReplicas_Partition{TopicId: wordBytes(topic), Index: int32(n), Usable: w.has("usable")}
 		if p := img.Partition(word(topic), r.Index); p != nil {
 			r.LeaderEpoch = w.int("leader-epoch", p.LeaderEpoch)
 		}

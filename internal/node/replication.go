@@ -93,7 +93,7 @@ func (n *Node) failReplicas(ctx context.Context, failed []replica.FailedLog) err
 	}
 	cmd := &clusterv1.FailReplicas{BrokerId: n.cfg.NodeID, BrokerEpoch: epoch}
 	for _, f := range failed {
-		cmd.Partitions = append(cmd.Partitions, &clusterv1.FailReplicas_Partition{TopicId: f.TopicID[:], Index: f.Partition, LeaderEpoch: f.LeaderEpoch})
+		cmd.Partitions = append(cmd.Partitions, &clusterv1.FailReplicas_Partition{TopicId: f.TopicID[:], Index: f.Partition, LeaderEpoch: f.LeaderEpoch, Usable: f.Usable})
 	}
 	answer, err := n.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_FailReplicas{FailReplicas: cmd}})
 	if err != nil {

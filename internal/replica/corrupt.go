@@ -25,8 +25,8 @@ func (p *Partition) Reopen() {
 	signal(p.m.wake)
 }
 
-// spareLocked reports whether writes continue without this replica. If several replicas conclude that
-// concurrently, the controller accepts only the first, because its decision starts a new leader epoch.
+// spareLocked reports whether writes continue without this replica, according to this broker's image. The controller
+// checks that again, unless it runs version 0.3.0.
 func (p *Partition) spareLocked() bool {
 	isr := p.want.state.ISR
 	return p.want.leader != metadata.NoLeader && (!slices.Contains(isr, p.m.o.NodeID) || len(isr) > max(p.want.minISR, 1))

@@ -29,6 +29,8 @@ type FailedLog struct {
 	Partition int32
 	// LeaderEpoch is the newest one in which this broker has used the log.
 	LeaderEpoch int32
+	// Usable is set for a corrupt log that is still in service.
+	Usable bool
 
 	// Code is Kafka's error code. The log may be made anew when an image says so, not before.
 	Code int16
@@ -111,7 +113,7 @@ func (m *Manager) failedLogs() (list []FailedLog) {
 		p.mu.Lock()
 		due := replicates && (p.failed != nil || p.damaged != nil && p.spareLocked()) && !p.want.deleted && len(p.want.state.Replicas) > 1 && !p.renewableLocked()
 		if due {
-			list = append(list, FailedLog{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, of: p})
+			list = append(list, FailedLog{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, Usable: p.failed == nil, of: p})
 		} else {
 			m.mu.Lock()
 			delete(m.failed, p)

@@ -261,7 +261,7 @@ func (b *brokers) changeISRs(id int32, changes []*replica.ISRChange) error {
 func (b *brokers) failed(id int32, failed []replica.FailedLog) error {
 	cmd := &clusterv1.FailReplicas{BrokerId: id, BrokerEpoch: b.image().Broker(id).Epoch}
 	for _, f := range failed {
-		cmd.Partitions = append(cmd.Partitions, &clusterv1.FailReplicas_Partition{TopicId: f.TopicID[:], Index: f.Partition, LeaderEpoch: f.LeaderEpoch})
+		cmd.Partitions = append(cmd.Partitions, &clusterv1.FailReplicas_Partition{TopicId: f.TopicID[:], Index: f.Partition, LeaderEpoch: f.LeaderEpoch, Usable: f.Usable})
 	}
 	answer := b.do(&clusterv1.Command{Kind: &clusterv1.Command_FailReplicas{FailReplicas: cmd}})
 	for i, code := range answer.GetFailReplicas().GetCodes() {

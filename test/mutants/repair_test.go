@@ -44,11 +44,11 @@ var repairMutants = []mutant{
 	{
 		Name:  "repair-below-min-isr",
 		Bug:   "a corrupt but usable replica leaves an ISR that cannot spare it",
-		Tests: tests{"internal/replication": "TestRecopyKeepsTheMinimumISR"},
+		Tests: tests{"internal/controller": "TestScripts"},
 		Edits: []edit{{
-			File: "internal/replica/failed.go",
-			Old:  `&& p.spareLocked())`,
-			New:  `&& (p.spareLocked() || MUTATED))`,
+			File: "internal/controller/fail_replicas.go",
+			Old:  `case f.GetUsable() &&`,
+			New:  `case !MUTATED && f.GetUsable() &&`,
 		}},
 	},
 }

@@ -7874,7 +7874,9 @@ type FailReplicas_Partition struct {
 	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Index   int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	// The newest leader epoch in which the broker has used the log.
-	LeaderEpoch   int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	LeaderEpoch int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	// The log is corrupt but still in service. The controller rejects the report unless the ISR can spare the replica.
+	Usable        bool `protobuf:"varint,4,opt,name=usable,proto3" json:"usable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7928,6 +7930,13 @@ func (x *FailReplicas_Partition) GetLeaderEpoch() int32 {
 		return x.LeaderEpoch
 	}
 	return 0
+}
+
+func (x *FailReplicas_Partition) GetUsable() bool {
+	if x != nil {
+		return x.Usable
+	}
+	return false
 }
 
 var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
@@ -8467,17 +8476,18 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12'\n" +
 	"\x0fpartition_epoch\x18\x04 \x01(\x05R\x0epartitionEpoch\x12\x10\n" +
-	"\x03isr\x18\x05 \x03(\x05R\x03isr\"\xfb\x01\n" +
+	"\x03isr\x18\x05 \x03(\x05R\x03isr\"\x93\x02\n" +
 	"\fFailReplicas\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12J\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2*.chronik.cluster.v1.FailReplicas.PartitionR\n" +
-	"partitions\x1a_\n" +
+	"partitions\x1aw\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
-	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"*\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x16\n" +
+	"\x06usable\x18\x04 \x01(\bR\x06usable\"*\n" +
 	"\x12FailReplicasAnswer\x12\x14\n" +
 	"\x05codes\x18\x01 \x03(\x05R\x05codes\"\x83\x01\n" +
 	"\n" +
