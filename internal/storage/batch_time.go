@@ -9,13 +9,16 @@ import (
 
 // BatchTimestamp returns the greatest timestamp of the first data batch with records that ends at or after from and lies
 // below the given offset. It skips aborted batches, and reads only headers. found is false if there is no such batch, and
-// the timestamp is negative if the batch has none.
+// the timestamp is negative if the batch has none. After maxSkippedBatches the timestamp is negative too, and the next
+// call continues from there.
 //
 // Unlike ReadRecords it does not count as a consumer's read, so repeating it raises no suspicion of corruption.
 func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, err error) {
 	header := make(record.Batch, record.HeaderSize)
+	skipped := l.loadSkipped()
+	run := skipped.around(from)
 	for range maxSkippedBatches {
-		s, err := l.readBatches(from, below, 1, true)
+		s, err := l.readBatches(min(run.to, below), below, 1, true)
 		if err != nil {
 			return -1, false, err
 		}
@@ -29,11 +32,13 @@ func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, er
 		if err != nil {
 			return -1, false, err
 		}
-		if from = s.Next; !header.IsControl() && !l.isAborted(header) {
-			break
+		if !header.IsControl() && !l.isAborted(header) {
+			return header.MaxTimestamp(), header.Count() > 0, nil
 		}
+		run.to = skipped.around(s.Next).to
 	}
-	return header.MaxTimestamp(), header.Count() > 0, nil
+	l.skipped.Store(skipped.with(run))
+	return -1, true, nil
 }
 
 // isAborted reports whether a batch is known to belong to an aborted transaction.
@@ -45,5 +50,45 @@ func (l *Log) isAborted(header record.Batch) bool {
 	return err == nil && slices.ContainsFunc(aborted, func(a record.AbortedTxn) bool { return a.ProducerID == header.ProducerID() })
 }
 
-// maxSkippedBatches bounds the reads of BatchTimestamp. After that many batches it reports the time of the last.
-const maxSkippedBatches = 1024
+const (
+	maxSkippedBatches = 1024 // in one call of BatchTimestamp
+	maxSkippedRuns    = 16   // of one log
+)
+
+// skippedRun is a half-open range of offsets that has only markers and aborted records.
+type skippedRun struct{ from, to int64 }
+
+// skippedRuns is an immutable list of long runs, newest first. A truncation invalidates it.
+type skippedRuns struct {
+	truncations uint64
+	runs        []skippedRun
+}
+
+func (l *Log) loadSkipped() skippedRuns {
+	truncations := l.tail.truncations.Load()
+	if s := l.skipped.Load(); s != nil && s.truncations == truncations {
+		return *s
+	}
+	return skippedRuns{truncations: truncations}
+}
+
+// around returns the run that contains an offset, or an empty run at that offset.
+func (s skippedRuns) around(offset int64) skippedRun {
+	for _, run := range s.runs {
+		if run.from <= offset && offset < run.to {
+			return run
+		}
+	}
+	return skippedRun{offset, offset}
+}
+
+// with adds a run, which replaces the runs within it.
+func (s skippedRuns) with(run skippedRun) *skippedRuns {
+	runs := []skippedRun{run}
+	for _, other := range s.runs {
+		if (other.from < run.from || other.to > run.to) && len(runs) < maxSkippedRuns {
+			runs = append(runs, other)
+		}
+	}
+	return &skippedRuns{s.truncations, runs}
+}

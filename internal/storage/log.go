@@ -34,7 +34,8 @@ type Log struct {
 	epochs     atomic.Pointer[[]Epoch]
 	txns       atomic.Pointer[producers.Transactions] // of mu.producers
 	size       atomic.Int64
-	replicated atomic.Bool // other brokers have replicas, so the high watermark is stored
+	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is stored
+	skipped    atomic.Pointer[skippedRuns] // by BatchTimestamp
 
 	offsets struct {
 		start        atomic.Int64
