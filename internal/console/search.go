@@ -115,6 +115,7 @@ type results struct {
 	Elapsed     time.Duration
 	Unavailable []int32
 	Cursor      string
+	Warnings    []string
 	Problem     string
 }
 
@@ -136,6 +137,7 @@ func (r *request) search(w http.ResponseWriter) error {
 
 func (r *request) reportProgress(w http.ResponseWriter, s *scan, state *results) error {
 	const keepAlive = 15 * time.Second
+	state.Warnings = s.Filter.Warnings()
 	if state.Filtered, state.Unavailable = s.Filter != nil, s.unavailable; s.live {
 		state.State = "live"
 	}

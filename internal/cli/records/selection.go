@@ -51,6 +51,7 @@ func (s *selection) compile(cmd *cobra.Command, c *client) error {
 	if err != nil {
 		return err
 	}
+	c.Warn(filter.Warnings()...)
 	s.query.Filter, s.warn = filter, c.Notef
 	s.query.Decoder, err = decoder.WithChoices(s.keyAs, s.valueAs, s.headersAs)
 	return err

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/ops"
 )
@@ -30,17 +32,40 @@ type expressionParser struct {
 	single bool
 }
 
-func parseExpression(text string, in scope) (predicate, error) {
-	p := expressionParser{rest: strings.TrimSpace(text), scope: in}
-	p.single = !strings.HasPrefix(p.rest, "(") && !strings.Contains(text, "&&") && !strings.Contains(text, "||")
+func newExpressionParser(text string, in scope) *expressionParser {
+	text = strings.TrimSpace(text)
+	return &expressionParser{rest: text, scope: in, single: !strings.HasPrefix(text, "(") && !strings.Contains(text, "&&") && !strings.Contains(text, "||")}
+}
+
+// parseExpression returns a warning if the text is valid only with literal values.
+func parseExpression(text string, in scope) (_ predicate, warning string, _ error) {
+	p := newExpressionParser(text, in)
 	match, err := p.or(0)
 	if err == nil && p.rest != "" {
 		err = p.expected("&& or ||")
 	}
-	if err != nil {
-		return nil, ops.Invalidf("invalid field condition %.200q: %v", text, err)
+	if err == nil {
+		return match, "", nil
 	}
-	return match, nil
+	if match, ok := parseLiterally(text, in); ok {
+		return match, fmt.Sprintf("comparing the values in %.200q as literal text: %v", text, err), nil
+	}
+	return nil, "", ops.Invalidf("invalid field condition %.200q: %v", text, err)
+}
+
+// parseLiterally reads comparisons between " && " whose value is all text after the operator. Scripts and saved URLs
+// have conditions such as age=<18 or version=~1.2, which cannot be distinguished from a mistyped operator.
+func parseLiterally(text string, in scope) (_ predicate, ok bool) {
+	var comparisons []predicate
+	for part := range strings.SplitSeq(text, " && ") {
+		p := newExpressionParser(part, in)
+		match, err := p.comparison(p.literalOperand)
+		if err != nil || !p.single || p.rest != "" {
+			return nil, false
+		}
+		comparisons = append(comparisons, match)
+	}
+	return allOf(comparisons), true
 }
 
 func (p *expressionParser) accept(token string) (ok bool) {
@@ -76,7 +101,7 @@ func (p *expressionParser) list(separator string, item func(int) (predicate, err
 
 func (p *expressionParser) term(depth int) (predicate, error) {
 	if !p.accept("(") {
-		return p.comparison()
+		return p.comparison(p.operand)
 	}
 	if depth == maxParentheses {
 		return nil, fmt.Errorf("more than %d nested parentheses", maxParentheses)
@@ -88,7 +113,7 @@ func (p *expressionParser) term(depth int) (predicate, error) {
 	return group, err
 }
 
-func (p *expressionParser) comparison() (predicate, error) {
+func (p *expressionParser) comparison(readOperand func(operator string) (string, error)) (predicate, error) {
 	path, quoted, err := p.word(operatorCharacters)
 	if err != nil {
 		return nil, err
@@ -102,12 +127,33 @@ func (p *expressionParser) comparison() (predicate, error) {
 	}
 	operator, operand := p.operator(), ""
 	if operator != "" {
-		if operand, quoted, err = p.word(""); err == nil && !quoted {
-			err = checkBareOperand(operator, operand)
-		}
+		operand, err = readOperand(operator)
 	}
 	f := newField(path, operator, operand)
 	return p.scope.anyPart(f.inPayload, f.inHeader), err
+}
+
+func (p *expressionParser) operand(operator string) (string, error) {
+	operand, quoted, err := p.word("")
+	if err == nil && !quoted {
+		err = checkBareOperand(operator, operand)
+	}
+	return operand, err
+}
+
+// literalOperand reads the remaining text, unless that continues the operator, a number or the condition.
+func (p *expressionParser) literalOperand(operator string) (string, error) {
+	text := strings.TrimSpace(p.rest)
+	first, _ := utf8.DecodeRuneInString(text)
+	if strings.HasPrefix(p.rest, "=") || anotherCondition().MatchString(text) ||
+		strings.ContainsAny(operator, "<>") && (!unicode.IsLetter(first) || strings.ContainsAny(text, operatorCharacters)) {
+		return p.operand(operator)
+	}
+	p.rest = ""
+	if n := len(text); n >= 2 && text[0] == text[n-1] && (first == '"' || first == '\'') {
+		return text[1 : n-1], nil
+	}
+	return text, nil
 }
 
 func (p *expressionParser) operator() string {

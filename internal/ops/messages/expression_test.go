@@ -23,7 +23,7 @@ func where(condition string) (*Filter, error) { return Criteria{Fields: []string
 
 var invalidConditions = []string{
 	"", "()", "a=1 &&", "|| a=1", "(a=1", "(a=1))", "a=1 || b=2)", "(a=1) b=2", "a=1 &&& b=2", "a>1 & b=x", "a=1 | b=x", "a=1 AND b=2",
-	"a>1 b=2", "1<a<5", "a=>1", "a=<1", "a<>1", "a===1", "a=~x", "a~=x", "a>", "a>1)", "!a", "a!1", `a="x`, `a="x" b="y"`, `a="x"y`, "not(a=1)",
+	"a>1 b=2", "1<a<5", "a!==1", "a<>1", "a===1", "a~=x", "a>", "a>1)", "!a", "a!1", "a=>1 || b=2", `a="x || b=2`, `a="x" and b="y"`, "not(a=1)",
 	strings.Repeat("(", 1000) + "a" + strings.Repeat(")", 1000),
 }
 
@@ -39,9 +39,21 @@ func TestUnambiguousTextNeedsNoQuotes(t *testing.T) {
 	for _, text := range []string{"", "New York", "O'Brien", "f(x)", ":)", ":(", "/?a=1&b=2", "a|b", "salt and pepper", "R & D", `C:\tmp\`, "<b>", "~/x", "eA=="} {
 		record := withValue(string(must(json.Marshal(map[string]string{"name (full)": text}))))
 		for _, condition := range []string{"name (full)=" + text, "name (full)='" + text + "'"} {
-			if f, err := where(condition); err != nil || !f.Match(record) {
+			if f, err := where(condition); err != nil || !f.Match(record) || f.Warnings() != nil {
 				t.Errorf("%s does not match; error %v", condition, err)
 			}
+		}
+	}
+}
+
+func TestDoubtfulValuesAreLiteralWithAWarning(t *testing.T) {
+	for condition, text := range map[string]string{
+		"a=<18": "<18", "a=>65": ">65", "a=>=": ">=", "a=~1.2": "~1.2", "a = =x": "=x", "a='t Hooft": "'t Hooft", "a>=AT&T": "AT&T",
+		`a~"x" not found`: `key "x" not found`, `a="say "x=1""`: `say "x=1"`, "n>0 && a=:) && n": ":)",
+	} {
+		record := withValue(string(must(json.Marshal(map[string]any{"a": text, "n": 1}))))
+		if f, err := where(condition); err != nil || !f.Match(record) || f.Match(withValue(`{"a":"A","n":1}`)) || len(f.Warnings()) != 1 {
+			t.Errorf("%s: want a match of %s and a warning; error %v", condition, text, err)
 		}
 	}
 }
@@ -173,7 +185,7 @@ func FuzzParseExpression(f *testing.F) {
 			return
 		}
 		want := filter.Match(withValue(value))
-		if twice, err := where(condition + " || " + condition); err == nil && twice.Match(withValue(value)) != want {
+		if twice, err := where(condition + " || " + condition); err == nil && filter.Warnings() == nil && twice.Match(withValue(value)) != want {
 			t.Errorf("%q changes its meaning in a disjunction", condition)
 		}
 	})

@@ -26,7 +26,10 @@ type Criteria struct {
 var Parts = []string{"all", "key", "value", "headers"}
 
 // Filter is the compiled form of Criteria. It is safe for concurrent use, and a nil Filter matches all records.
-type Filter struct{ match predicate }
+type Filter struct {
+	match    predicate
+	warnings []string
+}
 
 type predicate func(*serde.Decoded) bool
 
@@ -51,17 +54,29 @@ func (c Criteria) Compile() (*Filter, error) {
 		}
 		conditions = append(conditions, parts.anyText(orUnescaped(matchRegexp(re))))
 	}
+	var warnings []string
 	for _, expression := range c.Fields {
-		condition, err := parseExpression(expression, parts)
+		condition, warning, err := parseExpression(expression, parts)
 		if err != nil {
 			return nil, err
+		}
+		if warning != "" {
+			warnings = append(warnings, warning)
 		}
 		conditions = append(conditions, condition)
 	}
 	if len(conditions) == 0 {
 		return nil, nil
 	}
-	return &Filter{allOf(conditions)}, nil
+	return &Filter{allOf(conditions), warnings}, nil
+}
+
+// Warnings describes the conditions that may not mean what the user intended.
+func (f *Filter) Warnings() []string {
+	if f == nil {
+		return nil
+	}
+	return f.warnings
 }
 
 // Match reports whether a record meets the criteria.
