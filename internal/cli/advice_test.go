@@ -28,6 +28,7 @@ produce orders c --transactional-id till
 consume orders -n 1
 consume orders -g billing -n 1
 consume orders -g workers --share -n 1
+replay orders --to copies --yes
 bench produce orders -n 1
 bench consume orders -n 1
 bench e2e orders --duration 1ms
@@ -82,7 +83,7 @@ func TestAdvisedACLRemovesTheDenial(t *testing.T) {
 			t.Fatalf("%s: exit code %d: %s%s", line, code, out, errs)
 		}
 	}
-	asAdmin("topic create orders")
+	asAdmin("topic create orders copies")
 	asAdmin("group reset workers --share --topic orders --to-earliest --execute")
 	alice := []string{"CHRONIK_CLIENT_SASL_USERNAME=alice", "CHRONIK_CLIENT_SASL_PASSWORD=secret"}
 	for line := range strings.SplitSeq(deniable, "\n") {

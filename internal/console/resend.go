@@ -36,7 +36,7 @@ func (r *request) resend() (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	edit, errEdit := r.edit(found)
+	edit, errEdit := r.edit()
 	route, errRoute := replay.NewRoute(r.ctx, r.kafka, r.topic, r.get("to"), r.get("partitioning"))
 	if err := cmp.Or(errEdit, errRoute); err != nil {
 		return outcome{}, err
@@ -51,15 +51,15 @@ func (r *request) resend() (outcome, error) {
 	return r.send(record)
 }
 
-// edit returns the changes in the form. It names headers by their index, because a name can have any bytes.
-func (r *request) edit(original messages.Record) (edit replay.Edit, _ error) {
+// edit returns the changes in the form. It names headers by their index, because a name can repeat and have any bytes.
+func (r *request) edit() (edit replay.Edit, _ error) {
 	key, errKey := r.editedPayload("key")
 	value, errValue := r.editedPayload("value")
 	headers, errHeaders := r.headers()
 	edit = replay.Edit{Key: key, Value: value, SetHeaders: headers}
 	for _, index := range r.form["remove"] {
-		if i, err := strconv.Atoi(index); err == nil && i >= 0 && i < len(original.Headers) {
-			edit.RemoveHeaders = append(edit.RemoveHeaders, original.Headers[i].Key)
+		if i, err := strconv.Atoi(index); err == nil {
+			edit.RemoveIndexes = append(edit.RemoveIndexes, i)
 		}
 	}
 	return edit, cmp.Or(errKey, errValue, errHeaders)

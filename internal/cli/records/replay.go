@@ -96,7 +96,12 @@ func (r *replaying) parse(cmd *cobra.Command) error {
 func (c *client) planReplay(ctx context.Context, r *replaying, topic string) (job replay.Replay, _ []messages.Range, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if _, err := c.FindTopics(ctx, []string{topic, r.to}); err != nil {
+	c.Needs = "--producer --topic " + r.to
+	if _, err := c.FindTopics(ctx, []string{r.to}); err != nil {
+		return job, nil, err
+	}
+	c.Needs = "--operation read --topic " + topic
+	if _, err := c.FindTopics(ctx, []string{topic}); err != nil {
 		return job, nil, err
 	}
 	job = replay.Replay{Query: r.selection.query, Edit: r.edit, Timeout: c.Timeout}
@@ -110,9 +115,13 @@ func (c *client) planReplay(ctx context.Context, r *replaying, topic string) (jo
 	if len(unavailable) > 0 {
 		err = fmt.Errorf("partition %s of %s has no leader; select other partitions with -p, or try again later", ops.IDs(unavailable), topic)
 	}
-	if err == nil && r.resume != "" {
-		ranges, err = messages.Resume(ranges, r.resume)
+	if err != nil || r.resume == "" {
+		return job, ranges, err
 	}
+	if err := messages.CheckCursor(ranges, r.partitions, r.resume); err != nil {
+		return job, nil, err
+	}
+	ranges, err = messages.Resume(ranges, r.resume)
 	return job, ranges, err
 }
 
@@ -121,7 +130,6 @@ func (c *client) replay(ctx context.Context, r *replaying, topic string) error {
 	if err != nil {
 		return err
 	}
-	c.Needs = "--operation read --topic " + topic
 	counted, err := job.Count(ctx, ranges)
 	if err != nil {
 		return err

@@ -2,6 +2,8 @@ package messages
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/ops"
@@ -19,8 +21,7 @@ func FormatCursor(ranges []Range) string {
 	return strings.Join(parts, "_")
 }
 
-// Resume returns the ranges of a cursor, as far as they are available.
-func Resume(available []Range, cursor string) (ranges []Range, _ error) {
+func parseCursor(cursor string) (map[int32]Range, error) {
 	rest := map[int32]Range{}
 	for part := range strings.SplitSeq(cursor, "_") {
 		var r Range
@@ -28,6 +29,36 @@ func Resume(available []Range, cursor string) (ranges []Range, _ error) {
 			return nil, ops.Invalidf("invalid cursor %.40q; copy it completely, or start again without it", part)
 		}
 		rest[r.Partition] = r
+	}
+	return rest, nil
+}
+
+// CheckCursor fails if a cursor has offsets that the topic has not reached, which Resume would omit. The ranges are
+// the whole of the given partitions, or of all if none is given.
+func CheckCursor(whole []Range, partitions []int32, cursor string) error {
+	rest, err := parseCursor(cursor)
+	if err != nil {
+		return err
+	}
+	for _, w := range whole {
+		if rest[w.Partition].End <= w.End {
+			delete(rest, w.Partition)
+		}
+	}
+	for _, p := range slices.Sorted(maps.Keys(rest)) {
+		if len(partitions) == 0 || slices.Contains(partitions, p) {
+			return ops.Invalidf("the cursor includes offset %d of partition %d, which does not exist; check the topic's name, "+
+				"and start again without the cursor if the topic was truncated or created again", rest[p].End-1, p)
+		}
+	}
+	return nil
+}
+
+// Resume returns the ranges of a cursor, as far as they are available.
+func Resume(available []Range, cursor string) (ranges []Range, _ error) {
+	rest, err := parseCursor(cursor)
+	if err != nil {
+		return nil, err
 	}
 	for _, a := range available {
 		r := rest[a.Partition]

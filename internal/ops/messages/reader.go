@@ -143,9 +143,19 @@ func (r *Reader) latest(ctx context.Context) map[int32]kadm.ListedOffset {
 
 // Read calls visit for the records of a range, in order. A record that is retained keeps a whole fetch in memory.
 func (r *Reader) Read(ctx context.Context, span Range, visit func(Record) error) error {
+	return r.ReadCountingDeleted(ctx, span, new(int64), visit)
+}
+
+// errDeleted is the error of a fetch before the log start offset.
+var errDeleted = errors.New("the offset was deleted")
+
+// ReadCountingDeleted is Read, and adds the offsets that it finds before the log start offset to deleted.
+func (r *Reader) ReadCountingDeleted(ctx context.Context, span Range, deleted *int64, visit func(Record) error) error {
 	for at := span.Start; at < span.End; {
 		records, next, err := r.fetchRetrying(ctx, span.Partition, at)
-		if err != nil {
+		if errors.Is(err, errDeleted) {
+			*deleted += min(next, span.End) - at
+		} else if err != nil {
 			return fmt.Errorf("cannot read partition %d at offset %d: %w", span.Partition, at, err)
 		}
 		for _, record := range records {
@@ -165,7 +175,7 @@ func (r *Reader) fetchRetrying(ctx context.Context, partition int32, at int64) (
 	for deadline := time.Now().Add(leaderPatience); ; {
 		records, next, err := r.fetch(ctx, partition, at)
 		code, isCode := errors.AsType[*kerr.Error](err)
-		if err == nil || isCode && !code.Retriable || time.Now().After(deadline) {
+		if err == nil || errors.Is(err, errDeleted) || isCode && !code.Retriable || time.Now().After(deadline) {
 			return records, next, err
 		}
 		if err := ops.Sleep(ctx, retryPause); err != nil {
@@ -189,7 +199,7 @@ func (r *Reader) fetch(ctx context.Context, partition int32, at int64) ([]Record
 		name := r.topic.Load().Topic
 		starts, _ := kadm.NewClient(r.client).ListStartOffsets(ctx, name)
 		if start, _ := starts.Lookup(name, partition); start.Offset > at {
-			return nil, start.Offset, nil
+			return nil, start.Offset, errDeleted
 		}
 	case err == nil && next <= at: // a new leader's high watermark is behind
 		return nil, 0, kerr.OffsetNotAvailable

@@ -34,8 +34,9 @@ type Replay struct {
 // Progress is the state of a count or a replay. Its counts cover the offsets before Rest.
 type Progress struct {
 	messages.Tally
-	Copied int64
-	Empty  int64 // dead letters without the key and value of their source record
+	Copied  int64
+	Empty   int64 // dead letters without the key and value of their source record
+	Deleted int64 // offsets that were deleted after the ranges were fixed
 	// InDoubt counts the records within Rest that were or may have been written before a failure.
 	InDoubt int64
 	Rest    []messages.Range
@@ -50,6 +51,7 @@ func (p Progress) Notes() (notes []string) {
 	}
 	add(p.Uncommitted, "record", "skipping %s of aborted or pending transactions")
 	add(p.Empty, "dead letter", "skipping %s without a key and a value; replay the offsets in their headers from the source topic")
+	add(p.Deleted, "offset", "skipping %s that retention or a truncation has deleted from the source")
 	add(p.Undecoded, "record", "the search may miss %s that it could not decode: %v", p.DecodeErr)
 	add(p.InDoubt, "more record", "%s may have been written, which resuming would duplicate")
 	return notes
@@ -77,7 +79,7 @@ func (r Replay) run(ctx context.Context, from Progress, write func([]*pendingCop
 	p := pass{Replay: r, write: write, done: from, scanned: from}
 	for len(p.done.Rest) > 0 {
 		span := p.done.Rest[0]
-		err := r.Reader.Read(ctx, span, func(record messages.Record) error {
+		err := r.Reader.ReadCountingDeleted(ctx, span, &p.scanned.Deleted, func(record messages.Record) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}

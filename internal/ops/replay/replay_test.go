@@ -195,6 +195,29 @@ func TestARecreatedTopicIsNotReplayed(t *testing.T) {
 	})
 }
 
+func TestRecordsDeletedAfterTheCountAreReported(t *testing.T) {
+	withCluster(t, func(t *testing.T, f fixture) {
+		f.produce(f.kafka, 0, "a", "b", "c")
+		f.produce(f.kafka, 1, "d")
+		r, p := f.plan("dlq", "jobs")
+		f.produce(f.kafka, 1, "late")
+		before := kadm.OffsetsList{{Topic: "dlq", Partition: 0, At: 2}, {Topic: "dlq", Partition: 1, At: 2}}
+		f.check(must(kadm.NewClient(f.kafka).DeleteRecords(t.Context(), before.Offsets())).Error())
+		if p = must(r.Run(t.Context(), f.kafka, p)); p.Deleted != 3 || len(p.Notes()) != 1 {
+			t.Errorf("got %+v", p)
+		}
+		f.expect("jobs", "0:c")
+	})
+}
+
+func TestRemovingAHeaderKeepsOthersOfItsName(t *testing.T) {
+	r := &kgo.Record{Headers: []kgo.RecordHeader{{Key: "hop", Value: []byte("a")}, {Key: "hop", Value: []byte("b")}}}
+	copied := must(Route{partitions: 1}.Copy(r, Edit{RemoveIndexes: []int{0}}))
+	if got := fmt.Sprintf("%s", copied.Headers); got != "[{hop b}]" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestRoutes(t *testing.T) {
 	origin := func(prefix, topic, partition string) []kgo.RecordHeader {
 		return []kgo.RecordHeader{{Key: prefix + "topic", Value: []byte(topic)}, {Key: prefix + "partition", Value: []byte(partition)}}

@@ -118,6 +118,7 @@ type Edit struct {
 	Key, Value    *[]byte
 	SetHeaders    []kgo.RecordHeader // replace all headers of the same names
 	RemoveHeaders []string
+	RemoveIndexes []int // of single headers
 }
 
 func (e Edit) apply(r *kgo.Record) {
@@ -127,7 +128,12 @@ func (e Edit) apply(r *kgo.Record) {
 	if e.Value != nil {
 		r.Value = *e.Value
 	}
-	r.Headers = append(slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool {
-		return slices.Contains(e.RemoveHeaders, h.Key) || slices.ContainsFunc(e.SetHeaders, func(set kgo.RecordHeader) bool { return set.Key == h.Key })
-	}), e.SetHeaders...)
+	kept := r.Headers[:0]
+	for i, h := range r.Headers {
+		replaced := slices.ContainsFunc(e.SetHeaders, func(set kgo.RecordHeader) bool { return set.Key == h.Key })
+		if !replaced && !slices.Contains(e.RemoveHeaders, h.Key) && !slices.Contains(e.RemoveIndexes, i) {
+			kept = append(kept, h)
+		}
+	}
+	r.Headers = append(kept, e.SetHeaders...)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/messages"
 )
 
 const (
@@ -81,6 +82,10 @@ func (w writer) flush(chunk []*pendingCopy) {
 			switch c.err = err; {
 			case ops.Denied(err): // for a user who may write to no topic, the code names the cluster
 				c.err = ops.WithMessage(err, "no permission to write to topic "+c.Topic)
+			case errors.Is(err, kerr.UnknownTopicOrPartition):
+				c.err = ops.WithMessage(err, fmt.Sprintf("partition %d of topic %s no longer exists", c.Partition, c.Topic))
+			case errors.Is(err, kerr.MessageTooLarge):
+				c.err = ops.WithMessage(err, fmt.Sprintf("a record of %d bytes is too large for topic %s; raise its max.message.bytes", messages.Size(c.Record), c.Topic))
 			case errors.Is(err, kgo.ErrClientClosed):
 				c.err = fmt.Errorf("%s did not acknowledge records within %v; check the topic's health and your quota", c.Topic, w.timeout)
 			}
