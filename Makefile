@@ -76,7 +76,7 @@ sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TE
 	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 .PHONY: corruption
-corruption: ## 10 min | - | corrupt every field of every file in a data directory; ROWS=file/fault/role/stop
+corruption: ## 15 min | - | corrupt every field of every file in a data directory; ROWS=file/fault/role/stop
 	TEST_SWEEP=1 $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSweep/$(ROWS)' ./test/corruption
 
 clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); after make java also the Java client and Kafka's tools

@@ -180,6 +180,7 @@ func (t *trial) fill() {
 		return nil
 	}))
 
+	t.must(t.move([]int32{t.victim.ID})) // starts a leader epoch, whatever the role
 	t.must(t.move(t.row.role.before))
 	t.must(t.lead(t.row.role.before))
 	t.must(t.produce(2, orders, neighbor))
