@@ -34,7 +34,7 @@ func (r release) binary(t *testing.T) string {
 	archive := filepath.Join(dir, "source.tar")
 	run(t, top, "git", "archive", "-o", archive, r.commit) // a shallow clone lacks it: git fetch --unshallow
 	run(t, dir, "tar", "-xf", archive)
-	run(t, dir, "go", "build", "-trimpath", "-o", bin+".new", "./cmd/chronik-server")
+	run(t, dir, "go", "build", "-o", bin+".new", "./cmd/chronik-server")
 	if err := os.Rename(bin+".new", bin); err != nil {
 		t.Fatal(err)
 	}
