@@ -49,6 +49,8 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	switch missed, err := p.lead.missedPurge(q, v.log.PurgeOffset(), &m); {
 	case err != nil:
 		return l, err
+	case missed && v.log.NeedsRepair(): // the follower may have the last intact copy, so it keeps its log
+		return LeaderLog{}, storage.ErrCorrupt
 	case missed:
 		return recopy(l), nil
 	}

@@ -149,16 +149,28 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 		r.patch, err = patch.BuildPrefix(ctx, t, sources, r.file)
 		return err
 	}
-	if r.patch, err = patch.Build(ctx, &t, sources, r.file); err == nil {
-		return nil
-	}
-	// Without a copy, a defect outside the CRC can still be corrected from the neighboring batches.
-	h, openErr := s.acquire()
-	if openErr != nil {
+	h, err := s.acquire()
+	if err != nil { // the file is missing
+		r.patch, err = patch.Build(ctx, &t, sources, r.file)
 		return err
 	}
 	defer h.release()
-	b := segment.Reader{Base: s.base, File: h, Size: size}.Reframe(&r.RangeError, l.EpochAt(r.To-1))
+	local := segment.Reader{Base: s.base, File: h, Size: size}
+	// In a compacted log, the range includes the gaps around its batch. Another replica may be corrupt in those
+	// gaps and still have the batch.
+	if from, to, ok := local.SoleBatch(&r.RangeError); ok && l.Sparse() && to-from < t.To-t.From {
+		batch := t
+		batch.From, batch.To, batch.Last = from, to, false
+		if p, err := patch.Build(ctx, &batch, sources, r.file); err == nil && p.Fits(t.Size) {
+			r.patch = p
+			return nil
+		}
+	}
+	if r.patch, err = patch.Build(ctx, &t, sources, r.file); err == nil && !r.patch.Partial {
+		return nil
+	}
+	// Without a copy, a defect outside the CRC can still be corrected from the neighboring batches.
+	b := local.Reframe(&r.RangeError, l.EpochAt(r.To-1))
 	if b == nil || r.committed && len(sources) > 0 {
 		return err
 	}

@@ -207,6 +207,30 @@ func TestRepairBetweenCompactedReplicas(t *testing.T) {
 	}
 }
 
+// One replica is corrupt in a batch that the other has compacted away, and the other in the batch after it.
+func TestRepairOfNeighborsInCompactedReplicas(t *testing.T) {
+	var replicas [2]*cleanable
+	for i := range replicas {
+		replicas[i] = newCleanable(t, LogOptions{}, CleanerOptions{})
+		for _, entry := range []string{"a=1", "b=1", "b=2", "c=1"} {
+			replicas[i].put(entry)
+		}
+		replicas[i].seal()
+	}
+	dirty, cleaned := replicas[0], replicas[1]
+	cleaned.clean()
+	want := firstAt(cleaned.Log, 2)
+	corruptBatch(t, dirty.Log, 1)
+	corruptBatch(t, cleaned.Log, 2)
+	noError(t, cleaned.Repair(t.Context(), sourcesOf(dirty.Log)))
+	noError(t, dirty.Repair(t.Context(), sourcesOf(cleaned.Log)))
+	for i, l := range replicas {
+		if !bytes.Equal(firstAt(l.Log, 1), want) || l.NeedsRepair() {
+			t.Errorf("replica %d lacks the latest value; corrupt ranges: %v", i, l.Corruptions())
+		}
+	}
+}
+
 func TestRepairRestoresAbortedTransactions(t *testing.T) {
 	replica := func() *cleanable {
 		l := newCleanable(t, LogOptions{}, CleanerOptions{})

@@ -51,4 +51,16 @@ var repairMutants = []mutant{
 			New:  `case !MUTATED && f.GetUsable() &&`,
 		}},
 	},
+	{
+		Name:  "repair-requests-the-gaps",
+		Bug:   "a repair waits for offsets that compaction has removed",
+		Edits: []edit{{File: "internal/storage/repair_range.go", Old: "ok && l.Sparse() &&", New: "ok && !MUTATED && l.Sparse() &&"}},
+		Tests: tests{"internal/storage": "TestRepairOfNeighborsInCompactedReplicas"},
+	},
+	{
+		Name:  "recopy-discards-the-last-copy",
+		Bug:   "a follower discards its log while the leader's is corrupt",
+		Edits: []edit{{File: "internal/replica/leader.go", Old: "missed && v.log.NeedsRepair():", New: "missed && v.log.NeedsRepair() && !MUTATED:"}},
+		Tests: tests{"test/replication": "TestAStaleReplicaKeepsTheLastIntactCopy"},
+	},
 }

@@ -274,16 +274,33 @@ func (v *Verifier) overlaps(bad frame, at int64, f frame) bool {
 	return ok && after.base > bad.next
 }
 
+// SoleBatch returns the offsets in the header of a corrupt range, if the range is one batch that fails its CRC.
+// The defect then lies elsewhere than in the base offset.
+func (r Reader) SoleBatch(bad *RangeError) (from, to int64, ok bool) {
+	h := make(record.Batch, record.HeaderSize)
+	if ReadFull(r.File, h, bad.Pos) != nil {
+		return 0, 0, false
+	}
+	f := frameOf(bad.Pos, h)
+	if f.end != bad.EndPos || f.base < bad.From || f.next <= f.base || f.next > bad.To {
+		return 0, 0, false
+	}
+	return f.base, f.next, !r.hasCRC(bad, h.CRC())
+}
+
+// hasCRC reports whether a range, read as one batch, has a checksum.
+func (r Reader) hasCRC(bad *RangeError, want uint32) bool {
+	sum := crc32.New(castagnoli)
+	_, err := io.Copy(sum, io.NewSectionReader(r.File, bad.Pos+crcFrom, bad.EndPos-bad.Pos-crcFrom))
+	return err == nil && sum.Sum32() == want
+}
+
 // Reframe recovers a range that is a single batch whose defect lies outside its CRC. It returns the corrected
 // batch, or nil if the range is anything else or the correct base offset is uncertain.
 func (r Reader) Reframe(bad *RangeError, epoch int32) record.Batch {
 	size := bad.EndPos - bad.Pos
 	b := make(record.Batch, record.HeaderSize)
-	if size < record.HeaderSize || epoch < 0 || ReadFull(r.File, b, bad.Pos) != nil {
-		return nil
-	}
-	sum := crc32.New(castagnoli)
-	if _, err := io.Copy(sum, io.NewSectionReader(r.File, bad.Pos+crcFrom, size-crcFrom)); err != nil || sum.Sum32() != b.CRC() {
+	if size < record.HeaderSize || epoch < 0 || ReadFull(r.File, b, bad.Pos) != nil || !r.hasCRC(bad, b.CRC()) {
 		return nil
 	}
 	base := bad.From
