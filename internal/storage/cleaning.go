@@ -121,7 +121,7 @@ func (r *cleaning) scanHeader(s *logSegment, b *segment.Batch, w *segment.Scanne
 		r.pass.Scan(b.Header)
 		return nil
 	}
-	whole, err := s.wholeMarker(b, w)
+	whole, err := s.verifiedBatch(b, w)
 	if err != nil {
 		return err
 	}

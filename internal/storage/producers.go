@@ -97,12 +97,12 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 // that is nil, with the transaction that the batch aborts.
 func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
 	h, base := b.Header, b.Header.BaseOffset()
-	if !h.HasProducerID() || h.LastOffset() < from { // the first batch of a log may begin below its start
+	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from { // the first batch of a log may begin below its start
 		return nil
 	}
-	if h.IsControl() {
+	if !state.Continues(h) { // otherwise the previous batch vouches for the header, and the records stay unread
 		var err error
-		if h, err = s.wholeMarker(b, w); err != nil {
+		if h, err = s.verifiedBatch(b, w); err != nil || !h.HasProducerID() {
 			return err
 		}
 	}
@@ -117,9 +117,9 @@ func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment
 	return nil
 }
 
-// wholeMarker reads the control batch that w has just returned. It verifies the checksum, because a single bit
-// distinguishes a commit from an abort.
-func (s *logSegment) wholeMarker(b *segment.Batch, w *segment.Scanner) (record.Batch, error) {
+// verifiedBatch reads the batch that w has just returned. It verifies the checksum, because a single bit
+// distinguishes a commit from an abort, or one producer from another.
+func (s *logSegment) verifiedBatch(b *segment.Batch, w *segment.Scanner) (record.Batch, error) {
 	base := b.Header.BaseOffset()
 	whole, err := w.Whole(b)
 	if err == nil {

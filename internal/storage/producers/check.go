@@ -76,6 +76,14 @@ func (s *State) Guard(id int64, epoch int16, sequence int32) (*Guard, error) {
 // InTransaction reports whether a producer has an open transaction in this epoch.
 func (s *State) InTransaction(id int64, epoch int16) bool { return s.byID[id].inTransaction(epoch) }
 
+// Continues reports whether a header is the expected successor of its producer's last batch, and neither starts nor
+// ends a transaction.
+func (s *State) Continues(b record.Batch) bool {
+	p := s.byID[b.ProducerID()]
+	return p != nil && p.epoch == b.ProducerEpoch() && p.nextSequence(p.epoch) == b.BaseSequence() &&
+		!b.IsControl() && b.IsTransactional() == (p.txnStart >= 0) && (b.IsTransactional() || p.coordinatorEpoch < 0)
+}
+
 func (p *producer) inTransaction(epoch int16) bool {
 	return p != nil && p.txnStart >= 0 && p.epoch == epoch
 }
