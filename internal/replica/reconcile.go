@@ -205,7 +205,7 @@ func (m *Manager) reconcile(p *Partition) {
 	log.SetReplicated(len(w.state.Replicas) > 1)
 	if w.leader != m.o.NodeID {
 		log.Follow(w.epoch)
-	} else if err := log.BeginEpoch(w.epoch); err != nil {
+	} else if err := beginEpoch(log, &w); err != nil {
 		m.o.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
 			"topic", p.Topic, "partition", p.Index, "epoch", w.epoch, "error", err)
 		p.fail(err)
@@ -220,6 +220,16 @@ func (m *Manager) reconcile(p *Partition) {
 		}
 		m.o.Follow(p, leader, w.epoch)
 	}
+}
+
+// beginEpoch prepares a log to lead. If a corrupt epoch prevents that, a replicated log fails and another one leads.
+func beginEpoch(log *storage.Log, w *want) error {
+	if len(w.state.Replicas) == 1 {
+		if err := log.RepairLastEpoch(w.epoch); err != nil {
+			return err
+		}
+	}
+	return log.BeginEpoch(w.epoch)
 }
 
 // publish lets requests see the state that reconcile has prepared. If a newer image has changed the leadership, it does

@@ -1,0 +1,54 @@
+package storage
+
+import (
+	"cmp"
+
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// RepairLastEpoch gives the last batch the epoch of its predecessor, if it alone claims an epoch above the current
+// one. After a crash, nothing in the log contradicts that field, and the log would reject every leader.
+//
+// The original epoch is unknown, so this is safe only for a partition's sole replica, before it leads.
+func (l *Log) RepairLastEpoch(current int32) error {
+	if l.LatestEpoch() <= current {
+		return nil
+	}
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	all := l.Epochs()
+	if len(all) == 0 || all[len(all)-1].Epoch <= current {
+		return nil // a truncation has removed it
+	}
+	last := all[len(all)-1]
+	if all = all[:len(all)-1]; len(all) == 0 {
+		all = []Epoch{{Start: last.Start}}
+	}
+	epoch := all[len(all)-1].Epoch
+	s, err := l.ReadVerified(last.Start, l.End(), 1, true)
+	defer s.Release()
+	if err != nil || s.Len == 0 || s.Next < l.End() || epoch > current {
+		return err
+	}
+	var b record.Batch
+	if b, err = s.ReadBytes(nil); err != nil {
+		return err
+	}
+	b.SetFrame(b.BaseOffset(), epoch)
+	_, err = s.File.WriteAt(b[:record.HeaderSize], s.Off)
+	if err = cmp.Or(err, s.File.Datasync()); err != nil {
+		return l.fence("repair leader epoch", err)
+	}
+	l.mu.Lock()
+	l.epochs.Store(&all)
+	l.mu.checkpoint.epochsCut = true
+	l.mu.checkpoint.epochsVersion++
+	l.mu.Unlock()
+	if err := cmp.Or(l.saveEpochs(), l.dir.fs.SyncDir(l.dirPath())); err != nil {
+		return l.fence("save leader epochs", err)
+	}
+	l.dir.checkpoints.enqueue(l)
+	l.dir.metrics.repairs.Inc()
+	l.dir.logger.Warn("repaired corrupt leader epoch", "log", l.id.String(), "offset", last.Start, "found", last.Epoch, "advice", "check the disk")
+	return nil
+}
