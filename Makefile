@@ -146,7 +146,7 @@ image: ## 2 min | Docker | build the container image; IMAGE (chronik), DOCKER=po
 	BUILDAH_FORMAT=docker $(DOCKER) build --build-arg VERSION=$(RELEASE) -t $(IMAGE) $(IMAGE_FLAGS) .
 
 deploy-test: export TEST_DEPLOY_DIR ?= /var/cache/chronik-deploy-test
-deploy-test: ## 8 min | root, podman | test the image, compose files, packages, chart and dashboard; see test/deploy/README.md
+deploy-test: ## 15 min | root, podman | test the image, compose files, packages, chart and dashboard; see test/deploy/README.md
 	test/deploy/prepare.sh
 	$(GO) test -count=1 -timeout 40m -tags $(TAGS),deploy -v ./test/deploy
 
