@@ -117,6 +117,9 @@ func (r *recovery) surveySegment(ctx context.Context, s *logSegment) error {
 		return err
 	}
 	defer done()
+	if n := len(r.epochs); n > 0 && r.epochs[n-1].Start <= s.base {
+		v.FollowEpoch(r.epochs[n-1].Epoch)
+	}
 	for ctx.Err() == nil {
 		b, err := v.Next()
 		switch bad, corrupt := errors.AsType[*segment.RangeError](err); {

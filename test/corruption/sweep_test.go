@@ -119,6 +119,7 @@ var sample = []string{
 	"txnindex/producer-id-low/single/shutdown",
 	"meta.properties/node.id-low/follower/shutdown",
 	"active-segment/deleted/single/power-loss",
+	"active-segment/leader-epoch-low/single/power-loss",
 	"sealed-segment/base-offset-low/leader/shutdown",
 	"compacted-segment/records-low/single/shutdown",
 	"raft.db/deleted/single/shutdown",

@@ -75,6 +75,16 @@ func (v *Verifier) Pos() int64 { return v.scan.Pos }
 // MoveTo continues at a known boundary, such as either end of a RangeError.
 func (v *Verifier) MoveTo(pos, offset int64) { v.scan.Pos, v.next = pos, offset }
 
+// FollowEpoch checks the first batch against the last epoch of the previous segment. If the second batch contradicts
+// that epoch too, the epoch itself is doubtful and is ignored.
+func (v *Verifier) FollowEpoch(previous int32) {
+	if first, ok := v.frameAt(0); ok {
+		if second, ok := v.frameAt(first.end); !ok || second.epoch >= previous {
+			v.epoch = previous
+		}
+	}
+}
+
 // LimitReadAhead avoids reading bytes beyond a position before they are needed.
 func (v *Verifier) LimitReadAhead(pos int64) { v.scan.ahead = pos }
 
