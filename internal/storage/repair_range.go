@@ -165,6 +165,7 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 			r.patch = p
 			return nil
 		}
+		t.From = from // a copy of another size does not confirm the last offset, which may be the defect
 	}
 	if r.patch, err = patch.Build(ctx, &t, sources, r.file); err == nil && !r.patch.Partial {
 		return nil

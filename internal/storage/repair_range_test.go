@@ -209,25 +209,28 @@ func TestRepairBetweenCompactedReplicas(t *testing.T) {
 
 // One replica is corrupt in a batch that the other has compacted away, and the other in the batch after it.
 func TestRepairOfNeighborsInCompactedReplicas(t *testing.T) {
-	var replicas [2]*cleanable
-	for i := range replicas {
-		replicas[i] = newCleanable(t, LogOptions{}, CleanerOptions{})
-		for _, entry := range []string{"a=1", "b=1", "b=2", "c=1"} {
-			replicas[i].put(entry)
-		}
-		replicas[i].seal()
-	}
-	dirty, cleaned := replicas[0], replicas[1]
-	cleaned.clean()
-	want := firstAt(cleaned.Log, 2)
-	corruptBatch(t, dirty.Log, 1)
-	corruptBatch(t, cleaned.Log, 2)
-	noError(t, cleaned.Repair(t.Context(), sourcesOf(dirty.Log)))
-	noError(t, dirty.Repair(t.Context(), sourcesOf(cleaned.Log)))
-	for i, l := range replicas {
-		if !bytes.Equal(firstAt(l.Log, 1), want) || l.NeedsRepair() {
-			t.Errorf("replica %d lacks the latest value; corrupt ranges: %v", i, l.Corruptions())
-		}
+	for name, batch := range map[string][]string{"equal batches": {"b=latest"}, "different batches": {"b=latest", "c=1"}} {
+		t.Run(name, func(t *testing.T) {
+			var replicas [2]*cleanable
+			for i := range replicas {
+				replicas[i] = newCleanable(t, LogOptions{}, CleanerOptions{})
+				for _, entries := range [][]string{{"a=1"}, {"b=1"}, batch, {"c=2"}} {
+					replicas[i].put(entries...)
+				}
+				replicas[i].seal()
+			}
+			dirty, cleaned := replicas[0], replicas[1]
+			cleaned.clean()
+			corruptBatch(t, dirty.Log, 1)
+			corruptBatch(t, cleaned.Log, 2)
+			noError(t, cleaned.Repair(t.Context(), sourcesOf(dirty.Log)))
+			noError(t, dirty.Repair(t.Context(), sourcesOf(cleaned.Log)))
+			for i, l := range replicas {
+				if !bytes.Contains(firstAt(l.Log, 1), []byte("latest")) || l.NeedsRepair() {
+					t.Errorf("replica %d lacks the latest value; corrupt ranges: %v", i, l.Corruptions())
+				}
+			}
+		})
 	}
 }
 

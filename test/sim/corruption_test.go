@@ -21,7 +21,8 @@ const (
 )
 
 // corrupt flips a bit in a different batch on each replica of some partitions. No batch is hit twice, so every
-// record keeps two intact copies.
+// record keeps two intact copies. A compacted partition also keeps one intact replica: batches from logs that have
+// purged different tombstones cannot be combined.
 //
 // The running nodes find their flips immediately, as the scrub would. Node a may instead be killed and get flips
 // outside the CRC, which its recovery or a reader has to find.
@@ -38,6 +39,9 @@ func (p *plan) corrupt(a *testcluster.Node) event {
 			}
 			for i := 0; i < len(logs) && from < to; i++ {
 				n, log, offset := p.c.Nodes[i], logs[i], from+p.rng.Int64N(to-from)
+				if log.Options().Compacted && i == int(at.index)%len(logs) {
+					continue
+				}
 				s, _ := log.ReadVerified(offset, to, 1, true)
 				if s.Release(); s.Len == 0 || slices.Contains(p.corrupted[at], s.Next) {
 					continue
