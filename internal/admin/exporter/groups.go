@@ -87,6 +87,10 @@ func (e *Exporter) usage(img *metadata.Image) (all usage) {
 		shards.Submit(p, coordinator.Event[*group.Machine]{
 			Run: func(m *group.Machine, _ coordinator.Now) coordinator.Result {
 				u := shardUsage(img, m, maxOffsets, maxPositions)
+				if len(u.groups)+len(u.shareGroups)+u.leftOut == 0 { // a replaced coordinator exports nothing either
+					response <- u
+					return coordinator.Result{}
+				}
 				return coordinator.Result{NoWait: true, Lease: true, Replies: []coordinator.Reply{func(err error) { respond(u, err) }}}
 			},
 			Fail: func(err error) { respond(usage{}, err) },
