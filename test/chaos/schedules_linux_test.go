@@ -374,7 +374,7 @@ func (m *machines) check(t *testing.T, w *history.Workload, events *timeline) {
 	for _, wrong := range s.Wrong {
 		t.Error(wrong)
 	}
-	if s.Acked == 0 || s.Commits == 0 || s.Polls == 0 || s.Queue.Accepted() == 0 {
+	if s.Acked == 0 || s.Commits == 0 || s.Polls == 0 || w.Queue && s.Queue.Accepted() == 0 {
 		t.Error("nothing was acknowledged: this seed shows nothing")
 	}
 	if t.Failed() {
