@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
-//go:generate go test -count=1 -run TestMetricsPage . -update
+//go:generate go test -count=1 -tags invariant,synctests -run TestMetricsPage . -update
 
 var update = flag.Bool("update", false, "regenerate docs/reference/METRICS.md")
 
@@ -61,6 +61,9 @@ func TestMetricsPage(t *testing.T) {
 		}
 		rows = metricRows(t, c.Nodes[0].Series().(*prometheus.Registry))
 	})
+	if rows == nil {
+		t.Skip("the test cluster needs the build tags of the Makefile")
+	}
 	declared := surface{}
 	declared.addSource(t)
 	for name := range declared["metrics"] {
