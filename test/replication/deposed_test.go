@@ -55,6 +55,7 @@ func (c *offsetsCluster) commitAtSuccessor(id string, offset int64) {
 }
 
 func TestAnIsolatedCoordinatorReturnsNoState(t *testing.T) {
+	skipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		c.must(c.commit("g", 10))
 		c.cutFromPeers(c.coordinator)
@@ -73,6 +74,7 @@ func TestAnIsolatedCoordinatorReturnsNoState(t *testing.T) {
 
 // A planned election does not wait for the lease of the old coordinator, which here is slow to store the result.
 func TestACoordinatorThatMissesAnElectionReturnsNoState(t *testing.T) {
+	skipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		controller, _ := c.Nodes[0].Node().Image().Controller()
 		old, third := controller%3+1, (controller+1)%3+1
@@ -105,6 +107,7 @@ func TestACoordinatorThatMissesAnElectionReturnsNoState(t *testing.T) {
 
 // In transaction version 1, the commit of the next transaction looks like a repetition to the old coordinator.
 func TestAnIsolatedCoordinatorAcknowledgesNoRepeatedCommit(t *testing.T) {
+	skipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		p := c.producer(4)
 		defer p.client.Close()
@@ -126,6 +129,7 @@ func TestAnIsolatedCoordinatorAcknowledgesNoRepeatedCommit(t *testing.T) {
 
 // The deadline, in fake time, is far below the clients' request timeouts and metadata age.
 func TestClientsLeaveAnIsolatedLeader(t *testing.T) {
+	skipShort(t)
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
 		c.topic("t")
 		leader := c.Node(c.partition("t").Leader)
@@ -159,6 +163,7 @@ func TestClientsLeaveAnIsolatedLeader(t *testing.T) {
 }
 
 func TestACoordinatorOverridesAnEpochFromAnAdminClient(t *testing.T) {
+	skipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		p := c.producer(5)
 		defer p.client.Close()

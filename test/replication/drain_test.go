@@ -61,6 +61,7 @@ func (c *balancedCluster) configure(topic, name, value string) {
 const slowRate, fullRate = "10000", "1000000000"
 
 func TestADrainReplansWhenItsCopyNoLongerFits(t *testing.T) {
+	skipShort(t)
 	for name, remedy := range map[string]func(c *balancedCluster) (destination int32){
 		"uncordon a node": func(c *balancedCluster) int32 { c.set(metadata.NodeActive, 3); return 3 },
 		"add a node":      func(c *balancedCluster) int32 { c.start(4); return 4 },
@@ -90,6 +91,7 @@ func TestADrainReplansWhenItsCopyNoLongerFits(t *testing.T) {
 
 // The controller gives internal topics three replicas where it can. That must not undo the remedy for too few nodes.
 func TestADrainKeepsALoweredReplicationFactor(t *testing.T) {
+	skipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 3, Properties: map[string]string{"offsets.topic.num.partitions": "1"}}, func(c *balancedCluster) {
 		_, err := c.admin.FetchOffsets(c.ctx, "billing")
 		c.must(err)
@@ -105,6 +107,7 @@ func TestADrainKeepsALoweredReplicationFactor(t *testing.T) {
 }
 
 func TestAnOfflinePartitionPausesOnlyTheRebalance(t *testing.T) {
+	skipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 3, Properties: manualBalance}, func(c *balancedCluster) {
 		c.createOn("unrelated", 1, 3)
 		c.createOn("orders", 1, 1)
@@ -121,6 +124,7 @@ func TestAnOfflinePartitionPausesOnlyTheRebalance(t *testing.T) {
 
 // Each step follows the remedy that the status prints.
 func TestTheRemediesOfAStalledDrainWork(t *testing.T) {
+	skipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 5, Properties: manualBalance}, func(c *balancedCluster) {
 		c.start(4, 5)
 		c.createOn("orders", 6<<10, 1, 5)
@@ -143,6 +147,7 @@ func TestTheRemediesOfAStalledDrainWork(t *testing.T) {
 }
 
 func TestAPartialCopyDoesNotReplaceARestartingLeader(t *testing.T) {
+	skipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 3, Properties: manualBalance}, func(c *balancedCluster) {
 		const records = 12
 		c.createOn("orders", records*512, 1)

@@ -14,6 +14,7 @@ import (
 
 // An unclean election keeps the records of a transaction and loses its abort marker.
 func TestALostMarkerCommitsNothing(t *testing.T) {
+	skipShort(t)
 	for name, tc := range map[string]struct {
 		versions *kversion.Versions
 		commits  bool        // the producer commits although its write was rejected

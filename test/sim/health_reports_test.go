@@ -16,6 +16,9 @@ import (
 
 // Only a node's own report has its free disk space. Node 3 is a dedicated controller, and the client knows node 1.
 func TestClusterStatusCollectsEveryReport(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	for name, tc := range map[string]struct {
 		node     int32
 		isolated bool

@@ -85,6 +85,9 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 }
 
 func TestHealthzAgreesWithClusterStatus(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	for _, kind := range problem.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			if healthFaults[kind] == nil {

@@ -30,6 +30,9 @@ func (q *jobQueue) topic() *metadata.Topic { return q.c.Nodes[2].Node().Image().
 func (q *jobQueue) produceN(n int) { q.produce(slices.Repeat([]string{"job"}, n)...) }
 
 func TestQueueAfterALostTail(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	for name, written := range map[string]int{"shorter": 5, "regrown": 30} {
 		t.Run(name, func(t *testing.T) {
 			withJobQueue(t, 3, func(q *jobQueue) {
@@ -54,6 +57,9 @@ func TestQueueAfterALostTail(t *testing.T) {
 }
 
 func TestShareLocksSurviveAFollowerMove(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	withJobQueue(t, 3, func(q *jobQueue) {
 		k := q.c.Client(client, kgo.ShareGroup(jobs), kgo.ConsumeTopics(jobs), kgo.FetchMaxWait(100*time.Millisecond),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
@@ -78,6 +84,9 @@ func TestShareLocksSurviveAFollowerMove(t *testing.T) {
 }
 
 func TestQueueWithoutItsState(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	withJobQueue(t, 3, func(q *jobQueue) {
 		q.produceN(3)
 		for range 2 { // the second loss is that of restored state
