@@ -65,6 +65,8 @@ type Manager struct {
 	dir *storage.Directory
 	m   *metrics
 
+	tier Tier // nil without an object store
+
 	img  atomic.Pointer[metadata.Image] // the last one of OnImage
 	busy atomic.Bool                    // done is not nil
 

@@ -11,15 +11,14 @@ import (
 type Offsets struct {
 	// Start is the log start offset: the first offset that consumers can read.
 	Start int64
-	// LocalStart is the first offset on this broker's disk. It equals Start, because all segments are local.
+	// LocalStart is the first offset on this broker's disk. Earlier records are only in the object store.
 	LocalStart int64
 	// End is the offset of the next record.
 	End int64
 }
 
 func offsetsOf(log *storage.Log) Offsets {
-	start := log.Start()
-	return Offsets{Start: start, LocalStart: start, End: log.End()}
+	return Offsets{Start: log.Start(), LocalStart: log.LocalStart(), End: log.End()}
 }
 
 // Offsets returns the bounds of the log. This broker must lead the partition.

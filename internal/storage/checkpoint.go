@@ -24,6 +24,7 @@ const (
 	epochsState   = "ok/epochs=%08x"
 	cleanedFlag   = "/cleaned"
 	abortEndField = " aborted@%d"
+	remoteField   = " remote@%d"
 )
 
 // checkpoint is the content of the file. It holds for each log the point below which its data, indexes, epochs and producer
@@ -36,8 +37,10 @@ type checkpoint struct {
 // checkpointEntry is a log's line.
 type checkpointEntry struct {
 	id    LogID
-	start int64
-	point point // the recovery point and where it is
+	start int64 // the local start
+	// remote is the number of offsets below start whose leader epochs the log keeps. The field is left out while it is 0.
+	remote int64
+	point  point // the recovery point and where it is
 	// nOffset and nTime are how many entries of that segment's indexes are durable.
 	nOffset, nTime int
 	// producers is an offset at or below the point where the producer state is known: there is a snapshot file of this offset, or
@@ -62,6 +65,8 @@ func (c *checkpoint) line(id LogID) checkpointEntry {
 	}
 	return c.entries[id.String()]
 }
+
+func (e *checkpointEntry) logStart() int64 { return e.start - e.remote }
 
 func (e *checkpointEntry) state() string {
 	switch {
@@ -97,6 +102,9 @@ func (c *checkpoint) encode(order []string) []byte {
 			e.start, e.point.offset, e.point.base, e.point.pos, e.nOffset, e.nTime, producers, e.producers, e.max, e.maxAt, e.state())
 		if e.abortEnd > 0 {
 			fmt.Fprintf(&b, abortEndField, e.abortEnd)
+		}
+		if e.remote > 0 {
+			fmt.Fprintf(&b, remoteField, e.remote)
 		}
 		b.WriteByte('\n')
 	}
@@ -136,8 +144,13 @@ func decodeCheckpointEntry(line string) (e checkpointEntry, err error) {
 	if err != nil || n != 14 || min(int64(e.id.Partition), e.start, e.point.base, e.point.pos, int64(e.nOffset), int64(e.nTime), e.producers) < 0 || e.point.offset < e.point.base {
 		return e, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, checkpointName, line)
 	}
-	if fields := strings.Fields(line); len(fields) > 13 {
-		if _, err := fmt.Sscanf(" "+fields[13], abortEndField, &e.abortEnd); err != nil || e.abortEnd <= 0 {
+	fields := strings.Fields(line)
+	for _, field := range fields[min(13, len(fields)):] {
+		format, value := abortEndField, &e.abortEnd
+		if strings.HasPrefix(field, "remote@") {
+			format, value = remoteField, &e.remote
+		}
+		if _, err := fmt.Sscanf(" "+field, format, value); err != nil || *value <= 0 || e.remote > e.start {
 			return e, fmt.Errorf("%w: %s: invalid line %q", ErrCorrupt, checkpointName, line)
 		}
 	}

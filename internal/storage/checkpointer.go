@@ -192,7 +192,11 @@ func (l *Log) checkpointEntry() checkpointEntry {
 		s.mu.Unlock()
 	}
 	e.cleaned = l.cleaning.point.Load() >= 0
-	e.epochs = sumEpochs(*l.epochs.Load(), e.start, e.point.offset)
+	epochs := *l.epochs.Load()
+	if len(epochs) > 0 {
+		e.remote = max(0, e.start-max(l.Start(), epochs[0].Start))
+	}
+	e.epochs = sumEpochs(epochs, e.logStart(), e.point.offset)
 	e.producers, e.snapshot = l.knownProducersLocked(e.point.offset)
 	return e
 }

@@ -41,7 +41,7 @@ func (r *cleaning) prepare() error {
 	}
 	// Who copies the log learns only from batches where leader epochs begin, and a replica that has records of a deposed leader there would keep them. So the
 	// first batch of each epoch stays, but for the one that begins where the log does.
-	epoch := r.log.EpochAt(r.log.Start())
+	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
 		PurgeBelow: r.log.purgeLimit(), MapBytes: r.o.DedupeBytes, LoadFactor: r.o.LoadFactor,

@@ -80,20 +80,20 @@ func (l *Log) Corruptions() []Corruption {
 	if files := l.health.files.Load(); files != nil {
 		return files.Corruptions()
 	}
-	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.Start() })
+	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.LocalStart() })
 }
 
 // noteCorruption records a range, unless the log was truncated while it was being read.
 func (s *logSegment) noteCorruption(bad *segment.RangeError, truncations uint64) *Corruption {
 	l, c := s.log, &Corruption{RangeError: *bad, segment: s}
-	if l.tail.truncations.Load() != truncations || c.To <= l.Start() {
+	if l.tail.truncations.Load() != truncations || c.To <= l.LocalStart() {
 		return c
 	}
 	if known := l.health.corrupt.replace(c.From, c.To, *c); known || l.health.closed.Load() {
 		return c
 	}
 	l.dir.metrics.corruptions.Inc()
-	l.cannotRead(max(c.From, l.Start()), 1, c.err())
+	l.cannotRead(max(c.From, l.LocalStart()), 1, c.err())
 	l.dir.reads.enqueue(l)
 	if l.dir.onCorruption != nil {
 		l.dir.onCorruption()
@@ -132,7 +132,7 @@ func (l *Log) reverify(c *Corruption) (same bool, err error) {
 		return false, nil
 	}
 	var found []Corruption
-	if c.To > l.Start() {
+	if c.To > l.LocalStart() {
 		found, err = c.segment.findCorruptions(mark{offset: c.From, pos: c.Pos}, min(c.To, l.End()))
 		if err != nil && !errors.Is(err, ErrClosed) {
 			return false, err

@@ -69,6 +69,8 @@ type Directory struct {
 	lack        atomic.Pointer[lackOfSpace] // nil: there is enough
 	flushed     *flushedOffsets
 	retainNow   chan struct{} // capacity 1: retention runs at once, and not at its next turn
+	reclaims    chan int64    // see Reclaim
+	dropCache   func()        // see SetCache
 	trails      trails
 	searches    searches
 	reads       readChecks
@@ -106,6 +108,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d := &Directory{
 		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onCorruption: o.OnCorruption, needed: o.Needed,
 		opened: time.Now(), clean: o.Clean, bootID: o.BootID, reserve: o.Reserve, retainNow: make(chan struct{}, 1), defaults: o.Defaults,
+		reclaims:        make(chan int64, 1),
 		recoveryThreads: cmp.Or(o.RecoveryThreads, 8), flushThreads: cmp.Or(o.FlushThreads, 8),
 		retentionEvery: cmp.Or(o.RetentionInterval, 5*time.Minute),
 		strayDelay:     cmp.Or(o.StrayDelay, 10*time.Minute),

@@ -15,6 +15,9 @@
 // for appends. The segment list, the epochs and the offsets are immutable values behind atomics, and a Slice
 // keeps its file open even if the log is truncated or deleted. A Snapshot does the same for a range of segments.
 //
+// A tiered log has a local start above its log start, and the records between them are in an object store
+// (tiered.go). A new replica of such a log starts from a Prefix.
+//
 // # Durability
 //
 // A log has three offsets, each at or below the previous one:

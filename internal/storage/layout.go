@@ -42,7 +42,7 @@ func ReadLayout(fsys vfs.FS, logDir string) (*Layout, error) {
 	if p, err := vfs.ReadFile(fsys, filepath.Join(logDir, epochsName)); err == nil {
 		y.epochs, _ = decodeEpochs(p)
 	}
-	if e := &y.entry; e.epochs != 0 && e.epochs != sumEpochs(y.epochs, e.start, e.point.offset) {
+	if e := &y.entry; e.epochs != 0 && e.epochs != sumEpochs(y.epochs, e.logStart(), e.point.offset) {
 		y.epochs = nil
 	}
 	y.files, err = listSegments(fsys, logDir)

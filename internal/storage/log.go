@@ -38,8 +38,10 @@ type Log struct {
 	skipped    atomic.Pointer[skippedRuns] // by BatchTimestamp
 
 	offsets struct {
-		start        atomic.Int64
-		durableStart atomic.Int64 // the log start in the recovery point file; written under maint
+		tieredStart  atomic.Int64 // see SetTiered
+		tieredEnd    atomic.Int64
+		start        atomic.Int64 // the local start
+		durableStart atomic.Int64 // the local start in the recovery point file; written under maint
 		watermark    atomic.Int64 // the high watermark: retention and compaction keep records at or above it
 		flushed      atomic.Int64
 		end          atomic.Int64
@@ -182,6 +184,7 @@ func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
 	l.mu.checkpoint.savedEpoch = -1
 	l.path.Store(&path)
 	l.cleaning.point.Store(-1)
+	l.offsets.tieredStart.Store(notTiered)
 	o = o.withDefaults()
 	l.options.Store(&o)
 	l.epochs.Store(&[]Epoch{})
@@ -208,8 +211,11 @@ func (l *Log) SetOptions(o LogOptions) {
 	}
 }
 
-// Start returns the first offset of the log.
-func (l *Log) Start() int64 { return l.offsets.start.Load() }
+// Start returns the log start offset. The records from there to LocalStart are only in the object store.
+func (l *Log) Start() int64 { return min(l.LocalStart(), l.offsets.tieredStart.Load()) }
+
+// LocalStart returns the first offset that can be read from the disk.
+func (l *Log) LocalStart() int64 { return l.offsets.start.Load() }
 
 // End returns the offset that the next record will get.
 func (l *Log) End() int64 { return l.offsets.end.Load() }

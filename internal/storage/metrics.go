@@ -40,6 +40,7 @@ type metrics struct {
 const (
 	deletedByTime, deletedBySize, deletedByStart       = "retention_time", "retention_size", "log_start"
 	deletedByTruncation, deletedByCompaction           = "truncation", "compaction"
+	deletedForSpace                                    = "disk_space"
 	recoveredClean, recoveredScanned, recoveredOffline = "clean", "scanned", "offline"
 )
 
@@ -85,7 +86,7 @@ func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
 		recoveryCut:     counter("recovery_truncated_bytes_total", "Bytes that recovery truncated as torn writes."),
 		recoverySeconds: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "log", Name: "recovery_seconds", Help: "Time taken to open all logs at startup."}),
 	}
-	for _, reason := range []string{deletedByTime, deletedBySize, deletedByStart, deletedByTruncation, deletedByCompaction} {
+	for _, reason := range []string{deletedByTime, deletedBySize, deletedByStart, deletedByTruncation, deletedByCompaction, deletedForSpace} {
 		m.deleted.WithLabelValues(reason)
 	}
 	for _, how := range []string{recoveredClean, recoveredScanned, recoveredOffline} {

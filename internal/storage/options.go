@@ -48,6 +48,9 @@ type LogOptions struct {
 	RetentionBytes  int64         // retention.bytes; -1 for no limit; default no limit
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
+	// Tiered restricts retention to the segments below Log.TieredEnd. Its limits are then local.retention.*.
+	Tiered bool
+
 	// WriteCaching lets the flush follow an append by up to 256 KiB (a follower: 4 MiB) or 100 ms,
 	// or FlushMessages or FlushMillis if they are less (write.caching, flush.messages, flush.ms).
 	// Without it every append asks for a flush at once.

@@ -9,7 +9,7 @@ import "github.com/chronik-stream/chronik/internal/record"
 func (l *Log) ReadCached(from, below int64, maxBytes int, minOne, committed bool) (Slice, bool) {
 	truncations, end := l.tail.truncations.Load(), l.End()
 	switch {
-	case from < l.Start() || from > end:
+	case from < l.LocalStart() || from > end:
 		return Slice{}, false
 	case from >= min(below, end):
 		return Slice{}, true

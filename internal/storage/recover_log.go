@@ -76,7 +76,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 			return true, err
 		}
 	}
-	if err := l.dropBelowStart(deletedByStart); !vfs.OutOfSpace(err) {
+	if err := l.dropBelowStart(l.Start(), deletedByStart); !vfs.OutOfSpace(err) {
 		return true, err
 	}
 	return true, nil // retention drops them when there is space
@@ -94,6 +94,9 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	if !r.known { // nor is what the recovery points may say of an older log of this name
 		r.entry = checkpointEntry{}
 		r.log.beginAt(0)
+	}
+	if r.entry.remote > 0 {
+		r.log.offsets.tieredStart.Store(r.entry.logStart())
 	}
 	if r.entry.cleaned {
 		r.log.cleaning.point.CompareAndSwap(-1, 0) // in case cleaner-offset-checkpoint was lost
@@ -362,7 +365,7 @@ func (r *recovery) opened(to point) {
 	l.offsets.abortEnd.Store(l.mu.checkpoint.abortEnd)
 	l.offsets.durableStart.Store(l.offsets.start.Load())
 	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1 // the names may not be synced: the first flush does it
-	epochs := trimEpochs(r.epochs, l.offsets.start.Load())
+	epochs := trimEpochs(r.epochs, l.Start())
 	l.epochs.Store(&epochs)
 }
 
@@ -406,7 +409,7 @@ func (r *recovery) savedEpochs() ([]Epoch, error) {
 		return nil, err
 	}
 	all, err := decodeEpochs(p)
-	if e := &r.entry; err == nil && e.epochs != 0 && e.epochs != sumEpochs(all, e.start, e.point.offset) {
+	if e := &r.entry; err == nil && e.epochs != 0 && e.epochs != sumEpochs(all, e.logStart(), e.point.offset) {
 		return nil, fmt.Errorf("%w: leader epochs: checksum mismatch", ErrCorrupt)
 	}
 	return all, err
@@ -423,7 +426,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()
 	s.mu.Unlock()
-	if from >= end || to <= s.base || size == 0 && end <= max(s.base, s.log.Start()) {
+	if from >= end || to <= s.base || size == 0 && end <= max(s.base, s.log.LocalStart()) {
 		return nil
 	}
 	h, err := s.acquire()
@@ -450,7 +453,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 			return err
 		}
 	}
-	if errors.Is(err, io.EOF) && max(next, s.log.Start()) < end {
+	if errors.Is(err, io.EOF) && max(next, s.log.LocalStart()) < end {
 		err = fmt.Errorf("%w %d", segment.ErrMissing, next)
 	}
 	if !errors.Is(err, io.EOF) {

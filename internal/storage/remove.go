@@ -269,6 +269,10 @@ func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 		s.retire()
 	}
 	for _, s := range segments {
+		delay := l.Options().FileDeleteDelay
+		if _, end := s.extent(); 0 < end && end <= l.TieredEnd() {
+			delay = 0 // nothing is lost, and Reclaim must see the space
+		}
 		for _, suffix := range segmentSuffixes {
 			name := s.path(suffix)
 			err := l.dir.fs.Rename(name, name+deletedSuffix)
@@ -278,7 +282,7 @@ func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 			if err != nil {
 				return err
 			}
-			l.dir.remover.add(l.Options().FileDeleteDelay, false, name+deletedSuffix)
+			l.dir.remover.add(delay, false, name+deletedSuffix)
 		}
 		l.dir.metrics.deleted.WithLabelValues(reason).Inc()
 	}

@@ -40,7 +40,8 @@ func (l *Log) Repair(ctx context.Context, sources []patch.Source) error {
 			break
 		}
 		from = list[i].From + 1
-		if err := l.repairRange(ctx, &list[i], sources); err != nil && (failed == nil || errors.Is(failed, patch.ErrNoCopy)) {
+		err := l.repairRange(ctx, &list[i], sources)
+		if err != nil && !l.evictCorrupt(&list[i]) && (failed == nil || errors.Is(failed, patch.ErrNoCopy)) {
 			failed = fmt.Errorf("%s: %w", list[i].Offsets(), err)
 		}
 	}
@@ -140,7 +141,7 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 	l, s := r.log, r.segment
 	size, end := s.extent()
 	t := patch.Target{
-		From: r.From, To: r.To, Start: l.Start(), Size: r.EndPos - r.Pos,
+		From: r.From, To: r.To, Start: l.LocalStart(), Size: r.EndPos - r.Pos,
 		Last: r.To == end, Limit: max(size, int64(l.Options().SegmentBytes)) - r.Pos,
 		EpochAt: l.EpochAt, Committed: r.committed, Compaction: l.compaction(),
 	}

@@ -83,7 +83,7 @@ func (d *Directory) salvageCopy(id LogID, path string, from, to int64) (patch.Co
 }
 
 func (l *Log) readCopy(from, to int64) (patch.Copy, error) {
-	if start := l.Start(); from < start {
+	if start := l.LocalStart(); from < start {
 		return patch.Copy{Missing: true, Next: min(start, to)}, nil
 	}
 	// The clean point rises after compaction has removed records, and the purge offset before.

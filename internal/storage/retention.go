@@ -50,6 +50,9 @@ func (d *Directory) runRetention(ctx context.Context) {
 			return
 		case <-timer.C:
 		case <-d.retainNow:
+		case free := <-d.reclaims:
+			d.reclaim(ctx, free)
+			continue
 		}
 		if d.clockWatch.reliable() {
 			d.retain(ctx, d.clock.NowMillis())
@@ -58,9 +61,20 @@ func (d *Directory) runRetention(ctx context.Context) {
 	}
 }
 
-// retain forgets silent producers, rolls old active segments, and deletes sealed segments whose time or size is over. The new
-// start offsets of all logs become durable with one write before the first file goes.
+// retain forgets silent producers, rolls old active segments, and deletes sealed segments whose time or size is over.
 func (d *Directory) retain(ctx context.Context, now int64) {
+	d.deleteBelow(ctx, func(l *Log) (int64, string) {
+		l.mu.Lock()
+		l.mu.producers.Expire(now - d.expiration.Load())
+		l.countProducersLocked()
+		l.mu.Unlock()
+		return l.retentionStart(now)
+	})
+}
+
+// deleteBelow raises the local start of each log for which choose returns a reason. The new offsets become durable
+// with one write before the first file is deleted.
+func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start int64, reason string)) {
 	type cut struct {
 		trimmed
 		log    *Log
@@ -71,17 +85,13 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 		if ctx.Err() != nil {
 			return
 		}
-		l.mu.Lock()
-		l.mu.producers.Expire(now - d.expiration.Load())
-		l.countProducersLocked()
-		l.mu.Unlock()
-		start, reason := l.retentionStart(now)
+		start, reason := choose(l)
 		if reason == "" {
 			continue
 		}
 		l.maint.Lock()
 		// The start may be raised already, by a run that could not save it. A truncation may have lowered the bound since it was chosen.
-		if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.Start()) {
+		if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.LocalStart()) {
 			cuts = append(cuts, cut{trimmed: l.raise(start), log: l, reason: reason})
 		}
 		l.maint.Unlock()
@@ -98,8 +108,10 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 		case errors.Is(err, ErrClosed): // it was deleted meanwhile
 		case err != nil:
 			d.logger.Warn("cannot delete all expired segments", "log", c.log.id.String(), "error", err)
+		case c.log.Start() < c.start:
+			d.logger.Info("deleted local copies of uploaded segments", "log", c.log.id.String(), "local_start", c.start, "reason", c.reason)
 		default:
-			d.logger.Info("retention deleted records", "log", c.log.id.String(), "start", c.log.Start(), "reason", c.reason)
+			d.logger.Info("retention deleted records", "log", c.log.id.String(), "start", c.log.LocalStart(), "reason", c.reason)
 		}
 	}
 }
@@ -113,13 +125,16 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 	if l.Err() != nil {
 		return 0, ""
 	}
-	if o.RetentionMillis >= 0 || o.RetentionBytes >= 0 || l.Start() > l.active().base {
+	if o.Tiered || o.RetentionMillis >= 0 || o.RetentionBytes >= 0 || l.LocalStart() > l.active().base {
 		l.rollIfOld(&o, now)
 	}
 	segments := *l.segments.Load()
 	bound := l.offsets.watermark.Load()
+	if o.Tiered {
+		bound = min(bound, max(l.TieredEnd(), l.LocalStart()))
+	}
 	over := l.Size() - o.RetentionBytes
-	start, reason := l.Start(), ""
+	start, reason := l.LocalStart(), ""
 	for i, s := range segments[:len(segments)-1] {
 		size, _ := s.extent()
 		next := segments[i+1].base
@@ -130,7 +145,7 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 			reason = deletedByTime
 		case o.RetentionBytes >= 0 && over >= size:
 			reason = deletedBySize
-		case next <= l.Start():
+		case next <= l.LocalStart():
 			reason = deletedByStart
 		default:
 			return start, reason

@@ -57,7 +57,7 @@ func (l *Log) probe(ctx context.Context) {
 
 // scrub verifies the flushed records of a log.
 func (l *Log) scrub(ctx context.Context) {
-	for from, to := l.Start(), l.Flushed(); ctx.Err() == nil && l.Err() == nil; from = max(from, l.Start()) {
+	for from, to := l.LocalStart(), l.Flushed(); ctx.Err() == nil && l.Err() == nil; from = max(from, l.LocalStart()) {
 		began := time.Now()
 		s, err := l.ReadVerified(from, to, scrubBytes, true)
 		if bad, ok := errors.AsType[*segment.RangeError](err); ok {

@@ -43,7 +43,7 @@ type SnapshotSegment struct {
 }
 
 // Snapshot captures the whole batches from one offset up to, but excluding, another. It limits the range to the
-// log start and the high watermark, and returns an OutOfRangeError if from is then above below. The caller
+// local start and the high watermark, and returns an OutOfRangeError if from is then above below. The caller
 // releases the snapshot, which holds one file descriptor per segment.
 //
 // If below is less than the high watermark, compaction may have removed records in favor of later ones that the
@@ -54,7 +54,7 @@ func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
 	if err := l.Err(); err != nil {
 		return nil, err
 	}
-	start := l.Start()
+	start := l.LocalStart()
 	committed := max(start, min(l.RetentionBound(), l.End()))
 	if from, below = max(from, start), min(below, committed); from > below {
 		return nil, &OutOfRangeError{Offset: from, Start: start, End: below}

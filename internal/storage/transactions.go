@@ -8,15 +8,15 @@ import (
 )
 
 // LastStable returns the last stable offset at a high watermark: the first offset of the earliest transaction
-// that is open or whose marker is not below the watermark. The result lies between the log start and the watermark.
+// that is open or whose marker is not below the watermark. The result lies between the local start and the watermark.
 // It is exact unless SetRetentionBound was called with a higher watermark.
 func (l *Log) LastStable(watermark int64) int64 {
 	if l.tail.reopening.Load() {
-		return min(watermark, l.Start())
+		return min(watermark, l.LocalStart())
 	}
 	stable := l.txns.Load().LastStable(watermark)
 	if stable < watermark {
-		stable = min(watermark, max(stable, l.Start()))
+		stable = min(watermark, max(stable, l.LocalStart()))
 	}
 	return stable
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Trim is a request to raise the start of a log to an offset, which may lie inside a batch.
+// Trim is a request to raise the local start of a log to an offset, which may lie inside a batch.
 type Trim struct {
 	Log    *Log
 	Offset int64
@@ -44,12 +44,13 @@ func (l *Log) TrimBefore(offset int64) error {
 	return trim[0].Err
 }
 
-// DurableStart returns the start that the log has after a crash at the least.
+// DurableStart returns the local start that the log has after a crash at the least.
 func (l *Log) DurableStart() int64 { return l.offsets.durableStart.Load() }
 
 // trimmed is a start that was raised in memory.
 type trimmed struct {
 	start       int64
+	logStart    int64  // at that time
 	truncations uint64 // of the log, before that
 	unsaved     bool   // it may not be durable
 }
@@ -70,7 +71,7 @@ func (l *Log) beginTrim(offset int64) (trimmed, error) {
 // raise raises the start. The caller holds maint.
 func (l *Log) raise(offset int64) trimmed {
 	l.raiseStart(offset)
-	t := trimmed{start: l.offsets.start.Load(), truncations: l.tail.truncations.Load()}
+	t := trimmed{start: l.offsets.start.Load(), logStart: l.Start(), truncations: l.tail.truncations.Load()}
 	t.unsaved = t.start > l.offsets.durableStart.Load()
 	return t
 }
@@ -86,7 +87,7 @@ func (l *Log) endTrim(t trimmed, reason string) error {
 	if l.tail.truncations.Load() == t.truncations {
 		l.offsets.durableStart.Store(max(l.offsets.durableStart.Load(), t.start))
 	}
-	return l.dropBelowStart(reason)
+	return l.dropBelowStart(t.logStart, reason)
 }
 
 // raiseStart raises the start offset; it never falls.
@@ -102,11 +103,11 @@ func (l *Log) raiseStart(offset int64) bool {
 
 // dropBelowStart drops the sealed segments, and the leader epochs, below the start as far as that is durable. Another trim may
 // have raised the start in memory since: if its segments went before its write, a crash would leave a log whose beginning is
-// missing.
-func (l *Log) dropBelowStart(reason string) error {
+// missing. The epochs from logStart on remain.
+func (l *Log) dropBelowStart(logStart int64, reason string) error {
 	start := l.offsets.durableStart.Load()
 	l.mu.Lock()
-	epochs := trimEpochs(*l.epochs.Load(), start)
+	epochs := trimEpochs(*l.epochs.Load(), min(start, logStart, l.Start()))
 	l.epochs.Store(&epochs)
 	segments := *l.segments.Load()
 	n := 0

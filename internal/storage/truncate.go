@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +18,8 @@ type Truncation struct {
 	Offset int64
 	// Anew empties the log, of leader epochs too, and lets it begin and go on at Offset.
 	Anew bool
+	// Prefix, if set, replaces Offset and Anew: the log is emptied, and continues after the prefix.
+	Prefix *Prefix
 	// LeaderEpoch is that of the leader whom the log follows. Nothing changes, and Err is ErrFencedEpoch, if the log goes into a later epoch before
 	// records are removed.
 	LeaderEpoch int32
@@ -35,6 +38,9 @@ func (d *Directory) TruncateTo(truncations []Truncation) {
 		cut := &truncation{log: t.Log, leaderEpoch: t.LeaderEpoch, offset: t.Offset, base: -1}
 		if t.Anew {
 			cut.base = t.Offset
+		}
+		if t.Prefix != nil {
+			cut.err = cut.inherit(t.Prefix)
 		}
 		cuts = append(cuts, cut)
 	}
@@ -60,6 +66,9 @@ type truncation struct {
 	base        int64 // of the new segment, if there is one; before the plan it is made -1 has batches stay
 	err         error
 	done        bool // there is nothing to remove
+
+	prefixEpochs    []Epoch
+	prefixProducers *producers.State // nil without a Prefix
 
 	start int64 // of the log, afterwards
 	keep  *logSegment
@@ -328,7 +337,11 @@ func (cut *truncation) begin() error {
 		cut.keep.end, cut.keep.noFile = cut.offset, true
 		l.mu.flush.filesMade++
 		l.setSegments([]*logSegment{cut.keep})
-		l.epochs.Store(&[]Epoch{})
+		epochs := cut.prefixEpochs
+		l.epochs.Store(&epochs)
+		if len(epochs) > 0 { // the leader may know of remote records before this replica does
+			l.offsets.tieredStart.CompareAndSwap(notTiered, epochs[0].Start)
+		}
 	} else {
 		l.setSegments(slices.Clone((*l.segments.Load())[:len(*l.segments.Load())-len(cut.drop)]))
 		s := cut.keep
@@ -440,6 +453,11 @@ func (cut *truncation) finish(ctx context.Context) error {
 			return err
 		}
 	}
+	if cut.prefixProducers != nil {
+		if err := retryTooManyFiles(ctx, cut.savePrefix); err != nil {
+			return err
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.dirty.Store(false)
@@ -447,7 +465,7 @@ func (cut *truncation) finish(ctx context.Context) error {
 		s.dirty.Store(false)
 	}
 	if cut.fresh {
-		l.mu.checkpoint.savedEpoch, l.mu.checkpoint.epochsCut = -1, false
+		l.mu.checkpoint.savedEpoch, l.mu.checkpoint.epochsCut = epochAt(cut.prefixEpochs, cut.offset), false
 	}
 	l.mu.flush.newLog, l.mu.flush.filesSynced = false, cut.filesMade
 	s.synced = cut.pos
@@ -522,7 +540,7 @@ func (l *Log) restoreProducers(cut *truncation) error {
 	if unchanged {
 		return nil
 	}
-	state := producers.New()
+	state := cmp.Or(cut.prefixProducers, producers.New())
 	if !cut.fresh {
 		var err error
 		if state, err = l.producersAt(cut.offset); err != nil {

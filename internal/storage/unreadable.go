@@ -184,6 +184,6 @@ func (l *Log) check(from int64, bytes int) error {
 // suspectCorrupt queues a check of the place that a CorruptionError names.
 func (l *Log) suspectCorrupt(err error) {
 	if at, ok := errors.AsType[*CorruptionError](err); ok {
-		l.suspect(max(at.Offset, l.Start()), copyBytes)
+		l.suspect(max(at.Offset, l.LocalStart()), copyBytes)
 	}
 }

@@ -117,7 +117,7 @@ func (l *Log) verifyRest(s *Slice, from int64) bool {
 
 // readVerified is read with verification. The slice ends before the next corrupt range.
 func (l *Log) readVerified(segments []*logSegment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
-	start, end := l.Start(), l.End()
+	start, end := l.LocalStart(), l.End()
 	if from < start || from > end {
 		return Slice{}, &OutOfRangeError{Offset: from, Start: start, End: end}
 	}
@@ -273,7 +273,7 @@ func (l *Log) Sparse() bool { return l.cleaning.point.Load() >= 0 || l.options.L
 
 // certainEpochAt is EpochAt, except where the list of epochs may be incomplete.
 func (l *Log) certainEpochAt(offset int64) int32 {
-	if offset < l.Start() || l.recovered.unopened != nil && offset >= l.recovered.unopened.point.offset {
+	if offset < l.LocalStart() || l.recovered.unopened != nil && offset >= l.recovered.unopened.point.offset {
 		return -1
 	}
 	return l.EpochAt(offset)

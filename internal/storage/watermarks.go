@@ -83,7 +83,7 @@ func (w *watermarks) restore(l *Log) {
 		at = min(at, l.End())
 	}
 	l.replicated.Store(true)
-	l.offsets.watermark.Store(max(l.Start(), at))
+	l.offsets.watermark.Store(max(l.LocalStart(), at))
 }
 
 // SetReplicated tells whether other brokers have replicas of the partition. If they have, its high watermark is stored.

@@ -1,0 +1,65 @@
+package storage
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+)
+
+// Prefix stands in for the records of a log below an offset. With it, a replica can continue at that offset
+// without copying them.
+type Prefix struct {
+	End       int64
+	Epochs    []Epoch // from the log start to End
+	Producers []byte  // the producer state at End, in the format of a .snapshot file
+}
+
+// Prefix returns the prefix that ends at a local offset. It reads from the disk.
+func (l *Log) Prefix(end int64) (*Prefix, error) {
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	if err := l.Err(); err != nil {
+		return nil, err
+	}
+	if end < l.LocalStart() || end > l.End() {
+		return nil, &OutOfRangeError{Offset: end, Start: l.LocalStart(), End: l.End()}
+	}
+	state, err := l.producersAt(end)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: producer state at %d: %w", ErrStorage, l.id, end, err)
+	}
+	return &Prefix{End: end, Epochs: cutEpochs(trimEpochs(*l.epochs.Load(), l.Start()), end), Producers: state.Encode()}, nil
+}
+
+// inherit validates the prefix with which an emptied log continues.
+func (cut *truncation) inherit(p *Prefix) (err error) {
+	if cut.prefixEpochs, err = decodeEpochs(encodeEpochs(cutEpochs(p.Epochs, p.End))); err == nil {
+		cut.prefixProducers, err = producers.Decode(p.Producers)
+	}
+	if err != nil { // not ErrCorrupt, which would blame this log
+		return fmt.Errorf("%w: %s: invalid state for offset %d: %s", ErrStorage, cut.log.id, p.End, err.Error())
+	}
+	cut.offset, cut.base = p.End, p.End
+	cut.prefixProducers.Touch(cut.log.dir.clock.NowMillis())
+	cut.prefixProducers.SetWatermark(p.End)
+	return nil
+}
+
+// savePrefix makes the inherited state durable, after the old segments are gone. The epochs come last, because
+// an empty log without epochs is given a prefix again.
+func (cut *truncation) savePrefix() error {
+	l := cut.log
+	l.mu.Lock()
+	state := l.mu.producers.Encode()
+	l.mu.Unlock()
+	if err := l.writeSnapshot(cut.offset, state); err != nil {
+		return err
+	}
+	if err := l.syncNames(); err != nil {
+		return err
+	}
+	if err := l.replaceEpochs(cut.prefixEpochs); err != nil {
+		return err
+	}
+	return l.syncNames()
+}

@@ -1,0 +1,158 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+)
+
+// A tiered log has its history in an object store, of which this package knows only the offset range. The log
+// start may then lie below the local start. Everything that reads or changes files stops at the local start. Only
+// the leader epochs reach down to the log start.
+
+// notTiered is the tiered start of a log without remote records.
+const notTiered = math.MaxInt64
+
+// SetTiered records the offsets that the object store holds. It does no I/O.
+func (l *Log) SetTiered(start, end int64) {
+	if start >= end {
+		start, end = notTiered, 0
+	}
+	l.offsets.tieredStart.Store(start)
+	l.offsets.tieredEnd.Store(end)
+}
+
+// TieredEnd returns the offset after the last remote record, or 0 if there is none.
+func (l *Log) TieredEnd() int64 { return l.offsets.tieredEnd.Load() }
+
+// evictable returns the offset below which the local records are committed and have a remote copy.
+func (l *Log) evictable() int64 { return min(l.TieredEnd(), l.offsets.watermark.Load()) }
+
+// SealedSegment describes a local segment that accepts no more appends.
+type SealedSegment struct {
+	Base, End int64
+	Bytes     int64
+	Newest    int64 // the time in milliseconds by which retention judges it
+}
+
+// SealedSegments returns the sealed segments, oldest first. It may read from the disk.
+func (l *Log) SealedSegments() []SealedSegment {
+	segments, now, old := *l.segments.Load(), l.dir.clock.NowMillis(), int64(0)
+	if keep := retained(l.Options().RetentionMillis); keep >= 0 {
+		old = now - keep
+	}
+	list := make([]SealedSegment, len(segments)-1)
+	for i, s := range segments[:len(list)] {
+		size, _ := s.extent()
+		list[i] = SealedSegment{Base: s.base, End: segments[i+1].base, Bytes: size, Newest: s.newest(now, old)}
+	}
+	return list
+}
+
+// BytesFrom returns the size of the local batches that have records at or above an offset. It may read from the
+// disk. If it cannot locate the offset, it omits that segment, so that retention deletes too little.
+func (l *Log) BytesFrom(offset int64) (bytes int64) {
+	for _, s := range *l.segments.Load() {
+		bytes += s.bytesFrom(offset)
+	}
+	return bytes
+}
+
+func (s *logSegment) bytesFrom(offset int64) int64 {
+	s.mu.Lock()
+	size, end, view := s.size, s.end, s.index.view()
+	s.mu.Unlock()
+	switch {
+	case offset <= s.base || size == 0:
+		return size
+	case offset >= end:
+		return 0
+	}
+	h, err := s.acquire()
+	if err != nil {
+		return 0
+	}
+	defer h.release()
+	pos, _, err := s.boundary(h, view, size, offset)
+	if err != nil {
+		return 0
+	}
+	return size - pos
+}
+
+// SegmentStart returns the first local offset of the segment that holds an offset.
+func (l *Log) SegmentStart(offset int64) int64 {
+	segments := *l.segments.Load()
+	return max(segments[findSegment(segments, offset)].base, l.LocalStart())
+}
+
+// evictCorrupt raises the local start past a corrupt range that has a remote copy, and reports whether it did.
+func (l *Log) evictCorrupt(c *Corruption) bool {
+	_, end := c.segment.extent()
+	to := min(end, l.evictable())
+	if to < c.To || l.TrimBefore(to) != nil {
+		return false
+	}
+	l.dir.logger.Warn("dropped corrupt records that the object store also holds", "log", l.id.String(), "range", c.Offsets(), "local_start", to)
+	return true
+}
+
+// ClockReliable reports whether retention may trust the wall clock. It may not for a while after a jump.
+func (d *Directory) ClockReliable() bool { return d.clockWatch.reliable() }
+
+// SetCache registers a function that deletes the cached remote records on this disk. It must precede Run.
+func (d *Directory) SetCache(drop func()) { d.dropCache = drop }
+
+// Reclaim starts to delete copies of remote records until the disk has this many free bytes: first the cache, and
+// then uploaded segments, regardless of local retention. It does not block.
+func (d *Directory) Reclaim(free int64) {
+	select {
+	case d.reclaims <- free:
+	default:
+	}
+}
+
+func (d *Directory) reclaim(ctx context.Context, want int64) {
+	if d.dropCache != nil {
+		d.dropCache()
+	}
+	_, free, err := d.fs.Usage(d.path)
+	if err != nil {
+		return
+	}
+	if starts := d.oldestUploaded(want - int64(free)); len(starts) > 0 {
+		d.deleteBelow(ctx, func(l *Log) (int64, string) {
+			if start, ok := starts[l]; ok {
+				return start, deletedForSpace
+			}
+			return 0, ""
+		})
+	}
+}
+
+// oldestUploaded returns the local starts that free a number of bytes, or as many as possible.
+func (d *Directory) oldestUploaded(bytes int64) map[*Log]int64 {
+	type uploaded struct {
+		log                 *Log
+		end, bytes, written int64
+	}
+	var all []uploaded
+	for _, l := range d.Logs() {
+		segments, written := *l.segments.Load(), int64(0)
+		for i := 1; i < len(segments) && segments[i].base <= l.evictable() && l.Err() == nil; i++ {
+			size, _ := segments[i-1].extent()
+			written = max(written, segments[i-1].written()) // keeps the segments of a log in order
+			all = append(all, uploaded{l, segments[i].base, size, written})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b uploaded) int { return cmp.Compare(a.written, b.written) })
+	starts := map[*Log]int64{}
+	for _, s := range all {
+		if bytes <= 0 {
+			break
+		}
+		starts[s.log], bytes = s.end, bytes-s.bytes
+	}
+	return starts
+}
