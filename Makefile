@@ -164,7 +164,7 @@ bench-cluster: build ## 10 min | - | measure the cost of replication
 bench-txn: build java ## 7 min | JDK, Maven | measure transactions beside Apache Kafka, on three nodes
 	cd test/bench && $(GO) run ./txn -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
-bench-keyed: build java ## 12 min | JDK, Maven | measure keyed records on many partitions beside Apache Kafka; BASELINE=binary of 0.2.0
+bench-keyed: build java ## 14 min | root, JDK, mvn | measure everyday loads beside Apache Kafka (also needs strace); BASELINE=binary of 0.3.0
 	cd test/bench && $(GO) run ./keyed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/BENCHMARKS.md
 
 bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounted ext4 with a journal; only prints its table

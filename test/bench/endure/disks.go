@@ -56,18 +56,9 @@ func slowDisks(ctx context.Context, r *rig.Rig, o options, report *rig.Report) e
 	return nil
 }
 
-// slowly runs a command with every flush prolonged. The tracer is a grandchild (-D), so that signals reach the command itself.
-func slowly(delay time.Duration) []string {
-	const calls = "fsync,fdatasync,msync,syncfs"
-	return []string{
-		"strace", "-D", "-f", "-qqq", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=" + calls,
-		"-e", fmt.Sprintf("inject=%s:delay_exit=%d", calls, delay.Microseconds()),
-	}
-}
-
 func chronikOnSlowDisks(ctx context.Context, r *rig.Rig, nodes int, delay, duration time.Duration) (w *work, leadersLost int, err error) {
 	dir := filepath.Join(r.Dir, fmt.Sprintf("slow-%v-%d", delay, nodes))
-	cl, err := proctest.New(proctest.Config{Bin: r.Bin, Dir: dir, Nodes: nodes, Wrap: slowly(delay)})
+	cl, err := proctest.New(proctest.Config{Bin: r.Bin, Dir: dir, Nodes: nodes, Wrap: rig.DelayFlushes(delay)})
 	if err != nil {
 		return nil, 0, err
 	}

@@ -22,7 +22,7 @@ type options struct {
 	bin, baseline, page string
 	kafka, journal      bool
 	rounds              int
-	duration            time.Duration
+	duration, warmUp    time.Duration
 	only                rig.Filter
 }
 
@@ -32,18 +32,20 @@ type bench struct {
 	report *rig.Report
 	// baseline and kafka are nil unless they are measured.
 	ours, baseline, kafka *rig.Broker
+	java                  *javaClient // runs during the Java load
 	ratios                []ratio
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "../../bin/chronik-server", "the binary to measure")
-	flag.StringVar(&o.baseline, "baseline", "", "also measure this binary, of a release without the write-ahead log")
+	flag.StringVar(&o.baseline, "baseline", "", "also measure this binary, of release 0.3.0")
 	flag.BoolVar(&o.kafka, "kafka", true, "also measure Apache Kafka")
 	flag.BoolVar(&o.journal, "journal", false, "store the data on a loop-mounted ext4 with a journal; needs root")
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds of every load")
-	flag.DurationVar(&o.duration, "duration", 10*time.Second, "the duration of a load with a fixed rate")
-	flag.Var(&o.only, "only", "run the loads whose names contain this: p12-paced, p100-paced, p100-full or p1000-paced")
+	flag.DurationVar(&o.duration, "duration", 4*time.Second, "the duration of a load with a fixed rate")
+	flag.DurationVar(&o.warmUp, "warm-up", 4*time.Minute, "how long Kafka runs before it is measured")
+	flag.Var(&o.only, "only", `run the rows whose names contain this, such as "1 MB/s", "Neighbor" or "Slow disk"`)
 	flag.StringVar(&o.page, "write", "", "write the report between its markers in this file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -76,24 +78,42 @@ func run(ctx context.Context, o *options) (err error) {
 			broker.Stop()
 		}
 	}()
-	if err := b.start(ctx); err != nil {
-		return err
-	}
-	for _, l := range loads {
-		if !o.only.Selects(l.name()) {
-			continue
-		}
-		if err := b.compare(ctx, l); err != nil {
-			return fmt.Errorf("%s: %w", l.name(), err)
-		}
-	}
-	if err := o.only.Err(); err != nil {
+	if err := b.measureAll(ctx); err != nil {
 		return err
 	}
 	for _, r := range b.ratios {
-		b.report.Limit(r.what, fmt.Sprintf("%.2f", r.value), fmt.Sprintf("<= %.2f", r.limit), r.value <= r.limit)
+		result := fmt.Sprintf("%.2f (%s/%s)", r.value/r.reference, rig.Significant(r.value), rig.Significant(r.reference))
+		b.report.Limit(r.what, result, fmt.Sprintf("<= %.2f", r.limit), r.value/r.reference <= r.limit)
 	}
 	return b.report.Finish(o.page)
+}
+
+func (b *bench) measureAll(ctx context.Context) error {
+	only := &b.opts.only
+	if only.Selects("Slow disk") {
+		if err := b.slowDisk(ctx); err != nil {
+			return fmt.Errorf("slow disk: %w", err)
+		}
+	}
+	if only.Selects("Neighbor") {
+		if err := b.neighbor(ctx); err != nil {
+			return fmt.Errorf("neighbor: %w", err)
+		}
+	}
+	for _, l := range loads {
+		if !only.Selects(l.String()) {
+			continue
+		}
+		if b.ours == nil {
+			if err := b.start(ctx); err != nil {
+				return err
+			}
+		}
+		if err := b.compare(ctx, l); err != nil {
+			return fmt.Errorf("%v: %w", l, err)
+		}
+	}
+	return only.Err()
 }
 
 func (b *bench) start(ctx context.Context) (err error) {
@@ -101,7 +121,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.ours.Name = "Chronik"
-	if err := b.fillWAL(ctx); err != nil {
+	if err := b.fillWAL(ctx, b.ours); err != nil {
 		return err
 	}
 	if b.opts.baseline != "" {
@@ -113,6 +133,9 @@ func (b *bench) start(ctx context.Context) (err error) {
 			return err
 		}
 		b.baseline.Name = "Baseline"
+		if err := b.fillWAL(ctx, b.baseline); err != nil {
+			return err
+		}
 	}
 	if !b.opts.kafka {
 		return nil

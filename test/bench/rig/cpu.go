@@ -2,6 +2,9 @@ package rig
 
 import "time"
 
+// Pids returns the running processes of the broker.
+func (b *Broker) Pids() []int { return b.pids() }
+
 // CPU returns the CPU time that all processes of the broker use while work runs.
 func (b *Broker) CPU(work func() error) (time.Duration, error) {
 	before, err := b.cpuSoFar()

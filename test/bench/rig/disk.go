@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chronik-stream/chronik/test/proctest"
 )
 
 // UseJournal stores the data of all later brokers on a new loop-mounted ext4 file system with a journal. It
@@ -72,4 +75,19 @@ func (r *Rig) writesSoFar() (w Writes, err error) {
 	sectors, err := strconv.ParseInt(fields[writeSectors], 10, 64)
 	w.Bytes = sectors * sectorBytes
 	return w, err
+}
+
+// DelayFlushes returns a command prefix that prolongs every flush. The tracer is a grandchild (-D), so
+// that signals reach the command itself.
+func DelayFlushes(delay time.Duration) []string {
+	const calls = "fsync,fdatasync,msync,syncfs"
+	return []string{
+		"strace", "-D", "-f", "-qqq", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=" + calls,
+		"-e", fmt.Sprintf("inject=%s:delay_exit=%d", calls, delay.Microseconds()),
+	}
+}
+
+// SlowCluster starts nodes whose flushes each take delay longer. It needs strace.
+func (r *Rig) SlowCluster(ctx context.Context, nodes int, delay time.Duration) (*Broker, error) {
+	return r.cluster(ctx, proctest.Config{Nodes: nodes, Wrap: DelayFlushes(delay)}, nil)
 }

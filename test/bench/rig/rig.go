@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/test/bench/events"
 	"github.com/chronik-stream/chronik/test/proctest"
 )
 
@@ -253,8 +254,9 @@ type Result struct {
 		RSSPeak float64 `json:"rss_peak_mb"`
 		RSSEnd  float64 `json:"rss_end_mb"`
 	} `json:"broker"`
-	CPUPerGB float64 `json:"broker_cpu_s_per_gb"` // of values, in both directions
-	Error    string  `json:"error"`
+	CPUPerGB float64       `json:"broker_cpu_s_per_gb"` // of values, in both directions
+	Events   events.Counts `json:"broker_events"`       // with -events
+	Error    string        `json:"error"`
 }
 
 // CPU is the CPU-seconds that the broker has used.
