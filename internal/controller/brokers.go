@@ -165,6 +165,9 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 		RaftAddr: req.GetRaftAddress(), Rack: req.GetRack(), Fenced: true, Roles: metadata.Roles(req.GetRoles()),
 		Cordoned: req.GetCordoned() && d.img.HasMembership(),
 	}
+	if d.img.HasTiering() {
+		b.Store, b.StoreError = metadata.Clip(req.GetStore()), metadata.Clip(req.GetStoreError())
+	}
 	if err := d.checkRoles(b.ID, b.Roles); err != nil {
 		return nil, err
 	}

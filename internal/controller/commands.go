@@ -61,6 +61,7 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_DeleteAcls]():                  {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
 	kind[clusterv1.Command_SetNodeStates]():               {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_SetRebalancing]():              {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AdoptStore]():                  {Class: ClassClient, Forwarded: true},
 
 	// Requests of brokers.
 	kind[clusterv1.Command_AllocateProducerIds](): {Class: ClassBroker, Forwarded: true, Once: true},
@@ -75,6 +76,22 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_FailReplicas](): {
 		Class: ClassUrgent, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetFailReplicas().GetBrokerId() },
+	},
+	kind[clusterv1.Command_CommitTier](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetCommitTier().GetLeader().GetBrokerId() },
+	},
+	kind[clusterv1.Command_TrimTier](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetTrimTier().GetLeader().GetBrokerId() },
+	},
+	kind[clusterv1.Command_RegisterStore](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetRegisterStore().GetBrokerId() },
+	},
+	kind[clusterv1.Command_RenewStoreOwner](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetRenewStoreOwner().GetBrokerId() },
 	},
 
 	// Commands that the controller issues, on its own or for a registration, heartbeat or membership RPC.

@@ -31,7 +31,11 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 		case err != nil:
 			result.Code, result.Message = int32(err.Code), err.Message
 		case rec != nil && !c.GetValidateOnly():
+			wasTiered := metadata.Tiered(d.img.Config(metadata.ResourceType(r.GetType()), r.GetName()))
 			d.emitAndApply(rec) // the limit for the next resource includes this one
+			if wasTiered {
+				d.dropDisabledTier(r.GetName())
+			}
 			d.electAfter(rec.GetConfig())
 		}
 		answer.Resources = append(answer.Resources, result)
@@ -58,6 +62,9 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	before := d.img.Config(metadata.ResourceType(kind), r.GetName())
 	after, err := AlteredConfigs(before, r)
 	if err != nil {
+		return nil, err
+	}
+	if err := d.checkTiering(before, after); err != nil {
 		return nil, err
 	}
 	return withReloads(changedSettings(kind, r.GetName(), before, after), kind, r, before), nil

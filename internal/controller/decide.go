@@ -178,6 +178,16 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.failReplicas(k.FailReplicas)
 	case *clusterv1.Command_SetStorage:
 		return d.setStorage(k.SetStorage)
+	case *clusterv1.Command_CommitTier:
+		return d.commitTier(k.CommitTier)
+	case *clusterv1.Command_TrimTier:
+		return d.trimTier(k.TrimTier)
+	case *clusterv1.Command_RegisterStore:
+		return d.registerStore(k.RegisterStore)
+	case *clusterv1.Command_RenewStoreOwner:
+		return d.renewStoreOwner(k.RenewStoreOwner)
+	case *clusterv1.Command_AdoptStore:
+		return d.adoptStore(k.AdoptStore)
 	case *clusterv1.Command_FormCluster:
 		return d.formCluster(k.FormCluster)
 	case *clusterv1.Command_ActivateController:

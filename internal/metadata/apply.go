@@ -110,6 +110,12 @@ func (d *Draft) apply(r *Record) {
 		d.putPartition(toID(k.Partition.GetTopicId()), partitionOf(k.Partition))
 	case *metadatav1.Record_PartitionChange:
 		d.changePartition(k.PartitionChange)
+	case *metadatav1.Record_Tier:
+		d.setTier(toID(k.Tier.GetTopicId()), k.Tier.GetIndex(), TierPointerOf(k.Tier.GetPointer()))
+	case *metadatav1.Record_TierRemoved:
+		d.removeTier(toID(k.TierRemoved.GetTopicId()))
+	case *metadatav1.Record_StoreOwner:
+		d.setStoreOwner(k.StoreOwner)
 	case *metadatav1.Record_Config:
 		d.changeConfig(k.Config)
 	case *metadatav1.Record_ClientQuota:

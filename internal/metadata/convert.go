@@ -53,6 +53,8 @@ func brokerOf(r *metadatav1.Broker) *Broker {
 		Storage:              r.GetStorage(),
 		Roles:                Roles(r.GetRoles()),
 		Cordoned:             r.GetCordoned(),
+		Store:                r.GetStore(),
+		StoreError:           r.GetStoreError(),
 	}
 	for _, l := range r.GetListeners() {
 		b.Listeners = append(b.Listeners, Listener{
@@ -81,6 +83,8 @@ func BrokerRecord(b *Broker) *Record {
 		Storage:              b.Storage,
 		Roles:                clusterv1.Roles(b.Roles),
 		Cordoned:             b.Cordoned,
+		Store:                b.Store,
+		StoreError:           b.StoreError,
 	}
 	for _, l := range b.Listeners {
 		r.Listeners = append(r.Listeners, &clusterv1.Listener{

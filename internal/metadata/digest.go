@@ -100,6 +100,7 @@ func hashPartition(topic ID, p *Partition) uint64 {
 	c.flag(14, p.Durable)
 	c.flag(15, p.Pinned)
 	c.flag(16, p.Balancing)
+	c.tier(50, p.tier)
 	return c.sum()
 }
 
@@ -152,6 +153,8 @@ func hashBroker(b *Broker) uint64 {
 	c.num(12, int64(b.Storage))
 	c.num(13, int64(b.Roles))
 	c.flag(14, b.Cordoned)
+	c.str(15, b.Store)
+	c.str(16, b.StoreError)
 	return c.sum()
 }
 
@@ -196,6 +199,7 @@ func (i *Image) clusterDigest() uint64 {
 	}
 	c.flag(9, i.balancer.AutoByDefault)
 	c.flag(10, i.balancer.Rebalancing)
+	c.storeOwner(52, i.storeOwner)
 	return c.sum()
 }
 

@@ -65,6 +65,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
 		{Name: StorageVersion, Max: 1},
+		{Name: TieredVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

@@ -23,6 +23,7 @@ type Image struct {
 
 	nodeStates map[int32]NodeState // of the nodes that are not active
 	balancer   Balancer
+	storeOwner StoreOwner
 
 	controller int32
 	term       uint64

@@ -194,6 +194,13 @@ func checkShape(r *Record) error {
 		return checkPartitionRecord(k.Partition)
 	case *metadatav1.Record_PartitionChange:
 		return checkPartitionChange(k.PartitionChange)
+	case *metadatav1.Record_Tier:
+		if err := TierPointerOf(k.Tier.GetPointer()).Check(); err != nil {
+			return err
+		}
+		return checkPartitionKey(k.Tier.GetTopicId(), k.Tier.GetIndex(), nil)
+	case *metadatav1.Record_TierRemoved:
+		return checkID("topic id", k.TierRemoved.GetTopicId())
 	case *metadatav1.Record_Config:
 		return checkConfigRecord(k.Config)
 	case *metadatav1.Record_ClientQuota:
@@ -242,7 +249,7 @@ func checkBroker(b *metadatav1.Broker) error {
 	if err := checkID("incarnation", b.GetIncarnation()); err != nil {
 		return err
 	}
-	return checkTexts(b.GetBootId(), b.GetRaftAddress(), b.GetRack())
+	return checkTexts(b.GetBootId(), b.GetRaftAddress(), b.GetRack(), b.GetStore(), b.GetStoreError())
 }
 
 func checkPartitionRecord(p *metadatav1.Partition) error {

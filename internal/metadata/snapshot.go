@@ -54,7 +54,8 @@ func WriteSnapshot(w io.Writer, img *Image) error {
 // records yields the records that rebuild i, until yield returns false. The kinds have a fixed order, and the records of
 // each kind are sorted by key.
 func (i *Image) records(yield func(*Record) bool) bool {
-	return i.clusterRecords(yield) && i.nodeStateRecords(yield) && i.topicRecords(yield) && i.credentialRecords(yield) && i.aclRecords(yield) && i.otherRecords(yield)
+	return i.clusterRecords(yield) && i.nodeStateRecords(yield) && i.topicRecords(yield) && i.tierRecords(yield) &&
+		i.credentialRecords(yield) && i.aclRecords(yield) && i.otherRecords(yield)
 }
 
 func (i *Image) clusterRecords(yield func(*Record) bool) bool {

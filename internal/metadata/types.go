@@ -84,6 +84,8 @@ type Broker struct {
 	Roles   Roles
 	// Cordoned: the node was started with cordoned.log.dirs. Image.NodeState takes that into account.
 	Cordoned bool
+	// Store is the location of the node's object store, without secrets. If it is empty, StoreError may have the reason.
+	Store, StoreError string
 
 	hash uint64
 }
@@ -193,6 +195,7 @@ type Partition struct {
 	// Balancing: the balancer has started the reassignment in progress.
 	Balancing bool
 
+	tier *TierPointer // see Tier
 	hash uint64
 }
 

@@ -1782,8 +1782,11 @@ type RegisterRequest struct {
 	// Users that a founder wants the cluster to begin with. Ignored at every later registration, and once there was a user.
 	InitialUsers []*AlterScramCredentials_Credential `protobuf:"bytes,15,rep,name=initial_users,json=initialUsers,proto3" json:"initial_users,omitempty"`
 	// The node was started with cordoned.log.dirs.
-	Cordoned      bool  `protobuf:"varint,20,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
-	Roles         Roles `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Cordoned bool `protobuf:"varint,20,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	// The location of the node's object store, without secrets, or else the reason why it has none.
+	Store         string `protobuf:"bytes,25,opt,name=store,proto3" json:"store,omitempty"`
+	StoreError    string `protobuf:"bytes,26,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	Roles         Roles  `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1928,6 +1931,20 @@ func (x *RegisterRequest) GetCordoned() bool {
 		return x.Cordoned
 	}
 	return false
+}
+
+func (x *RegisterRequest) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *RegisterRequest) GetStoreError() string {
+	if x != nil {
+		return x.StoreError
+	}
+	return ""
 }
 
 func (x *RegisterRequest) GetRoles() Roles {
@@ -2421,6 +2438,7 @@ type Command struct {
 	//	*Command_DeleteAcls
 	//	*Command_SetNodeStates
 	//	*Command_SetRebalancing
+	//	*Command_AdoptStore
 	//	*Command_RegisterBroker
 	//	*Command_FenceBroker
 	//	*Command_UnfenceBroker
@@ -2429,6 +2447,10 @@ type Command struct {
 	//	*Command_AlterPartition
 	//	*Command_FailReplicas
 	//	*Command_SetStorage
+	//	*Command_CommitTier
+	//	*Command_TrimTier
+	//	*Command_RegisterStore
+	//	*Command_RenewStoreOwner
 	//	*Command_FormCluster
 	//	*Command_ActivateController
 	//	*Command_RepairPartitions
@@ -2623,6 +2645,15 @@ func (x *Command) GetSetRebalancing() *SetRebalancing {
 	return nil
 }
 
+func (x *Command) GetAdoptStore() *AdoptStore {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AdoptStore); ok {
+			return x.AdoptStore
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRegisterBroker() *RegisterBroker {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_RegisterBroker); ok {
@@ -2690,6 +2721,42 @@ func (x *Command) GetSetStorage() *SetStorage {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetStorage); ok {
 			return x.SetStorage
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCommitTier() *CommitTier {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_CommitTier); ok {
+			return x.CommitTier
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTrimTier() *TrimTier {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TrimTier); ok {
+			return x.TrimTier
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRegisterStore() *RegisterStore {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_RegisterStore); ok {
+			return x.RegisterStore
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRenewStoreOwner() *RenewStoreOwner {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_RenewStoreOwner); ok {
+			return x.RenewStoreOwner
 		}
 	}
 	return nil
@@ -2801,6 +2868,10 @@ type Command_SetRebalancing struct {
 	SetRebalancing *SetRebalancing `protobuf:"bytes,23,opt,name=set_rebalancing,json=setRebalancing,proto3,oneof"`
 }
 
+type Command_AdoptStore struct {
+	AdoptStore *AdoptStore `protobuf:"bytes,29,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
+}
+
 type Command_RegisterBroker struct {
 	// What brokers report.
 	RegisterBroker *RegisterBroker `protobuf:"bytes,30,opt,name=register_broker,json=registerBroker,proto3,oneof"`
@@ -2832,6 +2903,22 @@ type Command_FailReplicas struct {
 
 type Command_SetStorage struct {
 	SetStorage *SetStorage `protobuf:"bytes,37,opt,name=set_storage,json=setStorage,proto3,oneof"`
+}
+
+type Command_CommitTier struct {
+	CommitTier *CommitTier `protobuf:"bytes,40,opt,name=commit_tier,json=commitTier,proto3,oneof"`
+}
+
+type Command_TrimTier struct {
+	TrimTier *TrimTier `protobuf:"bytes,41,opt,name=trim_tier,json=trimTier,proto3,oneof"`
+}
+
+type Command_RegisterStore struct {
+	RegisterStore *RegisterStore `protobuf:"bytes,42,opt,name=register_store,json=registerStore,proto3,oneof"`
+}
+
+type Command_RenewStoreOwner struct {
+	RenewStoreOwner *RenewStoreOwner `protobuf:"bytes,43,opt,name=renew_store_owner,json=renewStoreOwner,proto3,oneof"`
 }
 
 type Command_FormCluster struct {
@@ -2883,6 +2970,8 @@ func (*Command_SetNodeStates) isCommand_Kind() {}
 
 func (*Command_SetRebalancing) isCommand_Kind() {}
 
+func (*Command_AdoptStore) isCommand_Kind() {}
+
 func (*Command_RegisterBroker) isCommand_Kind() {}
 
 func (*Command_FenceBroker) isCommand_Kind() {}
@@ -2898,6 +2987,14 @@ func (*Command_AlterPartition) isCommand_Kind() {}
 func (*Command_FailReplicas) isCommand_Kind() {}
 
 func (*Command_SetStorage) isCommand_Kind() {}
+
+func (*Command_CommitTier) isCommand_Kind() {}
+
+func (*Command_TrimTier) isCommand_Kind() {}
+
+func (*Command_RegisterStore) isCommand_Kind() {}
+
+func (*Command_RenewStoreOwner) isCommand_Kind() {}
 
 func (*Command_FormCluster) isCommand_Kind() {}
 
@@ -7943,7 +8040,7 @@ var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a chronik/cluster/v1/balance.proto\"\x11\n" +
+	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a chronik/cluster/v1/balance.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -8066,7 +8163,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xcf\x05\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\x86\x06\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -8087,7 +8184,10 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vinterrupted\x18\r \x01(\fR\vinterrupted\x12-\n" +
 	"\x12interrupted_before\x18\x0e \x03(\fR\x11interruptedBefore\x12Y\n" +
 	"\rinitial_users\x18\x0f \x03(\v24.chronik.cluster.v1.AlterScramCredentials.CredentialR\finitialUsers\x12\x1a\n" +
-	"\bcordoned\x18\x14 \x01(\bR\bcordoned\x12/\n" +
+	"\bcordoned\x18\x14 \x01(\bR\bcordoned\x12\x14\n" +
+	"\x05store\x18\x19 \x01(\tR\x05store\x12\x1f\n" +
+	"\vstore_error\x18\x1a \x01(\tR\n" +
+	"storeError\x12/\n" +
 	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"y\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
@@ -8127,7 +8227,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\x98\x12\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xfa\x14\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8149,7 +8249,9 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vdelete_acls\x18\x15 \x01(\v2\x1e.chronik.cluster.v1.DeleteAclsH\x00R\n" +
 	"deleteAcls\x12K\n" +
 	"\x0fset_node_states\x18\x16 \x01(\v2!.chronik.cluster.v1.SetNodeStatesH\x00R\rsetNodeStates\x12M\n" +
-	"\x0fset_rebalancing\x18\x17 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\x0esetRebalancing\x12M\n" +
+	"\x0fset_rebalancing\x18\x17 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\x0esetRebalancing\x12A\n" +
+	"\vadopt_store\x18\x1d \x01(\v2\x1e.chronik.cluster.v1.AdoptStoreH\x00R\n" +
+	"adoptStore\x12M\n" +
 	"\x0fregister_broker\x18\x1e \x01(\v2\".chronik.cluster.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12D\n" +
 	"\ffence_broker\x18\x1f \x01(\v2\x1f.chronik.cluster.v1.FenceBrokerH\x00R\vfenceBroker\x12J\n" +
 	"\x0eunfence_broker\x18  \x01(\v2!.chronik.cluster.v1.UnfenceBrokerH\x00R\runfenceBroker\x12M\n" +
@@ -8158,7 +8260,12 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0falter_partition\x18# \x01(\v2\".chronik.cluster.v1.AlterPartitionH\x00R\x0ealterPartition\x12G\n" +
 	"\rfail_replicas\x18$ \x01(\v2 .chronik.cluster.v1.FailReplicasH\x00R\ffailReplicas\x12A\n" +
 	"\vset_storage\x18% \x01(\v2\x1e.chronik.cluster.v1.SetStorageH\x00R\n" +
-	"setStorage\x12D\n" +
+	"setStorage\x12A\n" +
+	"\vcommit_tier\x18( \x01(\v2\x1e.chronik.cluster.v1.CommitTierH\x00R\n" +
+	"commitTier\x12;\n" +
+	"\ttrim_tier\x18) \x01(\v2\x1c.chronik.cluster.v1.TrimTierH\x00R\btrimTier\x12J\n" +
+	"\x0eregister_store\x18* \x01(\v2!.chronik.cluster.v1.RegisterStoreH\x00R\rregisterStore\x12Q\n" +
+	"\x11renew_store_owner\x18+ \x01(\v2#.chronik.cluster.v1.RenewStoreOwnerH\x00R\x0frenewStoreOwner\x12D\n" +
 	"\fform_cluster\x182 \x01(\v2\x1f.chronik.cluster.v1.FormClusterH\x00R\vformCluster\x12Y\n" +
 	"\x13activate_controller\x183 \x01(\v2&.chronik.cluster.v1.ActivateControllerH\x00R\x12activateController\x12S\n" +
 	"\x11repair_partitions\x184 \x01(\v2$.chronik.cluster.v1.RepairPartitionsH\x00R\x10repairPartitions\x12>\n" +
@@ -8704,6 +8811,11 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*FailReplicas_Partition)(nil),                      // 117: chronik.cluster.v1.FailReplicas.Partition
 	(*SetNodeStates)(nil),                               // 118: chronik.cluster.v1.SetNodeStates
 	(*SetRebalancing)(nil),                              // 119: chronik.cluster.v1.SetRebalancing
+	(*AdoptStore)(nil),                                  // 120: chronik.cluster.v1.AdoptStore
+	(*CommitTier)(nil),                                  // 121: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 122: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 123: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 124: chronik.cluster.v1.RenewStoreOwner
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	82,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
@@ -8743,111 +8855,116 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	58,  // 34: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
 	118, // 35: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
 	119, // 36: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	65,  // 37: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	67,  // 38: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	68,  // 39: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	69,  // 40: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	70,  // 41: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	72,  // 42: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	74,  // 43: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	76,  // 44: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	77,  // 45: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	78,  // 46: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	79,  // 47: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	81,  // 48: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	80,  // 49: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	40,  // 50: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	42,  // 51: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	44,  // 52: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	46,  // 53: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	48,  // 54: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	52,  // 55: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	62,  // 56: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	64,  // 57: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	54,  // 58: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	57,  // 59: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	59,  // 60: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	66,  // 61: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	71,  // 62: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	73,  // 63: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	75,  // 64: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	87,  // 65: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	88,  // 66: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	89,  // 67: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	90,  // 68: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	91,  // 69: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	92,  // 70: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	94,  // 71: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	95,  // 72: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	96,  // 73: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	97,  // 74: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	98,  // 75: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	99,  // 76: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	100, // 77: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	55,  // 78: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	101, // 79: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	102, // 80: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	103, // 81: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	104, // 82: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	105, // 83: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	107, // 84: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	109, // 85: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 86: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	111, // 87: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	28,  // 88: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 89: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	112, // 90: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	113, // 91: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	115, // 92: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	116, // 93: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	117, // 94: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 95: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 96: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	21,  // 97: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	38,  // 98: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	37,  // 99: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	38,  // 100: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 101: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	93,  // 102: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	49,  // 103: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	50,  // 104: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	55,  // 105: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 106: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	106, // 107: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	108, // 108: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	110, // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	114, // 110: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 111: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 112: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	20,  // 113: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	24,  // 114: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	28,  // 115: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	30,  // 116: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	35,  // 117: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 118: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 119: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 120: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 121: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	21,  // 122: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	23,  // 123: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 124: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 125: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	20,  // 126: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	25,  // 127: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	29,  // 128: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	31,  // 129: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	36,  // 130: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 131: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 132: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 133: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 134: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	22,  // 135: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	36,  // 136: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	124, // [124:137] is the sub-list for method output_type
-	111, // [111:124] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	120, // 37: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
+	65,  // 38: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	67,  // 39: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	68,  // 40: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	69,  // 41: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	70,  // 42: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	72,  // 43: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	74,  // 44: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	76,  // 45: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	121, // 46: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	122, // 47: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	123, // 48: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	124, // 49: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	77,  // 50: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	78,  // 51: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	79,  // 52: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	81,  // 53: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	80,  // 54: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	40,  // 55: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	42,  // 56: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	44,  // 57: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	46,  // 58: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	48,  // 59: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	52,  // 60: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	62,  // 61: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	64,  // 62: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	54,  // 63: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	57,  // 64: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	59,  // 65: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	66,  // 66: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	71,  // 67: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	73,  // 68: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	75,  // 69: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	87,  // 70: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	88,  // 71: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	89,  // 72: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	90,  // 73: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	91,  // 74: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	92,  // 75: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	94,  // 76: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	95,  // 77: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	96,  // 78: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	97,  // 79: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	98,  // 80: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	99,  // 81: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	100, // 82: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	55,  // 83: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	101, // 84: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	102, // 85: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	103, // 86: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	104, // 87: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	105, // 88: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	107, // 89: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	109, // 90: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 91: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	111, // 92: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	28,  // 93: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 94: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	112, // 95: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	113, // 96: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	115, // 97: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	116, // 98: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	117, // 99: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 100: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 101: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	21,  // 102: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	38,  // 103: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	37,  // 104: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	38,  // 105: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 106: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	93,  // 107: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	49,  // 108: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	50,  // 109: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	55,  // 110: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 111: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	106, // 112: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	108, // 113: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	110, // 114: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	114, // 115: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 116: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 117: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	20,  // 118: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	24,  // 119: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	28,  // 120: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	30,  // 121: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	35,  // 122: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 123: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 124: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 125: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 126: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	21,  // 127: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	23,  // 128: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 129: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 130: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	20,  // 131: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	25,  // 132: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	29,  // 133: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	31,  // 134: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	36,  // 135: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 136: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 137: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 138: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 139: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	22,  // 140: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	36,  // 141: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	129, // [129:142] is the sub-list for method output_type
+	116, // [116:129] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -8856,6 +8973,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		return
 	}
 	file_chronik_cluster_v1_balance_proto_init()
+	file_chronik_cluster_v1_tier_proto_init()
 	file_chronik_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
@@ -8871,6 +8989,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_DeleteAcls)(nil),
 		(*Command_SetNodeStates)(nil),
 		(*Command_SetRebalancing)(nil),
+		(*Command_AdoptStore)(nil),
 		(*Command_RegisterBroker)(nil),
 		(*Command_FenceBroker)(nil),
 		(*Command_UnfenceBroker)(nil),
@@ -8879,6 +8998,10 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_AlterPartition)(nil),
 		(*Command_FailReplicas)(nil),
 		(*Command_SetStorage)(nil),
+		(*Command_CommitTier)(nil),
+		(*Command_TrimTier)(nil),
+		(*Command_RegisterStore)(nil),
+		(*Command_RenewStoreOwner)(nil),
 		(*Command_FormCluster)(nil),
 		(*Command_ActivateController)(nil),
 		(*Command_RepairPartitions)(nil),

@@ -286,6 +286,9 @@ type Record struct {
 	//	*Record_AclRemoved
 	//	*Record_ProducerIds
 	//	*Record_CommandResult
+	//	*Record_Tier
+	//	*Record_TierRemoved
+	//	*Record_StoreOwner
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -508,6 +511,33 @@ func (x *Record) GetCommandResult() *CommandResult {
 	return nil
 }
 
+func (x *Record) GetTier() *Tier {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Tier); ok {
+			return x.Tier
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetTierRemoved() *TierRemoved {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_TierRemoved); ok {
+			return x.TierRemoved
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetStoreOwner() *StoreOwner {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_StoreOwner); ok {
+			return x.StoreOwner
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -601,6 +631,19 @@ type Record_CommandResult struct {
 	CommandResult *CommandResult `protobuf:"bytes,41,opt,name=command_result,json=commandResult,proto3,oneof"`
 }
 
+type Record_Tier struct {
+	// 50 to 59: tiered storage. Written from chronik.tiered.version 1 on.
+	Tier *Tier `protobuf:"bytes,50,opt,name=tier,proto3,oneof"`
+}
+
+type Record_TierRemoved struct {
+	TierRemoved *TierRemoved `protobuf:"bytes,51,opt,name=tier_removed,json=tierRemoved,proto3,oneof"`
+}
+
+type Record_StoreOwner struct {
+	StoreOwner *StoreOwner `protobuf:"bytes,52,opt,name=store_owner,json=storeOwner,proto3,oneof"`
+}
+
 func (*Record_ClusterFormed) isRecord_Kind() {}
 
 func (*Record_ControllerActive) isRecord_Kind() {}
@@ -640,6 +683,12 @@ func (*Record_AclRemoved) isRecord_Kind() {}
 func (*Record_ProducerIds) isRecord_Kind() {}
 
 func (*Record_CommandResult) isRecord_Kind() {}
+
+func (*Record_Tier) isRecord_Kind() {}
+
+func (*Record_TierRemoved) isRecord_Kind() {}
+
+func (*Record_StoreOwner) isRecord_Kind() {}
 
 // ClusterFormed is the first record of a cluster.
 type ClusterFormed struct {
@@ -830,7 +879,10 @@ type Broker struct {
 	// Written from chronik.membership.version 1 on.
 	Roles v1.Roles `protobuf:"varint,13,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	// The node was started with cordoned.log.dirs. Written from chronik.membership.version 1 on.
-	Cordoned      bool `protobuf:"varint,14,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	Cordoned bool `protobuf:"varint,14,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	// As in RegisterRequest. Written from chronik.tiered.version 1 on.
+	Store         string `protobuf:"bytes,15,opt,name=store,proto3" json:"store,omitempty"`
+	StoreError    string `protobuf:"bytes,16,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,6 +1013,20 @@ func (x *Broker) GetCordoned() bool {
 		return x.Cordoned
 	}
 	return false
+}
+
+func (x *Broker) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *Broker) GetStoreError() string {
+	if x != nil {
+		return x.StoreError
+	}
+	return ""
 }
 
 // BrokerChange sets the fields that are present.
@@ -1626,6 +1692,181 @@ func (x *PartitionChange) GetBalancing() bool {
 	return false
 }
 
+// Tier replaces the tier pointer of a partition.
+type Tier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index         int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Pointer       *v1.TierPointer        `protobuf:"bytes,3,opt,name=pointer,proto3" json:"pointer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tier) Reset() {
+	*x = Tier{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tier) ProtoMessage() {}
+
+func (x *Tier) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tier.ProtoReflect.Descriptor instead.
+func (*Tier) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Tier) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *Tier) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Tier) GetPointer() *v1.TierPointer {
+	if x != nil {
+		return x.Pointer
+	}
+	return nil
+}
+
+// TierRemoved clears the tier pointers of a topic, and raises their versions.
+type TierRemoved struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TierRemoved) Reset() {
+	*x = TierRemoved{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TierRemoved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TierRemoved) ProtoMessage() {}
+
+func (x *TierRemoved) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
+func (*TierRemoved) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TierRemoved) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+// StoreOwner replaces the cluster's claim to its prefix in the object store. See metadata.StoreOwner.
+type StoreOwner struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sequence      int64                  `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Token         uint64                 `protobuf:"fixed64,2,opt,name=token,proto3" json:"token,omitempty"`
+	Sweeper       int32                  `protobuf:"varint,3,opt,name=sweeper,proto3" json:"sweeper,omitempty"`
+	Adoption      int64                  `protobuf:"varint,4,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreOwner) Reset() {
+	*x = StoreOwner{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreOwner) ProtoMessage() {}
+
+func (x *StoreOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
+func (*StoreOwner) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *StoreOwner) GetSequence() int64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *StoreOwner) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *StoreOwner) GetSweeper() int32 {
+	if x != nil {
+		return x.Sweeper
+	}
+	return 0
+}
+
+func (x *StoreOwner) GetAdoption() int64 {
+	if x != nil {
+		return x.Adoption
+	}
+	return 0
+}
+
 // Config sets the entries that carry a value and takes the others away.
 type Config struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1638,7 +1879,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1891,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1904,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -1698,7 +1939,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1951,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1964,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -1755,7 +1996,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +2008,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +2021,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -1836,7 +2077,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2089,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2102,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -1881,7 +2122,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +2134,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2147,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -1929,7 +2170,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2182,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2195,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -1987,7 +2228,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2240,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2272,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2284,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2317,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2329,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2342,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -2122,13 +2363,12 @@ var File_chronik_metadata_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\"\x84\x01\n" +
+	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf5\n" +
-	"\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xb1\f\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -2152,7 +2392,11 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\vacl_removed\x18# \x01(\v2\x17.chronik.cluster.v1.AclH\x00R\n" +
 	"aclRemoved\x12E\n" +
 	"\fproducer_ids\x18( \x01(\v2 .chronik.metadata.v1.ProducerIdsH\x00R\vproducerIds\x12K\n" +
-	"\x0ecommand_result\x18) \x01(\v2\".chronik.metadata.v1.CommandResultH\x00R\rcommandResultB\x06\n" +
+	"\x0ecommand_result\x18) \x01(\v2\".chronik.metadata.v1.CommandResultH\x00R\rcommandResult\x12/\n" +
+	"\x04tier\x182 \x01(\v2\x19.chronik.metadata.v1.TierH\x00R\x04tier\x12E\n" +
+	"\ftier_removed\x183 \x01(\v2 .chronik.metadata.v1.TierRemovedH\x00R\vtierRemoved\x12B\n" +
+	"\vstore_owner\x184 \x01(\v2\x1f.chronik.metadata.v1.StoreOwnerH\x00R\n" +
+	"storeOwnerB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\rClusterFormed\x12\x1d\n" +
 	"\n" +
@@ -2166,7 +2410,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\x8e\x04\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\xc5\x04\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x14\n" +
@@ -2182,7 +2426,10 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x16in_controlled_shutdown\x18\v \x01(\bR\x14inControlledShutdown\x125\n" +
 	"\astorage\x18\f \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\x12/\n" +
 	"\x05roles\x18\r \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x12\x1a\n" +
-	"\bcordoned\x18\x0e \x01(\bR\bcordoned\"\xe4\x01\n" +
+	"\bcordoned\x18\x0e \x01(\bR\bcordoned\x12\x14\n" +
+	"\x05store\x18\x0f \x01(\tR\x05store\x12\x1f\n" +
+	"\vstore_error\x18\x10 \x01(\tR\n" +
+	"storeError\"\xe4\x01\n" +
 	"\fBrokerChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x1b\n" +
 	"\x06fenced\x18\x02 \x01(\bH\x00R\x06fenced\x88\x01\x01\x129\n" +
@@ -2253,7 +2500,19 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\b_durableB\t\n" +
 	"\a_pinnedB\f\n" +
 	"\n" +
-	"_balancing\"\xd0\x01\n" +
+	"_balancing\"r\n" +
+	"\x04Tier\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\x129\n" +
+	"\apointer\x18\x03 \x01(\v2\x1f.chronik.cluster.v1.TierPointerR\apointer\"(\n" +
+	"\vTierRemoved\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"t\n" +
+	"\n" +
+	"StoreOwner\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\x06R\x05token\x12\x18\n" +
+	"\asweeper\x18\x03 \x01(\x05R\asweeper\x12\x1a\n" +
+	"\badoption\x18\x04 \x01(\x03R\badoption\"\xd0\x01\n" +
 	"\x06Config\x123\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1f.chronik.metadata.v1.ConfigTypeR\x04type\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12;\n" +
@@ -2313,7 +2572,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -2332,26 +2591,30 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*TopicRemoved)(nil),                // 14: chronik.metadata.v1.TopicRemoved
 	(*Partition)(nil),                   // 15: chronik.metadata.v1.Partition
 	(*PartitionChange)(nil),             // 16: chronik.metadata.v1.PartitionChange
-	(*Config)(nil),                      // 17: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 18: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 19: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 20: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 21: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 22: chronik.metadata.v1.CommandResult
-	(*PartitionChange_Nodes)(nil),       // 23: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 24: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 25: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 26: chronik.cluster.v1.Acl
-	(*v1.Founder)(nil),                  // 27: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 28: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 29: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 30: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 31: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 32: chronik.cluster.v1.AdminState
-	(*v1.QuotaEntity)(nil),              // 33: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 34: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 35: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 36: chronik.cluster.v1.Answer
+	(*Tier)(nil),                        // 17: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 18: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 19: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 20: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 21: chronik.metadata.v1.ClientQuota
+	(*ScramCredential)(nil),             // 22: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 23: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 24: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 25: chronik.metadata.v1.CommandResult
+	(*PartitionChange_Nodes)(nil),       // 26: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 27: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 28: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 29: chronik.cluster.v1.Acl
+	(*v1.Founder)(nil),                  // 30: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 31: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 32: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 33: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 34: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 35: chronik.cluster.v1.AdminState
+	(*v1.TierPointer)(nil),              // 36: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 37: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 38: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 39: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 40: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -2367,42 +2630,46 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	14, // 10: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
 	15, // 11: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
 	16, // 12: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	17, // 13: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	18, // 14: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	19, // 15: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	20, // 16: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	26, // 17: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	26, // 18: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	21, // 19: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	22, // 20: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	27, // 21: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	28, // 22: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	29, // 23: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	30, // 24: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	31, // 25: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	30, // 26: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	32, // 27: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	0,  // 28: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	23, // 29: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	24, // 30: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	23, // 31: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	23, // 32: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 33: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	23, // 34: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	23, // 35: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	23, // 36: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	1,  // 37: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	25, // 38: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	33, // 39: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	34, // 40: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 41: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	35, // 42: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	36, // 43: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	20, // 13: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	21, // 14: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	22, // 15: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	23, // 16: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	29, // 17: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	29, // 18: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	24, // 19: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	25, // 20: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	17, // 21: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	18, // 22: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	19, // 23: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	30, // 24: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	31, // 25: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	32, // 26: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	33, // 27: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	34, // 28: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	33, // 29: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	35, // 30: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	0,  // 31: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	26, // 32: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	27, // 33: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	26, // 34: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	26, // 35: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 36: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	26, // 37: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	26, // 38: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	26, // 39: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	36, // 40: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 41: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	28, // 42: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	37, // 43: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	38, // 44: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 45: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	39, // 46: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	40, // 47: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -2431,17 +2698,20 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_AclRemoved)(nil),
 		(*Record_ProducerIds)(nil),
 		(*Record_CommandResult)(nil),
+		(*Record_Tier)(nil),
+		(*Record_TierRemoved)(nil),
+		(*Record_StoreOwner)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[13].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[22].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   23,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,145 @@
+package controller
+
+import (
+	"math"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// checkTiering rejects settings that enable tiered storage in a cluster that cannot provide it.
+func (d *decision) checkTiering(before, after map[string]string) *metadata.Error {
+	if metadata.Tiered(before) || !metadata.Tiered(after) {
+		return nil
+	}
+	return d.img.RequireTiering()
+}
+
+// dropDisabledTier clears the pointers of a topic if the decision has just disabled its tiering (KIP-950).
+func (d *decision) dropDisabledTier(name string) {
+	if t := d.img.TopicByName(name); !t.Tiered() && d.img.HasTiering() {
+		d.emitAndApply(metadata.TierRemovedRecord(t.ID))
+	}
+}
+
+// tieredPartition returns the partition of a command, if the sender still leads it. This check fences stale
+// leaders: they can write objects, but nothing ever refers to those.
+func (d *decision) tieredPartition(l *clusterv1.TierLeader) (metadata.ID, *metadata.Partition, *metadata.Error) {
+	id, _ := toID(l.GetTopicId())
+	t, p := d.img.TopicByID(id), d.img.Partition(id, l.GetIndex())
+	switch {
+	case p == nil:
+		return id, nil, metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "the partition does not exist")
+	case p.LeaderEpoch != l.GetLeaderEpoch() || p.Leader != l.GetBrokerId():
+		return id, nil, metadata.Errorf(metadata.CodeNotLeaderOrFollower, "broker %d does not lead %s-%d in epoch %d",
+			l.GetBrokerId(), t.Name, p.Index, l.GetLeaderEpoch())
+	case !t.Tiered() || !d.img.HasTiering():
+		return id, nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "topic %s is not tiered", t.Name)
+	}
+	return id, p, nil
+}
+
+// commitTier replaces the pointer of a partition. The sweeper relies on its conditions to know which objects can no
+// longer be committed.
+func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *metadata.Error) {
+	topic, p, err := d.tieredPartition(c.GetLeader())
+	if err != nil {
+		return nil, err
+	}
+	old, next := p.Tier(), metadata.TierPointerOf(c.GetPointer())
+	switch {
+	case next.Check() != nil || next.Version <= c.GetVersion() || c.GetStoredEpoch() == math.MaxInt32:
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "invalid tier pointer %+v", next)
+	case !old.Empty() && old.Manifest == next.Manifest && old.Version == next.Version: // a retry
+		return d.ok(), nil
+	case old.Version != c.GetVersion():
+		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the tier pointer has version %d, not %d", old.Version, c.GetVersion())
+	case next.Adoption != d.img.StoreOwner().Adoption:
+		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the object store was adopted during the upload")
+	case next.End < old.End:
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the tiered end offset cannot fall from %d to %d", old.End, next.End)
+	}
+	if next.Start = max(next.Start, old.Start); next.Empty() {
+		next = next.Cleared(next.Start)
+	}
+	d.emit(metadata.TierRecord(topic, p.Index, next))
+	if next.Adoption != old.Adoption && next.End > old.End {
+		// The leader compares its log with the pointer when a leadership starts.
+		n := *p
+		n.LeaderEpoch = max(p.LeaderEpoch, c.GetStoredEpoch()) + 1
+		n.PartitionEpoch++
+		d.emit(changeRecord(topic, p, n))
+	}
+	return d.ok(), nil
+}
+
+// trimTier raises the log start of a tiered partition. It needs no new manifest, so it works during a store outage.
+func (d *decision) trimTier(c *clusterv1.TrimTier) (*clusterv1.Answer, *metadata.Error) {
+	topic, p, err := d.tieredPartition(c.GetLeader())
+	if err != nil {
+		return nil, err
+	}
+	next := p.Tier()
+	if c.Bytes != nil && c.GetVersion() == next.Version {
+		next.Bytes = min(next.Bytes, max(c.GetBytes(), 0))
+	}
+	if c.GetStart() > next.Start {
+		if next.Start = c.GetStart(); next.Empty() {
+			next = next.Cleared(next.Start)
+		}
+	}
+	if next != p.Tier() {
+		d.emit(metadata.TierRecord(topic, p.Index, next))
+	}
+	return d.ok(), nil
+}
+
+func (d *decision) registerStore(c *clusterv1.RegisterStore) (*clusterv1.Answer, *metadata.Error) {
+	old, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
+	if err != nil {
+		return nil, err
+	}
+	if err := d.img.RequireFeature("object stores", metadata.TieredVersion, 1); err != nil {
+		return nil, err
+	}
+	if store := metadata.Clip(c.GetStore()); store != old.Store {
+		b := *old
+		b.Store = store
+		d.emit(metadata.BrokerRecord(&b))
+	}
+	return d.ok(), nil
+}
+
+// renewStoreOwner replaces the owner token. The sender becomes the sweeper unless an active broker has that role.
+func (d *decision) renewStoreOwner(c *clusterv1.RenewStoreOwner) (*clusterv1.Answer, *metadata.Error) {
+	owner := d.img.StoreOwner()
+	if b := d.img.Broker(owner.Sweeper); owner.Sequence == 0 || b == nil || !b.Active() || b.ControllerOnly() {
+		owner.Sweeper = c.GetBrokerId()
+	}
+	follows := c.GetSequence() == owner.Sequence+1
+	owner.Sequence, owner.Token = c.GetSequence(), c.GetToken()
+	return d.replaceStoreOwner(owner, follows)
+}
+
+// adoptStore replaces the owner token, and has all leaders compare their pointers with the store.
+func (d *decision) adoptStore(c *clusterv1.AdoptStore) (*clusterv1.Answer, *metadata.Error) {
+	owner := d.img.StoreOwner()
+	follows := c.GetSequence() > owner.Sequence
+	owner.Sequence, owner.Token, owner.Adoption = c.GetSequence(), c.GetToken(), c.GetSequence()
+	return d.replaceStoreOwner(owner, follows)
+}
+
+func (d *decision) replaceStoreOwner(next metadata.StoreOwner, follows bool) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireTiering(); err != nil {
+		return nil, err
+	}
+	switch old := d.img.StoreOwner(); {
+	case old.Sequence == next.Sequence && old.Token == next.Token: // a retry
+	case !follows:
+		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the owner token of the object store was renewed concurrently; try again")
+	default:
+		d.emit(metadata.StoreOwnerRecord(next))
+	}
+	return d.ok(), nil
+}

@@ -1,0 +1,210 @@
+package metadata
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+// TieredVersion is the feature for tiered storage. Level 1 adds tier pointers, the store owner, and the object
+// stores of brokers.
+const TieredVersion = "chronik.tiered.version"
+
+// ObjectName identifies an immutable object of a partition in the object store.
+type ObjectName struct {
+	// Cluster is the id of the cluster that wrote the object. A fork refers to objects of its original.
+	Cluster string
+	// Version and Epoch are the only pointer version and leader epoch with which the object can be committed.
+	Version int64
+	Epoch   int32
+	// Nonce is random, so that a request that completes late overwrites nothing.
+	Nonce uint64
+}
+
+// TierPointer describes the records of a partition in the object store. Its size does not depend on their number.
+type TierPointer struct {
+	// Version rises whenever Manifest is replaced or dropped.
+	Version  int64
+	Manifest ObjectName
+	// Start is the log start offset of all replicas, and End the offset after the last record in the store. Start may
+	// be inside an object, and rises without a new manifest. Both return to 0 when tiering is disabled.
+	Start, End int64
+	// LastEpoch is the leader epoch of the record before End.
+	LastEpoch int32
+	// Bytes is the size of the batches in the objects that end above Start. It may lag behind a rise of Start.
+	Bytes int64
+	// MaxTimestamp is the greatest timestamp in the manifest, or -1.
+	MaxTimestamp int64
+	// Adoption is the last StoreOwner.Adoption that the partition has completed.
+	Adoption int64
+}
+
+// Empty reports whether the store has no records of the partition. There is no manifest then.
+func (p TierPointer) Empty() bool { return p.Start >= p.End }
+
+// Cleared returns the next version of the pointer, without records and with the log start at an offset.
+func (p TierPointer) Cleared(start int64) TierPointer {
+	return TierPointer{Version: p.Version + 1, Start: start, End: start, Adoption: p.Adoption}
+}
+
+// Message returns the pointer in the form of commands and records.
+func (p TierPointer) Message() *clusterv1.TierPointer {
+	n := p.Manifest
+	return &clusterv1.TierPointer{
+		Version: p.Version, Start: p.Start, End: p.End, LastEpoch: p.LastEpoch,
+		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, Adoption: p.Adoption,
+		Manifest: &clusterv1.ObjectName{Cluster: n.Cluster, Version: n.Version, Epoch: n.Epoch, Nonce: n.Nonce},
+	}
+}
+
+// TierPointerOf is the inverse of TierPointer.Message.
+func TierPointerOf(m *clusterv1.TierPointer) TierPointer {
+	n := m.GetManifest()
+	return TierPointer{
+		Version: m.GetVersion(), Start: m.GetStart(), End: m.GetEnd(), LastEpoch: m.GetLastEpoch(),
+		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), Adoption: m.GetAdoption(),
+		Manifest: ObjectName{Cluster: n.GetCluster(), Version: n.GetVersion(), Epoch: n.GetEpoch(), Nonce: n.GetNonce()},
+	}
+}
+
+// Check returns an error if the fields contradict each other.
+func (p TierPointer) Check() error {
+	if p.Version < 0 || p.Start < 0 || p.End < p.Start || p.Bytes < 0 {
+		return fmt.Errorf("invalid tier pointer %+v", p)
+	}
+	return checkTexts(p.Manifest.Cluster)
+}
+
+// Tier returns the partition's pointer, which is zero if it was never tiered. A change of the pointer does not
+// raise the partition epoch.
+func (p *Partition) Tier() TierPointer {
+	if p.tier == nil {
+		return TierPointer{}
+	}
+	return *p.tier
+}
+
+// Tiered reports whether the topic has remote.storage.enable=true.
+func (t *Topic) Tiered() bool { return Tiered(t.Configs) }
+
+// Tiered reports whether the settings of a topic enable tiered storage.
+func Tiered(configs map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(configs["remote.storage.enable"]), "true")
+}
+
+// StoreOwner is the cluster's claim to its prefix in the object store. Copies of a cluster share the prefix, and
+// their claims differ from the first renewal on.
+type StoreOwner struct {
+	// Sequence rises with each renewal. It is 0 before the first.
+	Sequence int64
+	Token    uint64
+	// Sweeper is the broker that deletes unreferenced objects.
+	Sweeper int32
+	// Adoption is the Sequence of the last "cluster adopt-store".
+	Adoption int64
+}
+
+// StoreOwner returns the current claim.
+func (i *Image) StoreOwner() StoreOwner { return i.storeOwner }
+
+// HasTiering reports whether the cluster has reached level 1 of TieredVersion.
+func (i *Image) HasTiering() bool { return i.FeatureLevel(TieredVersion) >= 1 }
+
+// RequireTiering returns nil if the cluster has the feature level, and all brokers have the same object store.
+func (i *Image) RequireTiering() *Error {
+	brokers := i.DataBrokers()
+	if err := i.RequireFeature("tiered topics", TieredVersion, 1); err != nil {
+		return &Error{Code: CodeInvalidConfig, Message: err.Message}
+	}
+	for _, b := range brokers {
+		switch first := brokers[0]; {
+		case b.Store == "":
+			return Errorf(CodeInvalidConfig, "remote.storage.enable=true requires an object store, and broker %d has none: %s",
+				b.ID, cmp.Or(b.StoreError, "set remote.storage.url on all brokers"))
+		case b.Store != first.Store:
+			return Errorf(CodeInvalidConfig, "broker %d uses the object store %s, but broker %d uses %s; "+
+				"set the same remote.storage.url on all brokers", first.ID, first.Store, b.ID, b.Store)
+		}
+	}
+	return nil
+}
+
+// TierRecord returns the record that sets the pointer of a partition.
+func TierRecord(topic ID, index int32, p TierPointer) *Record {
+	return &Record{Kind: &metadatav1.Record_Tier{Tier: &metadatav1.Tier{TopicId: topic[:], Index: index, Pointer: p.Message()}}}
+}
+
+// TierRemovedRecord returns the record that clears the pointers of a topic.
+func TierRemovedRecord(topic ID) *Record {
+	return &Record{Kind: &metadatav1.Record_TierRemoved{TierRemoved: &metadatav1.TierRemoved{TopicId: topic[:]}}}
+}
+
+// StoreOwnerRecord returns the record that replaces the claim.
+func StoreOwnerRecord(o StoreOwner) *Record {
+	return &Record{Kind: &metadatav1.Record_StoreOwner{StoreOwner: &metadatav1.StoreOwner{
+		Sequence: o.Sequence, Token: o.Token, Sweeper: o.Sweeper, Adoption: o.Adoption,
+	}}}
+}
+
+func (d *Draft) setTier(topic ID, index int32, pointer TierPointer) {
+	if old := d.img.Partition(topic, index); old != nil {
+		p := *old
+		p.tier = &pointer
+		d.putPartition(topic, &p)
+	}
+}
+
+func (d *Draft) removeTier(topic ID) {
+	if t := d.img.TopicByID(topic); t != nil {
+		for _, p := range t.Partitions {
+			d.setTier(topic, p.Index, p.Tier().Cleared(0))
+		}
+	}
+}
+
+func (d *Draft) setStoreOwner(r *metadatav1.StoreOwner) {
+	if !d.restoring && r.GetAdoption() > d.img.storeOwner.Adoption { // adopted records have producer ids of their own
+		d.img.nextProducerID += leapProducerIDs
+		d.delta.ProducerIDs = true
+	}
+	d.img.storeOwner = StoreOwner{Sequence: r.GetSequence(), Token: r.GetToken(), Sweeper: r.GetSweeper(), Adoption: r.GetAdoption()}
+	d.delta.Cluster = true
+}
+
+func (i *Image) tierRecords(yield func(*Record) bool) bool {
+	for t := range i.Topics() {
+		for _, p := range t.Partitions {
+			if p.tier != nil && !yield(TierRecord(t.ID, p.Index, *p.tier)) {
+				return false
+			}
+		}
+	}
+	return i.storeOwner == StoreOwner{} || yield(StoreOwnerRecord(i.storeOwner))
+}
+
+func (c *hashInput) tier(field byte, p *TierPointer) {
+	if p == nil {
+		return
+	}
+	c.tag(field)
+	c.bytes([]byte(p.Manifest.Cluster))
+	for _, n := range [...]int64{
+		p.Version, p.Manifest.Version, int64(p.Manifest.Epoch), int64(p.Manifest.Nonce),
+		p.Start, p.End, int64(p.LastEpoch), p.Bytes, p.MaxTimestamp, p.Adoption,
+	} {
+		c.raw(n)
+	}
+}
+
+func (c *hashInput) storeOwner(field byte, o StoreOwner) {
+	if o == (StoreOwner{}) {
+		return
+	}
+	c.tag(field)
+	for _, n := range [...]int64{o.Sequence, int64(o.Token), int64(o.Sweeper), o.Adoption} {
+		c.raw(n)
+	}
+}
