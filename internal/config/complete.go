@@ -18,11 +18,12 @@ func (c *Config) complete() Errors {
 	c.completeAddresses()
 	c.completeLog()
 	c.completeMemory()
+	c.completeTiering()
 	if e := c.completeListeners(); e != nil { // other checks look at the listeners
 		return Errors{c.placed(e)}
 	}
 	var errs Errors
-	for _, check := range []func() *Error{c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights} {
+	for _, check := range []func() *Error{c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkStore} {
 		if e := check(); e != nil {
 			errs = append(errs, c.placed(e))
 		}

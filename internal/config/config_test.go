@@ -623,7 +623,7 @@ func TestCheckTopicConfig(t *testing.T) {
 		{"cleanup.policy", "compact,delete", ""},
 		{"cleanup.policy", "shred", `cleanup.policy=shred: must be delete, compact, both, or empty to keep everything, not "shred"`},
 		{"cleanup.policy", "", ""},
-		{"remote.storage.enable", "true", "remote.storage.enable=true: tiered storage is not implemented; remove remote.storage.enable"},
+		{"remote.storage.enable", "true", ""},
 		{"remote.storage.enable", "false", ""},
 		{"segment.bytes", "1024", "segment.bytes=1024: must be at least 1048576"},
 		{"compression.type", "zstd", ""},

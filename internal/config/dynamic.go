@@ -188,6 +188,9 @@ func (l *Live) CheckBroker(d Dynamic) error {
 			return &Error{Name: name, Why: "this broker has no listener " + p.listener}
 		}
 	}
+	if e := c.checkTieringDefaults(); e != nil && l.Config().checkTieringDefaults() == nil {
+		return e
+	}
 	overrides, _ := ParseOverrides(c.MaxConnectionsPerIPOverrides)
 	letIn := func(o Override) bool { return o.Connections > 0 }
 	if c.MaxConnectionsPerIP == 0 && !slices.ContainsFunc(overrides, letIn) {

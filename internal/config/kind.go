@@ -149,6 +149,9 @@ func (p *Property) shown(value string) string {
 	if p.Sensitive() && value != "" {
 		return "***"
 	}
+	if strings.HasPrefix(p.Name, storePrefix) && strings.ContainsAny(value, "@?;#") {
+		return "***" // credentials, a signature or a connection string
+	}
 	if strings.HasSuffix(p.Name, ".url") {
 		value = WithoutPassword(value)
 	}

@@ -409,6 +409,9 @@ func (c *Config) adminWantsLogins() bool {
 
 // unused reports whether a property that has an effect has none on this node.
 func (c *Config) unused(p *Property) bool {
+	if isOfTiering(p.Name) {
+		return c.Tiering.Options.URL == ""
+	}
 	if strings.HasPrefix(p.Name, "telemetry.") {
 		return c.TelemetryURL == ""
 	}

@@ -69,7 +69,14 @@ func Load(src Sources) (*Config, error) {
 	l.translate(src.Translator)
 	l.listenerVariables()
 	l.memoryGranted = src.MemoryGranted
-	return l.assemble(src.Mode)
+	c, err := l.assemble(src.Mode)
+	if err != nil {
+		return nil, err
+	}
+	if e := c.checkTieringDefaults(); e != nil {
+		return nil, Errors{c.placed(e)}
+	}
+	return c, nil
 }
 
 // assemble makes a configuration from the values that were found.

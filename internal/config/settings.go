@@ -144,6 +144,8 @@ type Settings struct {
 	RemoteCopyLagMillis      int64         // log.remote.copy.lag.ms
 	RemoteCopyLagBytes       int64         // log.remote.copy.lag.bytes
 
+	Tiering Tiering
+
 	ReplicaLagTimeMax            time.Duration // replica.lag.time.max.ms
 	ReplicaFetchMaxBytes         int32         // replica.fetch.max.bytes
 	ReplicaFetchResponseMaxBytes int32         // replica.fetch.response.max.bytes
@@ -234,14 +236,14 @@ type Topic struct {
 	// The items of these two lists, if IndexThrottled was called.
 	LeaderThrottledSet, FollowerThrottledSet map[string]struct{}
 
-	RemoteStorageEnable     bool  // remote.storage.enable
-	RemoteLogCopyDisable    bool  // remote.log.copy.disable
-	RemoteLogDeleteDisabled bool  // remote.log.delete.on.disable
-	LocalRetentionMillis    int64 // local.retention.ms
-	LocalRetentionBytes     int64 // local.retention.bytes
-	RemoteCopyLagMillis     int64 // remote.copy.lag.ms
-	RemoteCopyLagBytes      int64 // remote.copy.lag.bytes
-	DeadLetterQueue         bool  // errors.deadletterqueue.group.enable
+	RemoteStorageEnable      bool  // remote.storage.enable
+	RemoteLogCopyDisable     bool  // remote.log.copy.disable
+	RemoteLogDeleteOnDisable bool  // remote.log.delete.on.disable
+	LocalRetentionMillis     int64 // local.retention.ms
+	LocalRetentionBytes      int64 // local.retention.bytes
+	RemoteCopyLagMillis      int64 // remote.copy.lag.ms
+	RemoteCopyLagBytes       int64 // remote.copy.lag.bytes
+	DeadLetterQueue          bool  // errors.deadletterqueue.group.enable
 }
 
 // LeaderThrottled reports whether leader.replication.throttled.replicas names the replica of broker, which leads the partition. A topic without

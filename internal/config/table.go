@@ -38,6 +38,7 @@ var sections = []struct {
 	{"Authorization", rightsProperties},
 	{"Topic creation", creationProperties},
 	{"Retention", retentionProperties},
+	{"Tiered storage", concat(storeProperties, uploadProperties, remoteReadProperties)},
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},

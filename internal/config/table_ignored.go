@@ -11,20 +11,21 @@ const shownOnly = "; the value is stored but has no effect."
 
 // Reasons why properties have no effect. Other tables have more.
 const (
-	noTransactions = "The transaction coordinator has no equivalent setting" + shownOnly
-	noPlugins      = "Java classes are not loaded" + shownOnly
-	noProviders    = "The file, directory and env providers are always available, and Java classes are not loaded" + shownOnly
-	noThreads      = "The broker uses goroutines instead of thread pools" + shownOnly
-	noSecurity     = "Delegation tokens are not supported" + shownOnly
-	noController   = "The metadata quorum is configured by the raft.* properties" + shownOnly
-	noPurgatory    = "Delayed requests are removed as soon as they complete" + shownOnly
-	noCoordinator  = "The group coordinator has no equivalent setting" + shownOnly
-	noStorage      = "The storage layer has no equivalent setting" + shownOnly
-	noMetrics      = "Metrics are scraped, and the scraper keeps their history" + shownOnly
-	noSocket       = "Listeners have no equivalent setting" + shownOnly
-	noJavaTLS      = "TLS is provided by Go, and store formats are detected from their content" + shownOnly
-	noClasses      = "Java classes are not loaded: Kafka's built-in classes with equivalent behavior are accepted, and others are rejected."
-	noSASL         = "Kerberos is not supported, and nodes do not use SASL with each other" + shownOnly
+	noTransactions   = "The transaction coordinator has no equivalent setting" + shownOnly
+	noPlugins        = "Java classes are not loaded" + shownOnly
+	noProviders      = "The file, directory and env providers are always available, and Java classes are not loaded" + shownOnly
+	noThreads        = "The broker uses goroutines instead of thread pools" + shownOnly
+	noSecurity       = "Delegation tokens are not supported" + shownOnly
+	noController     = "The metadata quorum is configured by the raft.* properties" + shownOnly
+	noPurgatory      = "Delayed requests are removed as soon as they complete" + shownOnly
+	noCoordinator    = "The group coordinator has no equivalent setting" + shownOnly
+	noStorage        = "The storage layer has no equivalent setting" + shownOnly
+	noMetrics        = "Metrics are scraped, and the scraper keeps their history" + shownOnly
+	noSocket         = "Listeners have no equivalent setting" + shownOnly
+	noJavaTLS        = "TLS is provided by Go, and store formats are detected from their content" + shownOnly
+	noClasses        = "Java classes are not loaded: Kafka's built-in classes with equivalent behavior are accepted, and others are rejected."
+	noStoragePlugins = "Java classes are not loaded: the settings of Aiven's plugin and of LocalTieredStorage are translated."
+	noSASL           = "Kerberos is not supported, and nodes do not use SASL with each other" + shownOnly
 )
 
 // ignoredGroups has the properties of Kafka's brokers that have no effect here, by reason. They are accepted, so that a
@@ -57,7 +58,6 @@ var ignoredGroups = []struct {
 	{noPauses, []Property{
 		{Name: "alter.log.dirs.replication.quota.window.num", NoEffect: noOtherDir, Type: Int, Default: "11", Limit: atLeast(1), Doc: "The number of windows of the quota for moves between data directories."},
 		{Name: "alter.log.dirs.replication.quota.window.size.seconds", NoEffect: noOtherDir, Type: Int, Default: "1", Limit: atLeast(1), Doc: "The length of each window of the quota for moves between data directories."},
-		{Name: "follower.fetch.last.tiered.offset.enable", NoEffect: noTiering, Type: Boolean, Default: "false", Change: ClusterWide, Doc: "Whether a new replica starts at the last tiered offset."},
 		{Name: "num.replica.alter.log.dirs.threads", NoEffect: noOtherDir, Type: Int, Unset: true, Doc: "The number of threads that move replicas between data directories."},
 		{Name: "num.replica.fetchers", NoEffect: noFetchWait, Type: Int, Default: "1", Limit: atLeast(1), Change: ClusterWide, Doc: "The number of fetcher threads per source broker."},
 		{Name: "replica.alter.log.dirs.io.max.bytes.per.second", NoEffect: noOtherDir, Type: Long, Default: "9223372036854775807", Limit: atLeast(0), Change: ClusterWide, Doc: "The maximum rate of moves between data directories, in bytes per second."},
@@ -170,22 +170,14 @@ var ignoredGroups = []struct {
 		{Name: "socket.send.buffer.bytes", Type: Int, Default: "102400", Doc: "The socket send buffer size."},
 	}},
 	{noTiering, []Property{
-		{Name: "remote.fetch.max.wait.ms", Type: Int, Default: "500", Limit: atLeast(1), Change: ClusterWide, Doc: "The maximum time that a fetch waits for remote storage."},
-		{Name: "remote.list.offsets.request.timeout.ms", Type: Long, Default: "30000", Limit: atLeast(1), Change: ClusterWide, Doc: "The maximum time that ListOffsets waits for remote storage."},
 		{Name: "remote.log.index.file.cache.total.size.bytes", Type: Long, Default: "1073741824", Limit: atLeast(1), Change: ClusterWide, Doc: "The size of the local cache of remote segment indexes, in bytes."},
 		{Name: "remote.log.index.file.cache.ttl.ms", Type: Long, Default: "900000", Limit: atLeast(-1), Doc: "How long a remote segment index stays cached."},
-		{Name: "remote.log.manager.copier.thread.pool.size", Type: Int, Default: "10", Limit: atLeast(1), Change: ClusterWide, Doc: "The number of threads that copy segments to remote storage."},
-		{Name: "remote.log.manager.copy.max.bytes.per.second", Type: Long, Default: "9223372036854775807", Limit: atLeast(1), Change: ClusterWide, Doc: "The maximum rate of copies to remote storage, in bytes per second."},
 		{Name: "remote.log.manager.copy.quota.window.num", Type: Int, Default: "11", Limit: atLeast(1), Doc: "The number of windows of the remote copy quota."},
 		{Name: "remote.log.manager.copy.quota.window.size.seconds", Type: Int, Default: "1", Limit: atLeast(1), Doc: "The length of each remote copy quota window."},
 		{Name: "remote.log.manager.expiration.thread.pool.size", Type: Int, Default: "10", Limit: atLeast(1), Change: ClusterWide, Doc: "The number of threads that delete expired remote segments."},
-		{Name: "remote.log.manager.fetch.max.bytes.per.second", Type: Long, Default: "9223372036854775807", Limit: atLeast(1), Change: ClusterWide, Doc: "The maximum rate of reads from remote storage, in bytes per second."},
 		{Name: "remote.log.manager.fetch.quota.window.num", Type: Int, Default: "11", Limit: atLeast(1), Doc: "The number of windows of the remote fetch quota."},
 		{Name: "remote.log.manager.fetch.quota.window.size.seconds", Type: Int, Default: "1", Limit: atLeast(1), Doc: "The length of each remote fetch quota window."},
 		{Name: "remote.log.manager.follower.thread.pool.size", Type: Int, Default: "2", Limit: atLeast(1), Change: ClusterWide, Doc: "The number of threads for followers of tiered partitions."},
-		{Name: "remote.log.manager.task.interval.ms", Type: Long, Default: "30000", Limit: atLeast(1), Doc: "The interval between checks for segments to copy to remote storage."},
-		{Name: "remote.log.manager.task.retry.backoff.max.ms", Type: Long, Default: "30000", Limit: atLeast(1), Doc: "The maximum backoff after a failed copy to remote storage."},
-		{Name: "remote.log.manager.task.retry.backoff.ms", Type: Long, Default: "500", Limit: atLeast(1), Doc: "The initial backoff after a failed copy to remote storage."},
 		{Name: "remote.log.manager.task.retry.jitter", Type: Double, Default: "0.2", Doc: "The jitter of the backoff after a failed copy to remote storage."},
 		{Name: "remote.log.manager.thread.pool.size", Type: Int, Default: "2", Limit: atLeast(1), Doc: "The number of threads for tiered storage tasks."},
 		{Name: "remote.log.metadata.custom.metadata.max.bytes", Type: Int, Default: "128", Limit: atLeast(0), Doc: "The maximum size of a storage plugin's custom metadata per segment."},
@@ -200,11 +192,9 @@ var ignoredGroups = []struct {
 		{Name: "remote.log.metadata.topic.replication.factor", Type: Short, Default: "3", Limit: atLeast(1), Doc: "The replication factor of the remote log metadata topic."},
 		{Name: "remote.log.metadata.topic.retention.ms", Type: Long, Default: "-1", Doc: "The retention time of the remote log metadata topic; -1 means no limit."},
 		{Name: "remote.log.reader.max.pending.tasks", Type: Int, Default: "100", Limit: atLeast(1), Doc: "The maximum number of queued reads from remote storage."},
-		{Name: "remote.log.reader.threads", Type: Int, Default: "10", Limit: atLeast(1), Change: ClusterWide, Doc: "The number of threads that read from remote storage."},
-		{Name: "remote.log.storage.manager.class.name", Type: String, Unset: true, Doc: "The class of the remote storage manager."},
+		{Name: "remote.log.storage.manager.class.name", NoEffect: noStoragePlugins, Type: String, Unset: true, Doc: "The class of the remote storage manager."},
 		{Name: "remote.log.storage.manager.class.path", Type: String, Unset: true, Doc: "The class path of the remote storage manager."},
 		{Name: "remote.log.storage.manager.impl.prefix", Type: String, Default: "rsm.config.", Doc: "The prefix of the properties of the remote storage manager."},
-		{Name: "remote.log.storage.system.enable", Type: Boolean, Default: "false", Doc: "Whether tiered storage is enabled."},
 	}},
 	{noJavaTLS, []Property{
 		{

@@ -1,7 +1,7 @@
 package config
 
 const (
-	noTiering = "Tiered storage is not implemented" + shownOnly
+	noTiering = "Tiered storage is built in and has no equivalent setting" + shownOnly
 	noPauses  = "An unclean leader election is held as soon as it is allowed" + shownOnly
 )
 
@@ -256,7 +256,7 @@ func cleanerProperties() []Property {
 	}
 }
 
-// replicaProperties declares the properties of replicas and tiered storage.
+// replicaProperties declares the properties of replicas.
 func replicaProperties() []Property {
 	return []Property{
 		{
@@ -288,26 +288,6 @@ func replicaProperties() []Property {
 			Name: "leader.imbalance.per.broker.percentage", Type: Int, Default: "10",
 			Doc:   "The percentage of a broker's preferred partitions that may have another leader before leadership is rebalanced.",
 			field: func(s *Settings) any { return &s.LeaderImbalancePercentage },
-		},
-		{
-			Name: "log.local.retention.ms", Type: Long, Default: "-2", Limit: atLeast(-2), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "The local retention time of a tiered topic; -2 means log.retention.ms.",
-			field: func(s *Settings) any { return &s.LocalRetentionMillis },
-		},
-		{
-			Name: "log.local.retention.bytes", Type: Long, Default: "-2", Limit: atLeast(-2), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "The local retention size of a tiered partition in bytes; -2 means log.retention.bytes.",
-			field: func(s *Settings) any { return &s.LocalRetentionBytes },
-		},
-		{
-			Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", Limit: atLeast(-1), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "The delay before a closed segment of a tiered topic is copied to remote storage.",
-			field: func(s *Settings) any { return &s.RemoteCopyLagMillis },
-		},
-		{
-			Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Limit: atLeast(-1), Change: ClusterWide, NoEffect: noTiering,
-			Doc:   "The number of bytes that a tiered partition accumulates before they are copied to remote storage.",
-			field: func(s *Settings) any { return &s.RemoteCopyLagBytes },
 		},
 	}
 }

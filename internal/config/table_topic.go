@@ -194,12 +194,12 @@ func topicReplicaProperties() []Property {
 			topic: func(t *Topic) any { return &t.LeaderThrottledReplicas },
 		},
 		{
-			Name: "local.retention.bytes", Type: Long, Limit: atLeast(-2), Synonyms: []string{"log.local.retention.bytes"}, NoEffect: noTiering,
+			Name: "local.retention.bytes", Type: Long, Limit: atLeast(-2), Synonyms: []string{"log.local.retention.bytes"},
 			Doc:   "The local retention size of a tiered partition in bytes; -2 means retention.bytes.",
 			topic: func(t *Topic) any { return &t.LocalRetentionBytes }, from: func(s *Settings) any { return &s.LocalRetentionBytes },
 		},
 		{
-			Name: "local.retention.ms", Type: Long, Limit: atLeast(-2), Synonyms: []string{"log.local.retention.ms"}, NoEffect: noTiering,
+			Name: "local.retention.ms", Type: Long, Limit: atLeast(-2), Synonyms: []string{"log.local.retention.ms"},
 			Doc:   "The local retention time of a tiered topic; -2 means retention.ms.",
 			topic: func(t *Topic) any { return &t.LocalRetentionMillis }, from: func(s *Settings) any { return &s.LocalRetentionMillis },
 		},
@@ -210,28 +210,30 @@ func topicReplicaProperties() []Property {
 			topic: func(t *Topic) any { return &t.MinInsyncReplicas }, from: func(s *Settings) any { return &s.MinInsyncReplicas },
 		},
 		{
-			Name: "remote.copy.lag.bytes", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.remote.copy.lag.bytes"}, NoEffect: noTiering,
-			Doc:   "The number of bytes that a tiered partition accumulates before they are copied to remote storage.",
+			Name: "remote.copy.lag.bytes", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.remote.copy.lag.bytes"},
+			Doc: "The bytes that must follow a closed segment before it is uploaded, unless the lag in time is reached first; -1" +
+				" means the local retention size.",
 			topic: func(t *Topic) any { return &t.RemoteCopyLagBytes }, from: func(s *Settings) any { return &s.RemoteCopyLagBytes },
 		},
 		{
-			Name: "remote.copy.lag.ms", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.remote.copy.lag.ms"}, NoEffect: noTiering,
-			Doc:   "The delay before a closed segment of a tiered topic is copied to remote storage.",
+			Name: "remote.copy.lag.ms", Type: Long, Limit: atLeast(-1), Synonyms: []string{"log.remote.copy.lag.ms"},
+			Doc: "The age at which a closed segment of a tiered topic is uploaded, unless the lag in bytes is reached first; -1 " +
+				"means the local retention time.",
 			topic: func(t *Topic) any { return &t.RemoteCopyLagMillis }, from: func(s *Settings) any { return &s.RemoteCopyLagMillis },
 		},
 		{
-			Name: "remote.log.copy.disable", Type: Boolean, Default: "false", NoEffect: noTiering,
+			Name: "remote.log.copy.disable", Type: Boolean, Default: "false",
 			Doc:   "Whether a tiered topic stops copying segments to remote storage.",
 			topic: func(t *Topic) any { return &t.RemoteLogCopyDisable },
 		},
 		{
-			Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", NoEffect: noTiering,
-			Doc:   "Whether a topic's remote segments are deleted when tiered storage is disabled for it.",
-			topic: func(t *Topic) any { return &t.RemoteLogDeleteDisabled },
+			Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false",
+			Doc:   "Whether remote.storage.enable may be turned off, which deletes the topic's remote records.",
+			topic: func(t *Topic) any { return &t.RemoteLogDeleteOnDisable },
 		},
 		{
 			Name: "remote.storage.enable", Type: Boolean, Default: "false",
-			Doc:   "Whether the topic uses tiered storage. true is rejected, because tiered storage is not implemented.",
+			Doc:   "Whether the topic keeps its history in the object store. Compacted topics cannot be tiered.",
 			topic: func(t *Topic) any { return &t.RemoteStorageEnable },
 		},
 		{

@@ -22,9 +22,6 @@ func CheckTopicConfig(name, value string) error {
 	if err != nil {
 		return &Error{Name: name, Value: value, Why: err.Error()}
 	}
-	if name == "remote.storage.enable" && v.(bool) {
-		return &Error{Name: name, Value: value, Why: "tiered storage is not implemented", Hint: "remove remote.storage.enable"}
-	}
 	if list, _ := v.([]string); len(list) > 1 && slices.Contains(list, "*") { // not in its Limit: a list that is stored must stay readable
 		return &Error{Name: name, Value: value, Why: "combines * with individual replicas", Hint: "use either * or a list of replicas"}
 	}
@@ -59,7 +56,16 @@ func checkTopicTogether(configs map[string]string) error {
 // Topic resolves a topic's configuration on this broker: its own values over the broker's
 // defaults. A value that cannot be read (written by a newer version, say) leaves the default.
 func (c *Config) Topic(overrides map[string]string) Topic {
-	t := c.topic
+	t := c.topic.with(overrides)
+	if t.RemoteStorageEnable && t.Compacted() {
+		// The default policy has changed since tiering was enabled. Uploaded records cannot be compacted, so the
+		// removal of a tombstone would bring back its key.
+		t.CleanupPolicy = slices.DeleteFunc(slices.Clone(t.CleanupPolicy), func(policy string) bool { return policy == "compact" })
+	}
+	return t
+}
+
+func (t Topic) with(overrides map[string]string) Topic {
 	for name, text := range overrides {
 		p := TopicProperty(name)
 		if p == nil {

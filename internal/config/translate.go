@@ -12,6 +12,9 @@ type Input struct {
 	Text    string
 	Origin  Origin
 	Missing error // why a file or variable that the value refers to cannot be read
+
+	// Untranslated says why the plugin that the value names has no equivalent. It does not prevent the start.
+	Untranslated error
 }
 
 // Inputs holds inputs by property name.
@@ -76,6 +79,8 @@ func (c *Config) Notes() []Note {
 			n.Outcome, n.Detail = Overridden, "by "+v.Origin.String()
 		case v.Property.NoEffect != "":
 			n.Outcome, n.Detail = Ignored, strings.TrimSuffix(strings.TrimSuffix(v.Property.NoEffect, shownOnly), ".")
+		case isOfTiering(n.Name) && c.unused(v.Property):
+			n.Outcome, n.Detail = Ignored, "This node has no object store"
 		case c.unused(v.Property):
 			n.Outcome, n.Detail = Ignored, "No listener, authorizer or telemetry collector of this node uses it"
 		default:

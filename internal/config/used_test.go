@@ -2,6 +2,7 @@ package config
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -25,6 +26,8 @@ func TestWhatPropertiesPromiseIsRead(t *testing.T) {
 		return m
 	}
 	settings, topics := names(&s), names(&topic)
+	maps.Copy(settings, names(&s.Tiering))
+	maps.Copy(settings, names(&s.Tiering.Options))
 	through := map[string][]*Property{} // the topic properties that take their default from a field
 	for _, p := range TopicProperties() {
 		if p.from != nil {
@@ -70,6 +73,7 @@ var (
 	topicMethods = map[string]bool{
 		"cleanup.policy": true, "min.insync.replicas": true, "message.timestamp.type": true, "produce.validation": true, "write.caching": true, "remote.storage.enable": true,
 		"leader.replication.throttled.replicas": true, "follower.replication.throttled.replicas": true,
+		"local.retention.ms": true, "local.retention.bytes": true, "remote.copy.lag.ms": true, "remote.copy.lag.bytes": true, "remote.log.delete.on.disable": true,
 	}
 	brokerMethods = map[string]bool{
 		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, // addresses: Listeners, RaftListenAddr

@@ -30,15 +30,18 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // NewDir returns a store that keeps each object in a file under root. Several processes may share the directory.
 // The store never creates root, because it would then write to the local disk while a share is not mounted.
-func NewDir(fsys vfs.FS, root string) Store {
-	d := &dir{fs: fsys, root: filepath.Clean(root), calls: make(chan struct{}, maxFileCalls)}
+func NewDir(fsys vfs.FS, root string) Store { return newDir(fsys, root, false) }
+
+func newDir(fsys vfs.FS, root string, createRoot bool) Store {
+	d := &dir{fs: fsys, createRoot: createRoot, root: filepath.Clean(root), calls: make(chan struct{}, maxFileCalls)}
 	return &checked{driver: d, location: "file://" + filepath.ToSlash(d.root)}
 }
 
 type dir struct {
-	fs    vfs.FS
-	root  string
-	calls chan struct{} // a semaphore
+	fs         vfs.FS
+	root       string
+	createRoot bool
+	calls      chan struct{} // a semaphore
 }
 
 func (d *dir) path(key string) string { return filepath.Join(d.root, filepath.FromSlash(key)) }
@@ -84,7 +87,7 @@ func (d *dir) classify(err error) error {
 	switch exists, err := vfs.Exists(d.fs, d.root); {
 	case err != nil:
 		return err
-	case !exists:
+	case !exists && !d.createRoot:
 		return fmt.Errorf("%w; create or mount %s", ErrNoBucket, d.root)
 	}
 	return ErrNotFound
@@ -120,6 +123,11 @@ func (d *dir) create(key string) (vfs.File, error) {
 		file, err := d.fs.Create(d.path(key))
 		if !errors.Is(err, fs.ErrNotExist) || attempt == createAttempts {
 			return file, err
+		}
+		if d.createRoot {
+			if err := vfs.MkdirAllDurable(d.fs, d.root); err != nil {
+				return nil, err
+			}
 		}
 		for i, r := range key {
 			if r != '/' {

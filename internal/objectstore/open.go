@@ -30,7 +30,7 @@ func Open(o Options, fsys vfs.FS) (Store, error) {
 		if filepath.VolumeName(root) == "" {
 			root = string(filepath.Separator) + root
 		}
-		return NewDir(fsys, root), nil
+		return newDir(fsys, root, o.CreateDir), nil
 	}
 	driver, ok := drivers.Load(u.Scheme)
 	if !ok {

@@ -23,6 +23,7 @@ type Options struct {
 	Addressing string // of S3 buckets: "path", "virtual", or anything else to select by endpoint
 	CAFile     string // PEM certificates to trust in addition to the system's
 	Account    string // the Azure storage account
+	CreateDir  bool   // the first upload creates the directory of a file URL
 
 	// Without these, the driver uses the identity that the environment provides.
 	AccessKeyID string

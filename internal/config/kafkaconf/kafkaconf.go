@@ -49,6 +49,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 		s.dropAbsentListeners()
 	}
 	s.checkZooKeeper()
+	s.translateTiering()
 	s.dropUnsupported()
 	return s.notes, s.errs
 }
