@@ -1,0 +1,93 @@
+//go:build migration && linux
+
+package migration
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// recording is what a single Kafka node has left after the workload: its directory in "clean" and "killed".
+type recording struct {
+	release release
+	dir     string
+	facts   facts
+}
+
+func record(t *testing.T, r release) recording {
+	rec := recording{release: r, dir: filepath.Join(cmp.Or(os.Getenv("TEST_KAFKA_DIRS"), t.TempDir()), string(r))}
+	file := filepath.Join(rec.dir, "facts.json")
+	if text, err := os.ReadFile(file); err == nil {
+		check(t, json.Unmarshal(text, &rec.facts))
+		return rec
+	}
+	check(t, os.MkdirAll(rec.dir, 0o755))
+	c := newCluster(t, r, 1)
+	c.format()
+	c.startKafka()
+	c.workload("").start()
+	rec.facts = c.observe()
+	c.awaitLogStarts("")
+
+	// The files of a paused process are those that a kill would leave, which saves a second run.
+	n := c.nodes[0]
+	n.signal(syscall.SIGSTOP)
+	copyTree(t, n.dir, filepath.Join(rec.dir, "killed"))
+	n.signal(syscall.SIGCONT)
+	c.stop(syscall.SIGTERM)
+	copyTree(t, n.dir, filepath.Join(rec.dir, "clean"))
+
+	text, err := json.MarshalIndent(rec.facts, "", "  ")
+	check(t, err)
+	check(t, os.WriteFile(file, text, 0o644))
+	return rec
+}
+
+// awaitLogStarts waits until Kafka has checkpointed a workload's DeleteRecords, which it would forget in a crash.
+func (c *cluster) awaitLogStarts(prefix string) {
+	for _, n := range c.nodes {
+		wait.For(c.t, "the log start checkpoint", func() error {
+			text, err := os.ReadFile(filepath.Join(n.data(), "log-start-offset-checkpoint"))
+			if !strings.Contains(string(text), "\n"+prefix+trimmed+" 0 10") {
+				return fmt.Errorf("content %q, error %v", text, err)
+			}
+			return nil
+		})
+	}
+}
+
+// restore returns a stopped cluster with a copy of the recorded data.
+func (r recording) restore(t *testing.T, shutdown string) *cluster {
+	c := newCluster(t, r.release, 1)
+	copyTree(t, filepath.Join(r.dir, shutdown, "data"), c.nodes[0].data())
+	return c
+}
+
+func TestImport(t *testing.T) {
+	for _, r := range releases {
+		t.Run(string(r), func(t *testing.T) {
+			rec := record(t, r)
+			for _, shutdown := range []string{"clean", "killed"} {
+				t.Run(shutdown, func(t *testing.T) {
+					c := rec.restore(t, shutdown)
+					report := c.offline(c.nodes[0], "check")
+					c.startImport()
+					c.expect(rec.facts, report)
+
+					c.stop(syscall.SIGKILL)
+					c.startImport()
+					c.expect(rec.facts, report)
+					c.workload("").finish()
+				})
+			}
+		})
+	}
+}

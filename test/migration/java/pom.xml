@@ -1,0 +1,42 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<!-- One class path for each Kafka release, and one for the client applications. Maven builds nothing. -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>stream.chronik</groupId>
+  <artifactId>test-migration</artifactId>
+  <version>1</version>
+  <packaging>pom</packaging>
+  <properties>
+    <kafka.artifact>kafka_2.13</kafka.artifact>
+    <kafka.version>4.4.0</kafka.version>
+  </properties>
+  <dependencies>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-simple</artifactId>
+      <version>1.7.36</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>${kafka.artifact}</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
+  </dependencies>
+  <profiles>
+    <profile>
+      <id>3.3.2</id>
+      <properties><kafka.version>3.3.2</kafka.version></properties>
+    </profile>
+    <profile>
+      <id>3.9.1</id>
+      <properties><kafka.version>3.9.1</kafka.version></properties>
+    </profile>
+    <profile>
+      <id>4.4.0</id>
+    </profile>
+    <profile>
+      <id>applications</id>
+      <properties><kafka.artifact>kafka-streams</kafka.artifact></properties>
+    </profile>
+  </profiles>
+</project>
