@@ -38,10 +38,11 @@ type diskSpace struct {
 	// Set before Run.
 	reserve  *datadir.Reserve
 	setSpace func(storage.Space, error)
+	reclaim  func(free int64) // see storage.Directory.Reclaim
 }
 
 func newDiskSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *diskSpace {
-	d := &diskSpace{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}}
+	d := &diskSpace{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
 	d.state.Store(new(error))
 	return d
 }
@@ -77,6 +78,9 @@ func (d *diskSpace) check() {
 		return // not known; reads and writes report errors of the disk
 	}
 	least, forFollowers := min(total/20, 5<<30), min(total/100, 512<<20)
+	if free < least+least/2 { // copies of remote records are deleted before any client is affected
+		d.reclaim(int64(2 * least))
+	}
 	if d.lacking {
 		least += least / 5
 	}

@@ -205,7 +205,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if n.storage, err = storage.OpenDirectory(n.storageOptions()); err != nil {
 		return err
 	}
-	n.disk.setSpace = n.storage.SetSpace
+	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
 	n.replicate()
 	if n.users, err = n.initialUsers(); err != nil {
 		return err

@@ -173,6 +173,7 @@ func (n *Node) replicaOptions() replica.Options {
 		Deposed:     func() bool { return n.cluster.Deposed() },
 		Isolated:    func() bool { return n.cluster.Isolated() },
 		MaxLag:      n.cfg.ReplicaLagTimeMax,
+		SkipsTiered: func() bool { return n.live.Config().Tiering.FollowerFromLastTiered },
 		Logger:      n.loggers.Logger("replica"),
 		Registerer:  n.env.Registry,
 

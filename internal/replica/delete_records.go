@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -20,25 +22,7 @@ type DeleteRecords struct {
 // alive, or may lead without an unclean election. Where that has not happened when ctx ends, the error is ErrTimedOut, and they follow later. No start
 // is raised beyond the high watermark: no consumer has seen the records above it, and a new leader may not have them.
 func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
-	var trims []storage.Trim
-	var of []*DeleteRecords
-	for i := range list {
-		d := &list[i]
-		v := d.Partition.view.Load()
-		if d.Err = v.check(-1); d.Err != nil {
-			continue
-		}
-		hw := d.Partition.hw.Load()
-		if d.Offset == -1 {
-			d.Offset = hw
-		}
-		if d.Offset < 0 || d.Offset > hw {
-			d.Err = d.Partition.certain(&storage.OutOfRangeError{Offset: d.Offset, Start: v.log.Start(), End: hw})
-			continue
-		}
-		d.Deleted = d.Offset > v.log.Start()
-		trims, of = append(trims, storage.Trim{Log: v.log, Offset: d.Offset}), append(of, d)
-	}
+	trims, of := m.prepareDeletions(ctx, list)
 	if len(trims) == 0 {
 		return
 	}
@@ -68,6 +52,46 @@ func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
 			return
 		}
 	}
+}
+
+// concurrentStarts limits the log start offsets that one request commits at a time. They share Raft entries.
+const concurrentStarts = 64
+
+// prepareDeletions checks the deletions, and commits those of tiered partitions. It returns the local work.
+func (m *Manager) prepareDeletions(ctx context.Context, list []DeleteRecords) (trims []storage.Trim, of []*DeleteRecords) {
+	var commits errgroup.Group
+	commits.SetLimit(concurrentStarts)
+	logs := make([]*storage.Log, len(list))
+	for i := range list {
+		d := &list[i]
+		v := d.Partition.view.Load()
+		if d.Err = v.check(-1); d.Err != nil {
+			continue
+		}
+		hw := d.Partition.hw.Load()
+		if d.Offset == -1 {
+			d.Offset = hw
+		}
+		if d.Offset < 0 || d.Offset > hw {
+			d.Err = d.Partition.certain(&storage.OutOfRangeError{Offset: d.Offset, Start: v.log.Start(), End: hw})
+			continue
+		}
+		logs[i], d.Deleted = v.log, d.Offset > v.log.Start()
+		if d.Deleted && v.topic.RemoteStorageEnable {
+			commits.Go(func() error {
+				d.Err = d.Partition.raiseTieredStart(ctx, v.epoch, d.Offset)
+				d.Deleted = d.Err == nil
+				return nil
+			})
+		}
+	}
+	_ = commits.Wait() // each deletion has its own error
+	for i := range list {
+		if d := &list[i]; d.Err == nil {
+			trims, of = append(trims, storage.Trim{Log: logs[i], Offset: d.Offset}), append(of, d)
+		}
+	}
+	return trims, of
 }
 
 // behind returns the deletions that not all replicas have followed yet.

@@ -37,6 +37,9 @@
 // A follower that the leader cannot hear from leaves the ISR within about two seconds (links.go). A follower
 // that may have missed a tombstone or a transaction marker copies the log again (purges.go).
 //
+// A follower of a tiered log copies only the leader's local records (tier.go). A new leader that lacks uploaded
+// records continues after them (tier_align.go).
+//
 // # Locks
 //
 // A Manager has one mutex for its partition table and one for Run's work. A Partition has one mutex for its

@@ -176,7 +176,7 @@ func (m *Manager) renewed(p *Partition, log *storage.Log) {
 	default:
 		r.pause = min(2*r.pause, lastRenewal)
 	}
-	r.at, r.behind, r.empty = time.Now(), true, log.End() == log.Start()
+	r.at, r.behind, r.empty = time.Now(), true, log.End() == log.LocalStart()
 	m.m.renewed.Inc()
 	text := "recovered failed log; following the leader"
 	if r.empty {

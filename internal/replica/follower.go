@@ -26,6 +26,7 @@ func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 	flushed, end, last := p.log.Tail()
 	return FollowerFetch{
 		Broker: p.m.o.NodeID, LeaderEpoch: leaderEpoch, End: end, Flushed: flushed, Start: p.log.DurableStart(), LastEpoch: last, Watched: p.watchedLocked(),
+		SkipsTiered: p.m.o.SkipsTiered != nil && p.m.o.SkipsTiered(),
 	}, true
 }
 
@@ -86,10 +87,11 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 		switch act, at := follow(log, &f.Leader, first); {
 		case act != takeRecords:
 			invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")
+			invariant.Sometimes(f.Leader.Prefix != nil, "a follower restarts with the state of remote records")
 			if f.Leader.recopies() {
 				m.noteRecopy(f)
 			}
-			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == startAnew, LeaderEpoch: f.LeaderEpoch})
+			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == startAnew, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)
 		case len(f.Batches) > 0:
 			appends = append(appends, storage.Replicated{Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch, PurgeOffset: f.Leader.PurgeOffset})

@@ -7,6 +7,7 @@ import (
 // history is what a log tells of itself to compare it with that of another replica.
 type history interface {
 	Start() int64
+	LocalStart() int64
 	End() int64
 	// EpochAt returns the leader epoch of the record at offset, -1 if there is none.
 	EpochAt(offset int64) int32
@@ -59,6 +60,10 @@ type LeaderLog struct {
 	Watermark  int64 // the high watermark
 	OutOfRange bool  // the log has no such offset
 
+	// Prefix, with OutOfRange, restarts the follower of a tiered log. Partition.Fetched sets only its End, and
+	// Partition.Prefix reads the rest.
+	Prefix *storage.Prefix
+
 	Diverges bool // the follower's log has left the leader's history: of Epoch, the leader has what lies below EpochEnd
 	Epoch    int32
 	EpochEnd int64
@@ -94,10 +99,15 @@ const (
 // follow returns what a follower does upon an answer, and at which offset. first is the offset at which the records of the answer begin, -1 without
 // records.
 func follow(log history, a *LeaderLog, first int64) (action, int64) {
-	start, end := log.Start(), log.End()
+	start, end := log.LocalStart(), log.End()
 	switch {
+	case a.Prefix != nil:
+		return startAnew, a.Prefix.End
 	case a.Diverges:
 		at := cutAt(log, a.Epoch, a.EpochEnd)
+		if at == start && at > max(log.Start(), a.Start) {
+			return truncate, at // keeps the state of the remote records
+		}
 		if begin := max(start, a.Start); at <= begin {
 			return startAnew, begin // nothing stays that the leader has too. Its log, or this one, may begin inside a batch, where no log can be cut
 		}
@@ -120,7 +130,7 @@ func bounds(log history, a *LeaderLog, hw int64) (watermark, start int64) {
 	if follows {
 		hw = max(hw, a.Watermark)
 	}
-	start = log.Start()
+	start = log.LocalStart()
 	hw = max(start, min(hw, log.End()))
 	if follows {
 		start = max(start, min(a.Start, hw))

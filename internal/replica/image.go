@@ -109,6 +109,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	}
 	w.minISR = p.m.minISR(p.TopicID, part, w.topic)
 	p.want = w
+	p.followPointerLocked()
 	p.kept = p.kept || keeps(part, p.m.o.NodeID)
 	v := *p.view.Load()
 	v.inSync, v.shared, v.moving = w.inSync(), len(part.Replicas) > 1, len(part.Adding)+len(part.Removing) > 0

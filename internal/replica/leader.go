@@ -24,6 +24,7 @@ type FollowerFetch struct {
 	LastEpoch   int32 // leader epoch of its last record, -1 without one
 	Watched     bool  // consumers wait for records there
 	Damaged     bool  // the records that it was sent from End on came damaged
+	SkipsTiered bool  // follower.fetch.last.tiered.offset.enable
 }
 
 // Fetched takes account of a follower's fetch: the high watermark may rise, and the follower may be about to enter the in-sync set. Where the follower
@@ -34,6 +35,9 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 		return LeaderLog{}, err
 	}
 	l := compare(v.log, q)
+	if at, restarts := p.restartOffset(v.log, q); restarts {
+		return LeaderLog{Start: l.Start, End: l.End, OutOfRange: true, Prefix: &storage.Prefix{End: at}}, nil
+	}
 	if l.Diverges || l.OutOfRange {
 		return l, nil
 	}

@@ -43,6 +43,8 @@ type Options struct {
 	Deposed func() bool
 	// Isolated reports whether this node has lost contact with a quorum that may be continuing without it.
 	Isolated func() bool
+	// SkipsTiered returns follower.fetch.last.tiered.offset.enable. It may be nil.
+	SkipsTiered func() bool
 	// MaxLag is how long a replica may lack records of its leader and stay in the in-sync set.
 	MaxLag time.Duration
 	// MaxTransactionTimeout is transaction.max.timeout.ms. See Partition.OverdueTransaction.
@@ -93,6 +95,7 @@ type Manager struct {
 	isrWake    chan struct{}              // for changeISRs, of capacity 1
 	failedWake chan struct{}              // for reportFailed, of capacity 1
 	trimWake   chan struct{}              // for followStarts, of capacity 1
+	alignWake  chan struct{}              // for alignLogs, of capacity 1
 	done       chan struct{}              // closed when dirty and gone are empty; nil while they are
 
 	starts broadcast // to DeleteRecords: the log start of a follower may have risen, or the image has changed
@@ -121,7 +124,7 @@ func New(o Options) (*Manager, error) {
 		names: map[string]*topic{}, ids: map[metadata.ID]*topic{}, byLog: map[*storage.Log]*Partition{},
 		dirty: map[*Partition]struct{}{}, unreported: map[*Partition]struct{}{}, failed: map[*Partition]struct{}{}, trims: map[*Partition]leaderStart{},
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
-		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{},
+		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
 	m.m = newMetrics(o.Registerer, m)
 	m.img.Store(metadata.Empty())

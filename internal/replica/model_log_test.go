@@ -24,7 +24,9 @@ type modelEpoch struct {
 }
 
 func (l *modelLog) Start() int64 { return l.start }
-func (l *modelLog) End() int64   { return l.first + int64(len(l.records)) }
+
+func (l *modelLog) LocalStart() int64 { return l.start }
+func (l *modelLog) End() int64        { return l.first + int64(len(l.records)) }
 
 // from returns the records from offset on.
 func (l *modelLog) from(offset int64) []modelRecord { return l.records[offset-l.first:] }

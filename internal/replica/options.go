@@ -23,7 +23,10 @@ func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
 		Compacted: t.Compacted(), DeleteRetentionMillis: t.DeleteRetentionMillis, MinCleanableDirtyRatio: t.MinCleanableDirtyRatio,
 		MinCompactionLagMillis: t.MinCompactionLagMillis, MaxCompactionLagMillis: t.MaxCompactionLagMillis,
 	}
-	if t.Deleting() {
+	if o.Tiered = t.RemoteStorageEnable; o.Tiered { // the leader applies total retention through the tier pointer
+		millis, bytes := t.LocalRetention()
+		o.RetentionMillis, o.RetentionBytes = retention(millis), retention(bytes)
+	} else if t.Deleting() {
 		o.RetentionMillis, o.RetentionBytes = retention(t.RetentionMillis), retention(t.RetentionBytes)
 	}
 	if m.img.Load().IsInternalTopic(name) {

@@ -38,6 +38,7 @@ type Partition struct {
 	lead        *leadership // nil unless this broker leads, and the log has begun the leader epoch
 	log         *storage.Log
 	taking      bool         // an answer of the leader is changing the log
+	alignment   *alignment   // nil unless this leader has needed the object store
 	copyEpoch   int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
 	failed      error        // why the log cannot be used; see failed.go
 	failedIn    int32        // the leader epoch by the image at that time: the log was used in no later one

@@ -23,6 +23,14 @@ func (p *Partition) appendProblems(problems []problem.Problem) []problem.Problem
 	if p.Offline() {
 		problems = append(problems, p.byRole(p.offlineProblem(), "with an offline replica"))
 	}
+	if waits, err := p.awaitsStore(); waits {
+		offline := problem.OfflineLog(p.Topic, p.Index)
+		offline.Message = "offline because the leader lacks uploaded records and waits for the object store; restore access to the store"
+		if err != nil {
+			offline.Detail = err.Error()
+		}
+		problems = append(problems, offline)
+	}
 	if p.Unreadable() != nil {
 		problems = append(problems, p.byRole(problem.UnreadableRecords(p.Topic, p.Index), "with unreadable records"))
 	}

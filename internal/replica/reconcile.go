@@ -48,6 +48,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.reportFailed(ctx) })
 	wg.Go(func() { m.followStarts(ctx) })
 	wg.Go(func() { m.watchLinks(ctx) })
+	wg.Go(func() { m.alignLogs(ctx) })
 	var again retry
 	defer again.stop()
 	for {
@@ -211,7 +212,9 @@ func (m *Manager) reconcile(p *Partition) {
 		p.fail(err)
 		return
 	}
-	p.publish(&w, log)
+	if p.aligned(log, &w) {
+		p.publish(&w, log)
+	}
 	if several := len(w.state.Replicas) > 1; several || p.several {
 		p.several = several
 		leader := w.leader
@@ -248,7 +251,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	v.log, v.topic, v.caching = log, w.topic, w.topic.Caches()
 	v.inSync = p.want.inSync()
 	if p.lead == nil && w.leader == p.m.o.NodeID {
-		p.hw.Store(max(log.Start(), min(p.hw.Load(), log.End()))) // the last that happened to the log may have been a truncation below it
+		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End()))) // the last that happened to the log may have been a truncation below it
 		log.SetRetentionBound(p.hw.Load())
 		epochs := log.Epochs() // this leader's is the last
 		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochs[len(epochs)-1].Start, time.Now())
@@ -256,6 +259,9 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	}
 	if p.lead != nil {
 		v.inSync = p.lead.enough()
+		if start := w.state.Tier().Start; start > log.DurableStart() {
+			p.m.followStart(p, leaderStart{w.leader, start})
+		}
 	}
 	if v.err == ErrOpening {
 		v.err = nil
@@ -317,6 +323,7 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 	m.table.Unlock()
 	p.mu.Lock()
 	p.log = log
+	p.followPointerLocked()
 	if anew {
 		p.hw.Store(min(p.hw.Load(), log.End()))
 	}

@@ -8,6 +8,7 @@ import (
 )
 
 // This file deletes the records of followers that their leaders have deleted. That waits for the disk, and what a leader sends meanwhile does not.
+// A leader follows the start of its tier pointer in the same way.
 
 // trimPause is the pause after starts that could not be made durable.
 const trimPause = time.Second
@@ -56,7 +57,7 @@ func (m *Manager) trim() (done bool) {
 	var of []*Partition
 	for p, at := range queued {
 		p.mu.Lock()
-		if p.followsLocked(p.want.epoch) && p.want.leader == at.leader { // another leader says itself where its log begins
+		if (p.followsLocked(p.want.epoch) || p.view.Load().err == nil) && p.want.leader == at.leader { // another leader says itself where its log begins
 			trims, of = append(trims, storage.Trim{Log: p.log, Offset: at.offset}), append(of, p)
 		}
 		p.mu.Unlock()

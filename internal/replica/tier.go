@@ -1,11 +1,16 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
+
+var errNoStore = fmt.Errorf("%w: the topic is tiered, but this node has no object store; set remote.storage.url", storage.ErrStorage)
 
 // Tier is what leaders need from tiered storage.
 type Tier interface {
@@ -35,4 +40,68 @@ func (p *Partition) LeaderLog(leaderEpoch int32) (log *storage.Log, lastStable i
 	}
 	_, lastStable = p.watermarks(v.log)
 	return v.log, lastStable, nil
+}
+
+// followPointerLocked passes the tier pointer to the log.
+//
+// The pointer is the only authority on the log start of remote records. A replica's own idea of it may be too
+// high, for example after the loss of its recovery point, and would delete history if that replica became the leader.
+func (p *Partition) followPointerLocked() {
+	if p.log == nil {
+		return
+	}
+	// A follower's image may be older than its log, which would then forget the epochs of the remote records.
+	if t := p.want.state.Tier(); t.Version > 0 || p.want.leader == p.m.o.NodeID {
+		p.log.SetTiered(t.Start, t.End)
+	}
+}
+
+// raiseTieredStart commits the new log start of a tiered partition, before its local records are deleted.
+func (p *Partition) raiseTieredStart(ctx context.Context, leaderEpoch int32, offset int64) error {
+	if p.m.tier == nil {
+		return errNoStore
+	}
+	switch err := p.m.tier.RaiseStart(ctx, p, leaderEpoch, offset); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ErrTimedOut
+	default:
+		return fmt.Errorf("%w: cannot commit the log start offset: %s", ErrNotLeader, err.Error())
+	}
+}
+
+// restartOffset returns where a follower of a tiered log continues, if it cannot or need not copy all records.
+func (p *Partition) restartOffset(log *storage.Log, q *FollowerFetch) (offset int64, restarts bool) {
+	start, local := log.Start(), log.LocalStart()
+	if log.TieredEnd() == 0 || q.End >= local && q.LastEpoch >= 0 {
+		return 0, false
+	}
+	if offset = local; q.SkipsTiered {
+		offset = log.SegmentStart(log.TieredEnd())
+	}
+	if q.End < local {
+		return offset, true
+	}
+	// The follower's log is empty. Without epochs it has no producer state either: it is new, has discarded its
+	// log, or has crashed while it restarted.
+	lacksState := offset > start && log.EpochAt(offset-1) >= 0
+	return offset, (q.End != offset || lacksState) && !p.electable(q.Broker)
+}
+
+// electable reports whether a replica can win a clean election, so that its log end must not fall.
+func (p *Partition) electable(broker int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lead == nil || slices.Contains(slices.Concat(p.lead.isr, p.lead.asked, p.lead.elr), broker)
+}
+
+// Prefix returns the state with which a follower restarts at an offset. It reads from the disk, not from the store.
+func (p *Partition) Prefix(leaderEpoch int32, end int64) (*storage.Prefix, error) {
+	log, _, err := p.LeaderLog(leaderEpoch)
+	if err != nil {
+		return nil, err
+	}
+	prefix, err := log.Prefix(end)
+	return prefix, cmp.Or(err, p.CheckLeader(leaderEpoch)) // a former leader's log may have changed
 }

@@ -408,6 +408,7 @@ func (p *followed) fetch(cut bool) *replicav1.Fetch_Partition {
 	}
 	q := &replicav1.Fetch_Partition{
 		Number: p.number, LeaderEpoch: p.epoch, End: at.End, LastEpoch: at.LastEpoch, Flushed: at.Flushed, Start: at.Start, Watched: at.Watched, Damaged: p.damaged,
+		SkipsTiered: at.SkipsTiered,
 	}
 	p.damaged = false
 	if !p.announced || p.missed {

@@ -152,6 +152,7 @@ func (s *stream) respond(beat bool) error {
 			continue
 		}
 		m.Partitions = append(m.Partitions, a)
+		total += len(a.GetPrefix().GetProducers())
 		if records.Len > 0 {
 			slices = append(slices, records)
 			total += records.Len
@@ -209,6 +210,10 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	case change != nil:
 		a.Start, a.End, a.OutOfRange = change.Start, change.End, change.OutOfRange
 		a.Diverges, a.Epoch, a.EpochEnd = change.Diverges, change.Epoch, change.EpochEnd
+		if change.Prefix != nil {
+			prefix, err := partition.Prefix(epoch, change.Prefix.End)
+			a.Prefix, a.Refusal = prefixMessage(prefix), refusal(err)
+		}
 		return a, storage.Slice{}, false
 	}
 	offsets, err := partition.Offsets()

@@ -163,6 +163,7 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	f := replica.FollowerFetch{
 		Via: &p.sub, Broker: s.broker, BrokerEpoch: s.brokerEpoch, LeaderEpoch: q.GetLeaderEpoch(),
 		End: q.GetEnd(), Flushed: q.GetFlushed(), Start: q.GetStart(), LastEpoch: q.GetLastEpoch(), Damaged: q.GetDamaged(),
+		SkipsTiered: q.GetSkipsTiered(),
 	}
 	var log replica.LeaderLog
 	err, watched := s.find(p), q.GetWatched()

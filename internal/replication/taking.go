@@ -51,7 +51,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 		}
 		t := replica.Fetched{Partition: p.Partition, LeaderEpoch: q.GetLeaderEpoch(), Asked: q.GetAsked(), Leader: replica.LeaderLog{
 			Start: q.GetStart(), End: q.GetEnd(), Watermark: q.GetWatermark(), OutOfRange: q.GetOutOfRange(),
-			Diverges: q.GetDiverges(), Epoch: q.GetEpoch(), EpochEnd: q.GetEpochEnd(),
+			Diverges: q.GetDiverges(), Epoch: q.GetEpoch(), EpochEnd: q.GetEpochEnd(), Prefix: prefixOf(q.GetPrefix()),
 			PurgeOffset: q.GetPurgeOffset(), Legacy: !a.message.GetChecksPurges(),
 		}}
 		err := refused(q.GetRefusal())

@@ -228,6 +228,68 @@ func (x *Records) GetChecksPurges() bool {
 	return false
 }
 
+// Prefix stands in for the records below an offset, which are in the object store.
+type Prefix struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	End    int64                  `protobuf:"varint,1,opt,name=end,proto3" json:"end,omitempty"`
+	Epochs []*Prefix_Epoch        `protobuf:"bytes,2,rep,name=epochs,proto3" json:"epochs,omitempty"`
+	// The producer state at `end`, in the format of a .snapshot file.
+	Producers     []byte `protobuf:"bytes,3,opt,name=producers,proto3" json:"producers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Prefix) Reset() {
+	*x = Prefix{}
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Prefix) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Prefix) ProtoMessage() {}
+
+func (x *Prefix) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Prefix.ProtoReflect.Descriptor instead.
+func (*Prefix) Descriptor() ([]byte, []int) {
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Prefix) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *Prefix) GetEpochs() []*Prefix_Epoch {
+	if x != nil {
+		return x.Epochs
+	}
+	return nil
+}
+
+func (x *Prefix) GetProducers() []byte {
+	if x != nil {
+		return x.Producers
+	}
+	return nil
+}
+
 type Fetch_Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The follower's number for the partition on this stream.
@@ -248,14 +310,16 @@ type Fetch_Partition struct {
 	// Consumers wait there for records, and so for a high watermark that has risen.
 	Watched bool `protobuf:"varint,10,opt,name=watched,proto3" json:"watched,omitempty"`
 	// The records that the leader has sent from `end` on came damaged: it looks whether its own are.
-	Damaged       bool `protobuf:"varint,11,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	Damaged bool `protobuf:"varint,11,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// If the follower has to restart, it prefers to do so near the tiered end.
+	SkipsTiered   bool `protobuf:"varint,12,opt,name=skips_tiered,json=skipsTiered,proto3" json:"skips_tiered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fetch_Partition) Reset() {
 	*x = Fetch_Partition{}
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[2]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -267,7 +331,7 @@ func (x *Fetch_Partition) String() string {
 func (*Fetch_Partition) ProtoMessage() {}
 
 func (x *Fetch_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[2]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,6 +424,13 @@ func (x *Fetch_Partition) GetDamaged() bool {
 	return false
 }
 
+func (x *Fetch_Partition) GetSkipsTiered() bool {
+	if x != nil {
+		return x.SkipsTiered
+	}
+	return false
+}
+
 type Records_Partition struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -383,14 +454,16 @@ type Records_Partition struct {
 	// The leader's purge offset, if it is above `asked`. Below it the records may lack tombstones and transaction markers.
 	PurgeOffset int64 `protobuf:"varint,14,opt,name=purge_offset,json=purgeOffset,proto3" json:"purge_offset,omitempty"`
 	// Compaction may have left offset gaps in the leader's log. Versions before 0.4.0 never set it.
-	Sparse        bool `protobuf:"varint,15,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	Sparse bool `protobuf:"varint,15,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	// With out_of_range, for a tiered log: the follower empties its log and continues after the prefix.
+	Prefix        *Prefix `protobuf:"bytes,16,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Records_Partition) Reset() {
 	*x = Records_Partition{}
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -402,7 +475,7 @@ func (x *Records_Partition) String() string {
 func (*Records_Partition) ProtoMessage() {}
 
 func (x *Records_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,11 +596,70 @@ func (x *Records_Partition) GetSparse() bool {
 	return false
 }
 
+func (x *Records_Partition) GetPrefix() *Prefix {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+type Prefix_Epoch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         int32                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Start         int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Prefix_Epoch) Reset() {
+	*x = Prefix_Epoch{}
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Prefix_Epoch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Prefix_Epoch) ProtoMessage() {}
+
+func (x *Prefix_Epoch) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Prefix_Epoch.ProtoReflect.Descriptor instead.
+func (*Prefix_Epoch) Descriptor() ([]byte, []int) {
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{2, 0}
+}
+
+func (x *Prefix_Epoch) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Prefix_Epoch) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
 var File_chronik_replica_v1_replica_proto protoreflect.FileDescriptor
 
 const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\n" +
-	" chronik/replica/v1/replica.proto\x12\x12chronik.replica.v1\"\x8f\x04\n" +
+	" chronik/replica/v1/replica.proto\x12\x12chronik.replica.v1\"\xb2\x04\n" +
 	"\x05Fetch\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12C\n" +
 	"\n" +
@@ -536,7 +668,7 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\rR\bmaxBytes\x12.\n" +
 	"\x13max_partition_bytes\x18\x05 \x01(\rR\x11maxPartitionBytes\x12\x12\n" +
-	"\x04busy\x18\x06 \x01(\bR\x04busy\x1a\xa6\x02\n" +
+	"\x04busy\x18\x06 \x01(\bR\x04busy\x1a\xc9\x02\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x14\n" +
@@ -550,12 +682,13 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\aremoved\x18\t \x01(\bR\aremoved\x12\x18\n" +
 	"\awatched\x18\n" +
 	" \x01(\bR\awatched\x12\x18\n" +
-	"\adamaged\x18\v \x01(\bR\adamaged\"\x9a\x05\n" +
+	"\adamaged\x18\v \x01(\bR\adamaged\x12!\n" +
+	"\fskips_tiered\x18\f \x01(\bR\vskipsTiered\"\xce\x05\n" +
 	"\aRecords\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.chronik.replica.v1.Records.PartitionR\n" +
 	"partitions\x12#\n" +
-	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xbf\x03\n" +
+	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xf3\x03\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\x03R\x05asked\x12!\n" +
@@ -573,12 +706,20 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\rR\x05bytes\x12\x1a\n" +
 	"\bposition\x18\r \x01(\x03R\bposition\x12!\n" +
 	"\fpurge_offset\x18\x0e \x01(\x03R\vpurgeOffset\x12\x16\n" +
-	"\x06sparse\x18\x0f \x01(\bR\x06sparse\"a\n" +
+	"\x06sparse\x18\x0f \x01(\bR\x06sparse\x122\n" +
+	"\x06prefix\x18\x10 \x01(\v2\x1a.chronik.replica.v1.PrefixR\x06prefix\"a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\x01\x12\x17\n" +
 	"\x13REFUSAL_NOT_REPLICA\x10\x02\x12\x13\n" +
-	"\x0fREFUSAL_STORAGE\x10\x03B>Z<github.com/chronik-stream/chronik/proto/replica/v1;replicav1b\x06proto3"
+	"\x0fREFUSAL_STORAGE\x10\x03\"\xa7\x01\n" +
+	"\x06Prefix\x12\x10\n" +
+	"\x03end\x18\x01 \x01(\x03R\x03end\x128\n" +
+	"\x06epochs\x18\x02 \x03(\v2 .chronik.replica.v1.Prefix.EpochR\x06epochs\x12\x1c\n" +
+	"\tproducers\x18\x03 \x01(\fR\tproducers\x1a3\n" +
+	"\x05Epoch\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x03R\x05startB>Z<github.com/chronik-stream/chronik/proto/replica/v1;replicav1b\x06proto3"
 
 var (
 	file_chronik_replica_v1_replica_proto_rawDescOnce sync.Once
@@ -593,23 +734,27 @@ func file_chronik_replica_v1_replica_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_replica_v1_replica_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_replica_v1_replica_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_chronik_replica_v1_replica_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_chronik_replica_v1_replica_proto_goTypes = []any{
 	(Records_Refusal)(0),      // 0: chronik.replica.v1.Records.Refusal
 	(*Fetch)(nil),             // 1: chronik.replica.v1.Fetch
 	(*Records)(nil),           // 2: chronik.replica.v1.Records
-	(*Fetch_Partition)(nil),   // 3: chronik.replica.v1.Fetch.Partition
-	(*Records_Partition)(nil), // 4: chronik.replica.v1.Records.Partition
+	(*Prefix)(nil),            // 3: chronik.replica.v1.Prefix
+	(*Fetch_Partition)(nil),   // 4: chronik.replica.v1.Fetch.Partition
+	(*Records_Partition)(nil), // 5: chronik.replica.v1.Records.Partition
+	(*Prefix_Epoch)(nil),      // 6: chronik.replica.v1.Prefix.Epoch
 }
 var file_chronik_replica_v1_replica_proto_depIdxs = []int32{
-	3, // 0: chronik.replica.v1.Fetch.partitions:type_name -> chronik.replica.v1.Fetch.Partition
-	4, // 1: chronik.replica.v1.Records.partitions:type_name -> chronik.replica.v1.Records.Partition
-	0, // 2: chronik.replica.v1.Records.Partition.refusal:type_name -> chronik.replica.v1.Records.Refusal
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 0: chronik.replica.v1.Fetch.partitions:type_name -> chronik.replica.v1.Fetch.Partition
+	5, // 1: chronik.replica.v1.Records.partitions:type_name -> chronik.replica.v1.Records.Partition
+	6, // 2: chronik.replica.v1.Prefix.epochs:type_name -> chronik.replica.v1.Prefix.Epoch
+	0, // 3: chronik.replica.v1.Records.Partition.refusal:type_name -> chronik.replica.v1.Records.Refusal
+	3, // 4: chronik.replica.v1.Records.Partition.prefix:type_name -> chronik.replica.v1.Prefix
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_chronik_replica_v1_replica_proto_init() }
@@ -623,7 +768,7 @@ func file_chronik_replica_v1_replica_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_replica_v1_replica_proto_rawDesc), len(file_chronik_replica_v1_replica_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

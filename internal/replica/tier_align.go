@@ -1,0 +1,196 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+)
+
+// This file aligns a new leader's log with the object store. Only stable records are uploaded, so a replica that
+// has lost nothing holds all of them and the markers of their transactions. It leads without a store request.
+//
+// Otherwise the store wins, and the partition stays in the opening state until the log agrees with it. Both steps
+// follow from the log and the pointer alone, so the next leader completes an interrupted alignment.
+
+const (
+	alignPause   = time.Second // between attempts
+	alignWorkers = 16
+)
+
+// alignment is the progress of a leader that needs the store. The partition's mutex guards it.
+type alignment struct {
+	epoch int32
+	done  bool
+	err   error // of the last attempt
+}
+
+// lacksTiered reports whether a log ends or diverges below the tiered end.
+func lacksTiered(log *storage.Log, w *want) bool {
+	t := w.state.Tier()
+	if log.End() < t.End {
+		return true
+	}
+	if t.Empty() || log.Sparse() && !w.state.Recovering { // replicas may disagree on the epoch of a compacted offset
+		return false
+	}
+	epoch := log.EpochAt(t.End - 1)
+	return min(epoch, t.LastEpoch) >= 0 && epoch != t.LastEpoch
+}
+
+// lacksMarkers reports whether a transaction with uploaded records may be open in a log.
+func lacksMarkers(log *storage.Log, w *want) bool {
+	t := w.state.Tier()
+	oldest, open := log.OldestTransaction()
+	// The uploader may never have seen a transaction that starts below the log start.
+	return open && !t.Empty() && oldest.First < t.End && (oldest.First >= t.Start || w.state.Recovering)
+}
+
+// aligned reports whether the partition's state can be published. If not, it schedules the alignment.
+func (p *Partition) aligned(log *storage.Log, w *want) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := p.alignment
+	switch {
+	case w.leader != p.m.o.NodeID || p.lead != nil:
+		p.alignment = nil
+		return true
+	case a != nil && a.epoch == w.epoch:
+		return a.done
+	}
+	changing := a != nil && !a.done || p.taking && w.state.Recovering && !w.state.Tier().Empty()
+	if !changing && !lacksTiered(log, w) && !lacksMarkers(log, w) {
+		return true
+	}
+	p.alignment = &alignment{epoch: w.epoch}
+	signal(p.m.alignWake)
+	return false
+}
+
+// alignLogs is the goroutine of Run that performs alignments, so that a hanging store delays no other partition.
+func (m *Manager) alignLogs(ctx context.Context) {
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.alignWake:
+		case <-again:
+		}
+		var workers errgroup.Group
+		workers.SetLimit(alignWorkers)
+		for _, p := range m.all() {
+			if p.Opening() {
+				workers.Go(func() error { return p.tryAlignment(ctx) })
+			}
+		}
+		if workers.Wait() != nil {
+			again = time.After(alignPause)
+		}
+	}
+}
+
+func (p *Partition) tryAlignment(ctx context.Context) error {
+	p.mu.Lock()
+	a, w, log, taking := p.alignment, p.want, p.log, p.taking
+	due := a != nil && !a.done && a.epoch == w.epoch && log != nil
+	p.mu.Unlock()
+	switch {
+	case !due:
+		return nil
+	case taking: // a response of the previous leader
+		return storage.ErrTruncating
+	}
+	err := p.align(ctx, log, &w)
+	p.mu.Lock()
+	first := a.err == nil
+	a.done, a.err = err == nil, err
+	p.mu.Unlock()
+	if err == nil {
+		p.m.mark(p)
+		signal(p.m.wake)
+	} else if first && ctx.Err() == nil {
+		p.m.o.Logger.Error("cannot align the leader's log with the object store; the partition is unavailable",
+			"topic", p.Topic, "partition", p.Index, "error", err, "retry_in", alignPause)
+	}
+	return err
+}
+
+func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error {
+	state, err := p.tieredState(ctx, w)
+	if err != nil {
+		return err
+	}
+	if end := log.End(); lacksTiered(log, w) {
+		prefix := &storage.Prefix{End: state.End, Epochs: state.Epochs, Producers: state.Producers}
+		cut := []storage.Truncation{{Log: log, Prefix: prefix, LeaderEpoch: w.epoch}}
+		if p.m.dir.TruncateTo(cut); cut[0].Err != nil {
+			return cut[0].Err
+		}
+		invariant.Sometimes(true, "a leader that lacks uploaded records continues at the tiered end")
+		p.m.o.Logger.Warn("leader lacks uploaded records; continuing at the tiered end",
+			"topic", p.Topic, "partition", p.Index, "log_end", end, "tiered_end", state.End)
+	}
+	if err := log.BeginEpoch(w.epoch); err != nil {
+		return err
+	}
+	markers, err := lostMarkers(log.Producers(), &state)
+	if err != nil || len(markers) == 0 {
+		return err
+	}
+	err = log.Append(w.epoch, markers)
+	for i := range markers {
+		err = cmp.Or(err, markers[i].Err)
+	}
+	return err
+}
+
+func (p *Partition) tieredState(ctx context.Context, w *want) (TieredState, error) {
+	switch t := w.state.Tier(); {
+	case t.Empty():
+		return TieredState{End: t.End, Producers: producers.New().Encode()}, nil
+	case p.m.tier == nil:
+		return TieredState{}, errNoStore
+	}
+	return p.m.tier.EndState(ctx, p)
+}
+
+// lostMarkers returns markers for the open transactions that span the tiered end. Consumers have seen their
+// outcomes: each has committed unless the store lists it as aborted.
+func lostMarkers(local []producers.Producer, state *TieredState) (markers []storage.Append, err error) {
+	stored, err := producers.Decode(state.Producers)
+	if err != nil {
+		return nil, fmt.Errorf("state at the tiered end: %w", err)
+	}
+	commits := map[int64]bool{}
+	for _, p := range stored.All() {
+		if p.TxnStartOffset >= 0 {
+			commits[p.ProducerID] = !slices.Contains(state.Aborted, record.AbortedTxn{ProducerID: p.ProducerID, First: p.TxnStartOffset})
+		}
+	}
+	for _, p := range local {
+		if commit, spans := commits[p.ProducerID]; spans && p.TxnStartOffset >= 0 && p.TxnStartOffset < state.End {
+			m := Marker{ProducerID: p.ProducerID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(0, p.CoordinatorEpoch), Commit: commit}
+			markers = append(markers, m.Append(p.LastTimestamp))
+		}
+	}
+	return markers, nil
+}
+
+// awaitsStore reports whether the partition is unavailable because an alignment is pending, and its last error.
+func (p *Partition) awaitsStore() (bool, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if a := p.alignment; a != nil && !a.done {
+		return true, a.err
+	}
+	return false, nil
+}
