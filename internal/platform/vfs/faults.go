@@ -33,6 +33,7 @@ const (
 	OpLock
 	OpUsage
 	OpSyncVolume // Sync of a Volume, with the name that it was opened with
+	OpLink
 
 	opEnd
 

@@ -33,6 +33,10 @@ func fcntlLock(f *os.File, kind int16) error {
 		switch {
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EACCES):
+			holder := unix.Flock_t{Type: kind} // an open file description lock has the process ID -1
+			if unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &holder) == nil && holder.Type != unix.F_UNLCK && holder.Pid >= 0 {
+				return ErrForeignLock
+			}
 			return ErrLocked
 		default:
 			return err

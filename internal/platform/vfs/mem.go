@@ -211,7 +211,7 @@ func (m *Mem) fileOrNew(name string) (*memFile, error) {
 		return nil, syscall.ENOSPC
 	}
 	m.files++
-	f = &memFile{linked: true, mod: time.Now()}
+	f = &memFile{links: 1, mod: time.Now()}
 	m.change(memEffect{d, base, f})
 	return f, nil
 }
@@ -333,12 +333,13 @@ func (m *Mem) unlink(d *memDir, base string) {
 	m.change(memEffect{d, base, nil})
 }
 
-// forget gives back the space of a file that has lost its name.
+// forget gives back the space of a file that has lost its last name.
 func (m *Mem) forget(n memNode) {
 	if f, ok := n.(*memFile); ok {
-		m.files--
-		m.used -= f.space()
-		f.linked = false
+		if f.links--; f.links == 0 {
+			m.files--
+			m.used -= f.space()
+		}
 	}
 }
 
@@ -441,7 +442,7 @@ func (m *Mem) Stat(name string) (FileInfo, error) {
 func nodeInfo(name string, n memNode) FileInfo {
 	info := FileInfo{Name: name, ModTime: n.modTime()}
 	if f, ok := n.(*memFile); ok {
-		info.Size = f.size
+		info.Size, info.Shared = f.size, f.links > 1
 	} else {
 		info.IsDir = true
 	}

@@ -147,6 +147,9 @@ func changesBelow(root *memDir) []*memChange {
 // build copies a node and what is below it, in name order so that a seed means one crash.
 func (c *crash) build(n memNode) memNode {
 	if done, ok := c.built[n]; ok {
+		if f, ok := done.(*memFile); ok {
+			f.links++
+		}
 		return done
 	}
 	switch n := n.(type) {
@@ -200,7 +203,7 @@ func (c *crash) file(f *memFile) *memFile {
 	}
 	return &memFile{
 		pages: pages, size: size, durable: slices.Clone(pages), durableSize: size,
-		linked: true, mod: f.mod,
+		links: 1, mod: f.mod,
 	}
 }
 

@@ -27,7 +27,7 @@ type memFile struct {
 	durableSize int64
 	ops         []memOp
 	opsKept     int // length of ops after the last collapse
-	linked      bool
+	links       int
 	mod         time.Time
 }
 
@@ -316,7 +316,7 @@ func (h *memHandle) writeAt(p []byte, off int64) (int, error) {
 
 // fits returns for how many of n bytes at off there is capacity.
 func (m *Mem) fits(f *memFile, off int64, n int) int {
-	if m.capacity == 0 || !f.linked {
+	if m.capacity == 0 || f.links == 0 {
 		return n
 	}
 	end := int64(f.space()) + int64((m.capacity-min(m.used, m.capacity))/pageSize*pageSize)
@@ -325,7 +325,7 @@ func (m *Mem) fits(f *memFile, off int64, n int) int {
 
 // grew updates the space in use after f has changed its size; before is the space that f took.
 func (m *Mem) grew(f *memFile, before uint64) {
-	if f.linked {
+	if f.links > 0 {
 		m.used += f.space() - before
 	}
 }

@@ -78,7 +78,9 @@ func (OS) ReadDir(name string) ([]FileInfo, error) {
 		if err != nil {
 			return nil, err
 		}
-		infos = append(infos, fileInfo(e.Name(), info))
+		entry := fileInfo(e.Name(), info)
+		entry.Symlink = e.Type()&fs.ModeSymlink != 0
+		infos = append(infos, entry)
 	}
 	return infos, nil
 }
@@ -94,7 +96,7 @@ func (OS) Stat(name string) (FileInfo, error) {
 
 func fileInfo(name string, info fs.FileInfo) FileInfo {
 	special := !info.IsDir() && !info.Mode().IsRegular()
-	return FileInfo{Name: name, Size: info.Size(), IsDir: info.IsDir(), Special: special, ModTime: info.ModTime()}
+	return FileInfo{Name: name, Size: info.Size(), IsDir: info.IsDir(), Special: special, Shared: shared(info), ModTime: info.ModTime()}
 }
 
 // SyncDir implements FS. Where the system cannot sync a directory (Windows), it does nothing.

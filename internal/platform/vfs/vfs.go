@@ -23,6 +23,9 @@ import (
 // one, holds the lock.
 var ErrLocked = errors.New("vfs: locked by another process")
 
+// ErrForeignLock is the ErrLocked of a lock that was not taken through this package, such as Apache Kafka's.
+var ErrForeignLock = fmt.Errorf("%w of another program", ErrLocked)
+
 // ErrNotSupported is returned where a file has no descriptor of the operating system.
 var ErrNotSupported = errors.New("vfs: not supported by this file system")
 
@@ -41,6 +44,8 @@ type FileInfo struct {
 	Size    int64  // bytes
 	IsDir   bool
 	Special bool // a pipe, a socket or a device: to open it may wait for ever
+	Symlink bool // the other fields describe its target; only ReadDir sets it
+	Shared  bool // a file with more than one hard link
 	ModTime time.Time
 }
 
@@ -97,6 +102,8 @@ type FS interface {
 	RemoveAll(name string) error
 	// Rename moves old over new, atomically for readers; durable after SyncDir of the directories.
 	Rename(oldname, newname string) error
+	// Link creates a hard link to a file; durable after SyncDir. Not every file system supports it.
+	Link(oldname, newname string) error
 
 	// Protect lets nobody but its owner read a file or enter a directory, where the system has such rights.
 	Protect(name string) error

@@ -45,7 +45,9 @@ func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 	l, err := fsys.Lock(filepath.Join(dir, lockName))
 	if errors.Is(err, vfs.ErrLocked) {
 		holder := "a running process"
-		if p, err := vfs.ReadFile(fsys, pid); err == nil {
+		if errors.Is(err, vfs.ErrForeignLock) { // any .pid is stale
+			holder = "another program, such as Apache Kafka"
+		} else if p, err := vfs.ReadFile(fsys, pid); err == nil {
 			if n, err := strconv.Atoi(strings.TrimSpace(string(p))); err == nil {
 				holder = fmt.Sprintf("process %d", n)
 			}

@@ -44,12 +44,20 @@ type Meta struct {
 	Joined      bool      // the node was added to the cluster with this directory, and did not found it
 	Generation  uint64    // of the cluster; it rises with each recovery; 0 and 1 stand for the one that it was founded in
 	ForkedFrom  []string  // the ids that the cluster had before it was forked, the oldest first
+	// Guarded selects version 2, which Apache Kafka and Chronik 0.3.0 reject. Kafka would accept version 1, start
+	// without metadata, and set every log aside.
+	Guarded bool
 }
 
 // encode writes Kafka's properties, the founders, and a checksum of all lines above it.
 func (m *Meta) encode() []byte {
+	version := 1
+	if m.Guarded {
+		version = 2
+	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "# whose data this is; do not edit\nversion=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n", m.NodeID, m.ClusterID, encodeID(m.DirectoryID))
+	fmt.Fprintf(&b, "# whose data this is; do not edit\nversion=%d\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n",
+		version, m.NodeID, m.ClusterID, encodeID(m.DirectoryID))
 	founders := make([]string, len(m.Founders))
 	for i, f := range m.Founders {
 		founders[i] = fmt.Sprintf("%d@%s", f.NodeID, encodeID(f.DirectoryID))
@@ -81,10 +89,10 @@ func decodeMeta(p []byte) (*Meta, error) {
 			fields[name] = value
 		}
 	}
-	if v := fields["version"]; v != "1" {
-		return nil, fmt.Errorf("unsupported version %q, expected 1", v)
+	if v := fields["version"]; v != "1" && v != "2" {
+		return nil, fmt.Errorf("unsupported version %q, expected 1 or 2", v)
 	}
-	m := &Meta{ClusterID: fields["cluster.id"], Joined: fields["joined"] == "true"}
+	m := &Meta{ClusterID: fields["cluster.id"], Joined: fields["joined"] == "true", Guarded: fields["version"] == "2"}
 	var err error
 	if m.NodeID, err = decodeNodeID(fields["node.id"]); err != nil {
 		return nil, err

@@ -1,0 +1,229 @@
+package kafkadata
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// Options identify the node to import.
+type Options struct {
+	Dirs
+	NodeID    int32
+	ClusterID string       // empty accepts any
+	Logger    *slog.Logger // may be nil
+}
+
+// Plan is the result of a check.
+type Plan struct {
+	Origin
+	Metadata *kraft.Log // nil after some blocking findings
+	Findings Findings
+
+	fs         vfs.FS
+	options    Options
+	phase      datadir.Phase     // of an interrupted import
+	identities [][]byte          // see journal
+	paths      map[string]string // the current location of each of Kafka's entries in the data directory
+	logs       []*logPlan
+}
+
+// Check inspects directories in state Kafka or Importing. It changes nothing and takes no lock, so Kafka may be
+// running. Whatever prevents an import is a blocking finding, except for I/O errors.
+func Check(ctx context.Context, fsys vfs.FS, o Options) (*Plan, error) {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1}, paths: map[string]string{}}
+	checkLogs := func() error { return p.checkLogs(ctx) }
+	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, checkLogs, p.checkSpace} {
+		if err := step(); errors.Is(err, fs.ErrPermission) {
+			p.Findings.block("file ownership", err.Error(), ownerRemedy(strings.Join(o.all(), " ")))
+		} else if err != nil {
+			return nil, fmt.Errorf("check %s: %w", o.Data, err)
+		}
+		if p.Findings.Err() != nil {
+			break
+		}
+	}
+	return p, nil
+}
+
+// checkState finds Kafka's meta.properties, which an interrupted import has moved to its journal.
+func (p *Plan) checkState() error {
+	o := &p.options
+	switch state, err := Detect(p.fs, o.Dirs); {
+	case err != nil:
+		return err
+	case state == Importing:
+		return p.resume()
+	case state == Imported:
+		p.Findings.block(o.Data, "the directory is already imported", "start the node, or run 'chronik-server kafka undo'")
+		return nil
+	case state == Undoing:
+		p.Findings.block(o.Data, "an undo was interrupted", "run 'chronik-server kafka undo' again")
+		return nil
+	case state == Other:
+		p.Findings.block(o.Data, "the directory holds no Kafka data", "specify Kafka's configuration with --config or --kafka-env, and check log.dirs")
+		return nil
+	}
+	for _, dir := range o.all() {
+		content, err := vfs.ReadFile(p.fs, filepath.Join(dir, metaName))
+		if errors.Is(err, fs.ErrNotExist) {
+			p.Findings.block(dir, "meta.properties is missing", "check log.dirs and metadata.log.dir, and that their volumes are mounted")
+		} else if err != nil {
+			return err
+		}
+		if found, _ := vfs.Exists(p.fs, originals(dir)); found {
+			p.Findings.block(originals(dir), "it remains from an earlier import", "move it out of the directory")
+		}
+		p.identities = append(p.identities, content)
+	}
+	return nil
+}
+
+func (p *Plan) resume() (err error) {
+	if p.phase, err = datadir.ImportPhase(p.fs, p.options.Data); err != nil {
+		return err
+	}
+	j, err := loadJournal(p.fs, p.options.Data, p.phase)
+	if err != nil {
+		return err
+	}
+	if p.identities = j.Identities; len(j.Identities) != len(p.options.all()) {
+		p.Findings.block("metadata.log.dir", "it has changed since the import was interrupted", "set it to "+cmp.Or(j.MetadataDir, j.dir))
+	}
+	return nil
+}
+
+func (p *Plan) checkIdentity() error {
+	o := &p.options
+	p.NodeID, p.ClusterID = o.NodeID, o.ClusterID
+	for i, dir := range o.all() {
+		properties, syntaxErr := text.Properties(string(text.Decode(p.identities[i])))
+		meta := map[string]string{}
+		for _, property := range properties {
+			meta[property.Name] = strings.TrimSpace(property.Value)
+		}
+		node, cluster := meta["node.id"], meta["cluster.id"]
+		p.ClusterID = cmp.Or(p.ClusterID, cluster)
+		switch {
+		case cmp.Or(meta["version"], "0") == "0" && meta["broker.id"] != "":
+			p.Findings.block(dir, "the broker runs in ZooKeeper mode", "complete the migration to KRaft with Kafka 3.9, or mirror the topics to a new cluster")
+		case syntaxErr != nil || meta["version"] != "1" || node == "" || cluster == "":
+			p.Findings.block(dir, "meta.properties lacks version=1, node.id or cluster.id", "restore the file that kafka-storage wrote")
+		case node != strconv.Itoa(int(o.NodeID)):
+			p.Findings.block(dir, fmt.Sprintf("the directory belongs to node %s, but this is node %d", node, o.NodeID), "use this node's directory, or set node.id="+node)
+		case cluster != p.ClusterID:
+			p.Findings.block(dir, fmt.Sprintf("the directory belongs to cluster %s, not %s", cluster, p.ClusterID), "use this cluster's directory, or correct cluster.id")
+		}
+		if id, err := base64.RawURLEncoding.DecodeString(meta["directory.id"]); err == nil && i == 0 {
+			copy(p.DirectoryID[:], id)
+		}
+	}
+	return nil
+}
+
+// list locates Kafka's files, and reads its clean shutdown marker.
+func (p *Plan) list() error {
+	dirs := []string{originals(p.options.Data)}
+	if p.phase != datadir.Converting {
+		dirs = append(dirs, p.options.Data)
+	}
+	for _, dir := range dirs {
+		entries, err := brokerEntries(p.fs, dir)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if p.paths[e.Name] = filepath.Join(dir, e.Name); e.Symlink {
+				p.Findings.block(e.Name, "it is a symbolic link", "replace the link with its target")
+			}
+		}
+	}
+	if p.Clean = p.paths[cleanShutdownName] != ""; !p.Clean {
+		return nil
+	}
+	content, err := vfs.ReadFile(p.fs, p.paths[cleanShutdownName])
+	_ = json.Unmarshal(content, &struct{ BrokerEpoch *int64 }{&p.BrokerEpoch}) // empty before Kafka 3.7
+	return err
+}
+
+// retryMissing repeats a read during which a running Kafka may have renamed or deleted a file.
+func retryMissing[T any](read func() (T, error)) (result T, err error) {
+	for range 5 {
+		if result, err = read(); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return result, err
+}
+
+func (p *Plan) checkMetadata() (err error) {
+	p.Metadata, err = retryMissing(func() (*kraft.Log, error) { return ReadMetadata(p.fs, p.options.Dirs) })
+	switch _, ioError := errors.AsType[*fs.PathError](err); {
+	case errors.Is(err, fs.ErrNotExist):
+		p.Findings.block(metadataLogName, "Kafka's metadata log is missing",
+			"set metadata.log.dir as for Kafka; if Kafka has never run on this directory, start it once or use an empty directory")
+	case ioError:
+		return err
+	case errors.Is(err, kraft.ErrUnknownType), errors.Is(err, kraft.ErrUnknownVersion):
+		p.Findings.block(metadataLogName, err.Error(), "only Apache Kafka 3.3 to 4.4 is supported; upgrade Chronik, or mirror the topics to a new cluster")
+	case err != nil:
+		p.Findings.block(metadataLogName, strings.ReplaceAll(err.Error(), "\n", "; "), "start Kafka, let this node catch up with the quorum, and shut it down cleanly")
+	case p.Metadata.TornBytes > 0 || p.Metadata.UnfinishedRecords > 0:
+		p.Findings.note(Dropped, metadataLogName, "%d bytes of a torn batch, and %d records of an unfinished transaction",
+			p.Metadata.TornBytes, p.Metadata.UnfinishedRecords)
+	}
+	return nil
+}
+
+// checkSpace assumes hard links, because only a write can show whether they work.
+func (p *Plan) checkSpace() error { return p.requireSpace(true) }
+
+func (p *Plan) requireSpace(links bool) error {
+	const (
+		nodeBytes   = 128 << 20 // the reserve, the write-ahead log and the Raft log
+		filesPerLog = 8
+		blockBytes  = 4096
+	)
+	if p.phase == datadir.Converting {
+		return nil // the interrupted attempt holds space that the next one reuses
+	}
+	files, bytes := uint64(filesPerLog*(len(p.logs)+4)), uint64(nodeBytes)
+	for _, l := range p.logs {
+		for _, s := range l.segments {
+			if s.torn || !links {
+				bytes += uint64(s.size)
+			}
+			if s.torn || !links || !s.indexed {
+				files, bytes = files+3, bytes+uint64(s.size/200) // 20 bytes of indexes per 4 KiB
+			}
+		}
+	}
+	bytes += files * blockBytes
+	const remedy = "enlarge the volume, or delete data with Kafka"
+	total, free, err := p.fs.Usage(p.options.Data)
+	if total > 0 && free < bytes {
+		detail := fmt.Sprintf("the import needs %d MiB, but %d MiB are free", bytes>>20+1, free>>20)
+		if !links {
+			detail = "the file system has no hard links, so " + detail
+		}
+		p.Findings.block("disk space", detail, remedy)
+	}
+	if total, free, _ := p.fs.Inodes(p.options.Data); total > 0 && free < files {
+		p.Findings.block("disk space", fmt.Sprintf("the import needs %d inodes, but %d are free", files, free), remedy)
+	}
+	return err
+}

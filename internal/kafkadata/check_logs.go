@@ -1,0 +1,206 @@
+package kafkadata
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// checkpoints holds Kafka's offset checkpoints, by file and log.
+type checkpoints map[string]map[string]int64
+
+// of returns -1 for a log that the file does not list.
+func (c checkpoints) of(file, log string) int64 {
+	if offset, ok := c[file][log]; ok {
+		return offset
+	}
+	return -1
+}
+
+// readText reads one of Kafka's text files, which have the line endings of its platform.
+func readText(fsys vfs.FS, name string) ([]byte, error) {
+	p, err := vfs.ReadFile(fsys, name)
+	return bytes.ReplaceAll(p, []byte("\r\n"), []byte("\n")), ignoreMissing(err)
+}
+
+func (p *Plan) readCheckpoints() (checkpoints, error) {
+	all := checkpoints{}
+	for _, name := range []string{logStartsName, recoveryPointsName, watermarksName, cleanPointsName} {
+		if p.paths[name] == "" {
+			continue
+		}
+		content, err := readText(p.fs, p.paths[name])
+		if err != nil {
+			return nil, err
+		}
+		switch all[name], err = storage.ParseOffsets(content); {
+		case err == nil, len(content) == 0: // Kafka creates the files empty
+		case name == logStartsName:
+			p.Findings.block(name, "the file is corrupt", "restore it, or remove it and accept that deleted records reappear")
+		default:
+			p.Findings.note(Dropped, name, "the file is corrupt; its offsets are recomputed")
+		}
+	}
+	return all, nil
+}
+
+// checkLogs plans the conversion of every log.
+func (p *Plan) checkLogs(ctx context.Context) error {
+	points, err := p.readCheckpoints()
+	if err != nil {
+		return err
+	}
+	var names, retired []string
+	for _, name := range slices.Sorted(maps.Keys(p.paths)) {
+		if retiredLog.MatchString(name) {
+			retired = append(retired, name)
+		} else if _, _, ok := datadir.ParseLogName(name); ok && name != metadataLogName && name != raftLogName {
+			names = append(names, name)
+		}
+	}
+	logs, findings := make([]*logPlan, len(names)), make([]Findings, len(names))
+	err = p.parallel(ctx, "checking Kafka's logs", len(names), func(i int) (err error) {
+		logs[i], err = retryMissing(func() (*logPlan, error) { return p.checkLog(ctx, names[i], points, &findings[i]) })
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	p.logs = slices.DeleteFunc(logs, func(l *logPlan) bool { return l == nil })
+	p.summarize()
+	p.Findings = append(p.Findings, slices.Concat(findings...)...)
+	if len(retired) > 0 {
+		p.Findings.note(Dropped, "deleted, stray and future logs", "%s", examples(retired))
+	}
+	return nil
+}
+
+// checkLog returns nil for a log that is not imported.
+func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f *Findings) (*logPlan, error) {
+	const topicResource = 2
+	image := p.Metadata.Image
+	topic, partition, _ := datadir.ParseLogName(name)
+	current, exists := image.TopicIDs[topic]
+	l := &logPlan{fs: p.fs, dir: p.paths[name], ImportedLog: storage.ImportedLog{
+		ID:    storage.LogID{Topic: topic, Partition: partition, TopicID: current},
+		Start: points.of(logStartsName, name), Watermark: points.of(watermarksName, name), CleanPoint: points.of(cleanPointsName, name),
+	}}
+	if err := l.list(); err != nil {
+		return nil, ignoreMissing(err) // a running Kafka has deleted the log
+	}
+	content, err := readText(p.fs, filepath.Join(l.dir, "partition.metadata"))
+	if err != nil {
+		return nil, err
+	}
+	switch id, err := storage.ParseTopicID(content); {
+	case err != nil && !exists:
+		f.note(Dropped, name, "the log belongs to no topic")
+		return nil, nil
+	case err != nil && l.bytes() > 0: // Kafka writes the file before the first record
+		f.block(name, "partition.metadata is missing or corrupt", "copy it from another partition of the topic, or move the log out of the directory")
+		return nil, nil
+	case err == nil && exists && id != current:
+		f.note(Dropped, name, "the log belongs to an earlier topic with this name, whose ID was %s", kraft.UUID(id))
+		return nil, nil
+	case err == nil:
+		l.ID.TopicID = id // this node's copy of the metadata may not have the topic yet
+	}
+	r := &logReader{
+		logPlan: l, flushed: points.of(recoveryPointsName, name),
+		replicated: len(image.Topics[current].Partitions[partition].Replicas) > 1,
+		compacted:  l.CleanPoint >= 0 || strings.Contains(image.Configs[kraft.Resource{Type: topicResource, Name: topic}]["cleanup.policy"], "compact"),
+	}
+	if p.Clean {
+		r.flushed = segment.NoEnd
+	}
+	switch err := r.read(ctx); {
+	case errors.Is(err, errOldFormat):
+		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or mirror the topic; "+
+			"in __consumer_offsets, commit or delete the old offsets first")
+	case segment.IsCorrupt(err):
+		f.block(name, err.Error(), "if the partition has other replicas, move the log out of the directory; "+
+			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
+	case err != nil:
+		return nil, err
+	case r.tornBytes > 0:
+		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, l.End)
+	case r.missing > 0 && !r.compacted:
+		f.note(Kept, name, "%d offsets between segments have no records, although the log is not known to be compacted", r.missing)
+	}
+	return l, nil
+}
+
+// summarize reports the logs that are imported, and those that the metadata expects in vain.
+func (p *Plan) summarize() {
+	var size int64
+	for _, l := range p.logs {
+		size += l.bytes()
+	}
+	if len(p.logs) > 0 {
+		p.Findings.note(Kept, "logs", "%d, with %.1f MiB of records", len(p.logs), float64(size)/(1<<20))
+	}
+	if len(p.logs) > 0 && !p.Clean {
+		p.Findings.note(Translated, "unflushed records", "Kafka is running or did not shut down cleanly, so the segments from its recovery points on are verified")
+	}
+	var missing []string
+	for _, topic := range p.Metadata.Image.Topics {
+		for index, partition := range topic.Partitions {
+			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && p.paths[name] == "" {
+				missing = append(missing, name)
+			}
+		}
+	}
+	if slices.Sort(missing); len(missing) > 0 {
+		p.Findings.note(Dropped, "missing logs", "%s; these replicas count as lost, and are copied from other replicas if there are any", examples(missing))
+	}
+}
+
+// parallel calls do for each of n logs, until the first error. It logs the progress of a long run.
+func (p *Plan) parallel(ctx context.Context, message string, n int, do func(i int) error) error {
+	const workers, reportEvery = 8, 5 * time.Second
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var next, reports atomic.Int64
+	var group sync.WaitGroup
+	began := time.Now()
+	for range min(workers, n) {
+		group.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := do(i); err != nil {
+					cancel(err)
+				}
+				if due := int64(time.Since(began) / reportEvery); reports.Swap(due) < due {
+					p.options.Logger.Info(message, "logs", i+1, "total", n)
+				}
+			}
+		})
+	}
+	group.Wait()
+	return context.Cause(ctx)
+}
+
+// checkWritable fails if the node could not open a segment. A check may run on a read-only mount.
+func checkWritable(fsys vfs.FS, name string) error {
+	f, err := fsys.OpenReadWrite(name)
+	if errors.Is(err, fs.ErrPermission) {
+		return err
+	} else if err != nil {
+		return nil
+	}
+	return f.Close()
+}

@@ -1,0 +1,114 @@
+package kafkadata
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"path/filepath"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Origin describes the Kafka node that used a directory.
+type Origin struct {
+	NodeID      int32    `json:"nodeId"`
+	ClusterID   string   `json:"clusterId"`
+	DirectoryID [16]byte `json:"directoryId"` // zero before Kafka 3.7
+	Clean       bool     `json:"clean"`       // the broker shut down cleanly
+	BrokerEpoch int64    `json:"brokerEpoch"` // of that shutdown, or -1
+}
+
+// journal is the record of an import. The name of its file is the phase.
+type journal struct {
+	Origin      Origin            `json:"origin"`
+	MetadataDir string            `json:"metadataDir,omitempty"` // if it is separate
+	Identities  [][]byte          `json:"identities"`            // Kafka's meta.properties, in the order of Dirs.all
+	Logs        map[string]logEnd `json:"logs"`
+
+	fs    vfs.FS
+	dir   string
+	phase datadir.Phase
+}
+
+// logEnd is where a log ended at the import.
+type logEnd struct {
+	TopicID string `json:"topicId"`
+	Offset  int64  `json:"offset"`
+	Epoch   int32  `json:"epoch"`
+}
+
+func checksumLine(body []byte) []byte {
+	return fmt.Appendf(nil, "crc32c=%08x\n", crc32.Checksum(body, castagnoli))
+}
+
+func loadJournal(fsys vfs.FS, dir string, phase datadir.Phase) (*journal, error) {
+	j := &journal{fs: fsys, dir: dir, phase: phase}
+	p, err := vfs.ReadFile(fsys, j.path())
+	if err != nil {
+		return nil, err
+	}
+	body, sum, _ := bytes.Cut(p, []byte("\n"))
+	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, j) != nil || len(j.Identities) != len(j.dirs().all()) {
+		return nil, fmt.Errorf("%s is corrupt; restore it from a backup, or return to Kafka by replacing the content of %s with that of %s",
+			j.path(), dir, datadir.OriginalName)
+	}
+	return j, nil
+}
+
+// LoadOrigin returns the origin of a directory in state Imported. In other states, the error wraps fs.ErrNotExist.
+func LoadOrigin(fsys vfs.FS, dataDir string) (Origin, error) {
+	j, err := loadJournal(fsys, dataDir, datadir.Imported)
+	if err != nil {
+		return Origin{}, err
+	}
+	return j.Origin, nil
+}
+
+func (j *journal) path() string { return filepath.Join(j.dir, string(j.phase)) }
+
+func (j *journal) dirs() Dirs { return Dirs{Data: j.dir, Metadata: j.MetadataDir} }
+
+func (j *journal) save() error {
+	body, err := json.Marshal(j)
+	if err != nil {
+		return err
+	}
+	return vfs.ReplaceFileDurable(j.fs, j.path(), fmt.Appendf(nil, "%s\n%s", body, checksumLine(body)))
+}
+
+// enter durably starts a phase, or resumes it: a killed process may not have synced the name.
+func (j *journal) enter(phase datadir.Phase) error {
+	if from := j.path(); j.phase != phase {
+		j.phase = phase
+		if err := j.fs.Rename(from, j.path()); err != nil {
+			return err
+		}
+	}
+	return j.fs.SyncDir(j.dir)
+}
+
+// removeJournal removes the journal of any phase, after making the other names in the directory durable.
+func removeJournal(fsys vfs.FS, dir string) error {
+	phase, err := datadir.ImportPhase(fsys, dir)
+	if phase == datadir.NoImport {
+		return err
+	}
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
+	return removeAll(fsys, dir, string(phase))
+}
+
+// removeAll durably removes entries of a directory.
+func removeAll(fsys vfs.FS, dir string, names ...string) error {
+	for _, name := range names {
+		if err := fsys.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(dir)
+}

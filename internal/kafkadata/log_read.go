@@ -1,0 +1,308 @@
+package kafkadata
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
+)
+
+var errOldFormat = errors.New("message formats 0 and 1 are not supported")
+
+// logReader completes a logPlan with what Kafka would recover. Of a flushed segment, it reads only both ends.
+type logReader struct {
+	*logPlan
+	flushed               int64 // Kafka's recovery point
+	replicated, compacted bool
+
+	saved     []storage.Epoch // Kafka's leader epochs
+	adopted   int             // how many of them have been considered for Epochs
+	tornBytes int64
+	missing   int64 // offsets between segments
+}
+
+func (r *logReader) read(ctx context.Context) error {
+	content, err := readText(r.fs, filepath.Join(r.dir, "leader-epoch-checkpoint"))
+	if err != nil {
+		return err
+	}
+	r.saved, _ = storage.ParseEpochs(content) // without them, every segment is scanned
+	if err := r.readSegments(ctx); err != nil {
+		return err
+	}
+	if r.End < r.Start { // the records below the start were not flushed
+		r.End, r.segments, r.fillers, r.snapshots, r.Epochs = r.Start, nil, nil, nil, nil
+	}
+	r.Watermark = min(r.Watermark, r.End)
+	if r.CleanPoint > r.End { // Kafka also restarts the compaction
+		r.CleanPoint = 0
+	}
+	return r.chooseSnapshot(ctx)
+}
+
+func (r *logReader) readSegments(ctx context.Context) error {
+	rest := r.segments
+	for len(rest) > 1 && rest[1].base <= r.Start && !rest[0].swapped() {
+		rest = rest[1:]
+	}
+	if len(rest) > 0 {
+		r.End = rest[0].base
+	}
+	r.Start, r.segments = max(r.Start, r.End), nil
+	torn, swapped := false, false
+	for i, s := range rest {
+		switch {
+		case s.base < r.End && swapped:
+			continue
+		case s.base < r.End:
+			return fmt.Errorf("%w: %s overlaps the previous segment, which ends at offset %d", record.ErrCorrupt, s.files[logSuffix].Name, r.End)
+		case s.base > r.End && (torn || r.lostTail()):
+			r.tornBytes += s.size
+			continue
+		}
+		flushed := r.flushed == segment.NoEnd || s.swapped() || i+1 < len(rest) && rest[i+1].base <= r.flushed
+		if err := cmp.Or(ctx.Err(), r.readSegment(s, flushed)); err != nil {
+			return fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
+		}
+		torn, swapped = s.torn, s.swapped()
+		r.compacted = r.compacted || swapped
+		if s.size > 0 {
+			r.segments = append(r.segments, s)
+		} else if i == len(rest)-1 {
+			r.fill(s.base, math.MaxInt32)
+		}
+	}
+	return nil
+}
+
+// lostTail reports whether a gap at the current end means that a power loss kept a later segment but not the end of
+// this one. The log then ends at the gap, so that it fetches the records from another replica.
+func (r *logReader) lostTail() bool { return r.End >= r.flushed && r.replicated && !r.compacted }
+
+func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
+	if err := checkWritable(r.fs, r.path(s, logSuffix)); err != nil || s.size == 0 {
+		return err
+	}
+	f, err := r.fs.Open(r.path(s, logSuffix))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if s.indexed = flushed && r.sample(s, f); !s.indexed {
+		if err := r.scan(s, f); err != nil || !flushed {
+			return err
+		}
+	}
+	_, err = r.readAborts(s)
+	if s.abortsListed = err == nil; errors.Is(err, txnindex.ErrInvalid) {
+		return nil
+	}
+	return err
+}
+
+// sample accepts a segment if its first and last batches agree with the indexes and the leader epochs. That also
+// excludes the old message formats in between: Kafka discards the epochs when it appends such a message.
+func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
+	offsets, offsetsOK := r.indexTail(s, indexSuffix, segment.OffsetEntrySize)
+	times, timesOK := r.indexTail(s, timeIndexSuffix, segment.TimeEntrySize)
+	w := segment.NewScanner(f, 0, s.size, segment.Headers)
+	defer w.Close()
+	b, err := w.Next()
+	if !offsetsOK || !timesOK || err != nil || b.Header.BaseOffset() < s.base || !r.agrees(b.Header) {
+		return false
+	}
+	first, last, end := b.Header.LeaderEpoch(), b.Header.LeaderEpoch(), b.NextOffset()
+	start, entries := b.Header.BaseOffset(), segment.DecodeOffsetEntries(offsets)
+	if n := len(entries); n > 0 {
+		w.Pos = max(w.Pos, int64(entries[n-1].Pos))
+	}
+	for w.Remaining() > 0 {
+		if b, err = w.Next(); err != nil || b.Header.BaseOffset() < end || !r.agrees(b.Header) {
+			return false
+		}
+		last, end = b.Header.LeaderEpoch(), b.NextOffset()
+	}
+	// The zeros of a preallocated index fail these checks.
+	if end-1-s.base > math.MaxInt32 || segment.CheckOffsetEntries(entries, end-s.base, s.size) != nil ||
+		segment.CheckTimeEntries(segment.DecodeTimeEntries(times), end-s.base) != nil {
+		return false
+	}
+	r.fill(s.base, first)
+	r.noteEpoch(first, start)
+	r.adoptEpochs(end, last)
+	s.end, r.End = end, end
+	return true
+}
+
+// indexTail returns up to two entries from the end of an index.
+func (r *logReader) indexTail(s *segmentPlan, suffix string, entrySize int64) (p []byte, ok bool) {
+	info := s.files[suffix]
+	if info.Name == "" || info.Size%entrySize != 0 || checkWritable(r.fs, r.path(s, suffix)) != nil {
+		return nil, false
+	}
+	f, err := r.fs.Open(r.path(s, suffix))
+	if err != nil {
+		return nil, false
+	}
+	defer f.Close()
+	p = make([]byte, min(info.Size, 2*entrySize))
+	return p, segment.ReadFull(f, p, info.Size-int64(len(p))) == nil
+}
+
+// agrees reports whether Kafka's leader epochs, which begin at the log start, account for a batch.
+func (r *logReader) agrees(h record.Batch) bool {
+	n, _ := slices.BinarySearchFunc(r.saved, max(h.LastOffset(), r.Start)+1, func(e storage.Epoch, at int64) int { return cmp.Compare(e.Start, at) })
+	epoch := h.LeaderEpoch()
+	return n > 0 && epoch >= r.lastEpoch() && (epoch == r.saved[n-1].Epoch || epoch < r.saved[n-1].Epoch && h.LastOffset() < r.Start)
+}
+
+// scan verifies every batch of a segment, and cuts off an unflushed tail that is not intact.
+func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
+	w := segment.NewScanner(f, 0, s.size, segment.Checksums)
+	defer w.Close()
+	for w.Remaining() > 0 {
+		pos := w.Pos
+		b, err := w.Next()
+		if err == nil && (b.Header.BaseOffset() < s.end || b.Header.LastOffset()-s.base > math.MaxInt32) {
+			err = fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, b.Header.BaseOffset(), s.end)
+		}
+		switch {
+		case err != nil && isOldFormat(f, pos):
+			return fmt.Errorf("position %d: %w", pos, errOldFormat)
+		case segment.IsCorrupt(err) && s.end >= r.flushed:
+			r.tornBytes += s.size - pos
+			s.size, s.torn = pos, true
+			return nil
+		case err != nil:
+			return fmt.Errorf("position %d: %w", pos, err)
+		case b.Header.LeaderEpoch() < r.lastEpoch():
+			return fmt.Errorf("position %d: %w: leader epoch %d after %d", pos, record.ErrCorrupt, b.Header.LeaderEpoch(), r.lastEpoch())
+		}
+		h := b.Header
+		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
+		r.fill(s.base, h.LeaderEpoch())
+		r.noteEpoch(h.LeaderEpoch(), h.BaseOffset())
+		s.end, r.End = b.NextOffset(), b.NextOffset()
+	}
+	return nil
+}
+
+// isOldFormat distinguishes a message in format 0 or 1 from zeros and garbage by its checksum.
+func isOldFormat(f io.ReaderAt, pos int64) bool {
+	const lengthAt, crcAt, magicAt, minLength = 8, 12, 16, 14
+	var h [magicAt + 1]byte
+	if segment.ReadFull(f, h[:], pos) != nil || h[magicAt] > 1 {
+		return false
+	}
+	length := int64(int32(binary.BigEndian.Uint32(h[lengthAt:])))
+	if length < minLength {
+		return false
+	}
+	sum := crc32.NewIEEE()
+	_, err := io.Copy(sum, io.NewSectionReader(f, pos+magicAt, length-crc32.Size))
+	return err == nil && sum.Sum32() == binary.BigEndian.Uint32(h[crcAt:])
+}
+
+// fill extends the log to an offset with fillers. The next batch has the leader epoch limit.
+func (r *logReader) fill(to int64, limit int32) {
+	for r.End < to {
+		end := min(to, r.End+math.MaxInt32)
+		r.adoptEpochs(end, limit)
+		r.fillers = append(r.fillers, filler{base: r.End, batch: record.Empty(end-1, end-1, r.lastEpoch())})
+		r.missing += end - r.End
+		r.End = end
+	}
+}
+
+// adoptEpochs keeps Kafka's epochs from the current end to an offset, because compaction may have removed their first
+// batches. Those above limit are left over from a truncation.
+func (r *logReader) adoptEpochs(to int64, limit int32) {
+	for ; r.adopted < len(r.saved) && r.saved[r.adopted].Start < to; r.adopted++ {
+		if e := r.saved[r.adopted]; e.Epoch <= limit {
+			r.addEpoch(e.Epoch, max(e.Start, r.End))
+		}
+	}
+}
+
+// noteEpoch accounts for the next batch.
+func (r *logReader) noteEpoch(epoch int32, base int64) {
+	r.adoptEpochs(base+1, epoch)
+	r.addEpoch(epoch, base)
+}
+
+func (r *logReader) addEpoch(epoch int32, start int64) {
+	if epoch <= r.lastEpoch() {
+		return
+	}
+	if n := len(r.Epochs); n > 0 && r.Epochs[n-1].Start >= start {
+		r.Epochs = r.Epochs[:n-1]
+	}
+	r.Epochs = append(r.Epochs, storage.Epoch{Epoch: epoch, Start: start})
+}
+
+// chooseSnapshot selects the snapshot from which the producer state and the missing transaction indexes are rebuilt.
+func (r *logReader) chooseSnapshot(ctx context.Context) error {
+	low, high := r.Start, r.End
+	for _, s := range r.segments {
+		if low = min(low, s.base); !s.abortsListed {
+			high = min(high, s.base)
+		}
+	}
+	r.snapshots = slices.DeleteFunc(r.snapshots, func(at int64) bool { return at < low || at > high })
+	for i, at := range slices.Backward(r.snapshots) {
+		state, err := r.readSnapshot(at)
+		if _, ioError := errors.AsType[*fs.PathError](err); ioError {
+			return err
+		}
+		if err == nil && (at >= r.CleanPoint || !state.HasOpen()) { // otherwise compaction may have purged the markers
+			r.replayFrom = at
+			break
+		}
+		r.snapshots = r.snapshots[:i]
+	}
+	for _, s := range r.segments {
+		if s.indexed && s.end > r.replayFrom { // find corruption before the import has changed anything
+			if err := cmp.Or(ctx.Err(), r.walk(s, segment.Checksums, func(record.Batch, int64) error { return nil })); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// walk visits the header and position of each batch of a segment. Control batches are complete.
+func (l *logPlan) walk(s *segmentPlan, mode segment.Mode, visit func(h record.Batch, pos int64) error) error {
+	f, err := l.fs.Open(l.path(s, logSuffix))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	w := segment.NewScanner(f, 0, s.size, mode)
+	defer w.Close()
+	for w.Remaining() > 0 {
+		pos := w.Pos
+		b, err := w.Next()
+		if err == nil && b.Header.IsControl() {
+			b.Header, err = w.Whole(&b)
+		}
+		if err == nil {
+			err = visit(b.Header, pos)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: position %d: %w", s.files[logSuffix].Name, pos, err)
+		}
+	}
+	return nil
+}

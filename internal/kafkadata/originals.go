@@ -1,0 +1,68 @@
+package kafkadata
+
+import (
+	"path/filepath"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// Space is the size of Kafka's original files, in bytes.
+type Space struct {
+	Total int64
+	Held  int64 // not shared with a log, so Finish frees it
+}
+
+// OriginalSpace measures the originals in a data directory, if there are any. It lists all their files.
+func OriginalSpace(fsys vfs.FS, dataDir string) (s Space, err error) {
+	err = s.add(fsys, originals(dataDir))
+	return s, err
+}
+
+func (s *Space) add(fsys vfs.FS, dir string) error {
+	infos, err := fsys.ReadDir(dir)
+	for _, info := range infos {
+		switch ext := filepath.Ext(info.Name); {
+		case info.Symlink, ext == indexSuffix, ext == timeIndexSuffix: // preallocated indexes are long, but sparse
+		case info.IsDir:
+			if err := s.add(fsys, filepath.Join(dir, info.Name)); err != nil {
+				return err
+			}
+		case info.Shared:
+			s.Total += info.Size
+		default:
+			s.Total += info.Size
+			s.Held += info.Size
+		}
+	}
+	return ignoreMissing(err)
+}
+
+// Finish removes the originals of a complete import, if there are any. The node may be running. After a crash, the
+// import cannot be undone, and another call completes the removal.
+func Finish(fsys vfs.FS, dataDir string) error {
+	phase, err := datadir.ImportPhase(fsys, dataDir)
+	if phase != datadir.Imported && phase != datadir.Finishing {
+		return err
+	}
+	j, err := loadJournal(fsys, dataDir, phase)
+	if err != nil {
+		return err
+	}
+	if err := j.enter(datadir.Finishing); err != nil {
+		return err
+	}
+	own, err := datadir.LoadMeta(fsys, dataDir)
+	if err != nil {
+		return err
+	}
+	for _, dir := range j.dirs().all() {
+		// The metadata volume may have been unmounted, or given to another node.
+		if meta, err := datadir.LoadMeta(fsys, dir); dir == dataDir || err == nil && meta.DirectoryID == own.DirectoryID {
+			if err := removeAll(fsys, dir, datadir.OriginalName); err != nil {
+				return err
+			}
+		}
+	}
+	return removeJournal(fsys, dataDir)
+}

@@ -1,0 +1,167 @@
+package kafkadata
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// ErrNotAccepted means that Undo would lose records, and has done nothing.
+var ErrNotAccepted = errors.New("an undo loses the records that were written since the import")
+
+// Written is a range of offsets that a log has received since the import.
+type Written struct {
+	Log   string `json:"log"`
+	First int64  `json:"firstOffset"`
+	Last  int64  `json:"lastOffset"`
+}
+
+// Undo restores Kafka's directories, also after an interrupted import or undo. It locks them itself. d.Metadata
+// defaults to the directory that was imported.
+//
+// It returns the records that are lost. If there are any, it requires accept.
+func Undo(fsys vfs.FS, d Dirs, accept bool) (lost []Written, err error) {
+	phase, err := datadir.ImportPhase(fsys, d.Data)
+	if err != nil {
+		return nil, err
+	}
+	restored := datadir.IsKafka(fsys, d.Data)
+	if !restored && (phase == datadir.NoImport || phase == datadir.Finishing) {
+		return nil, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, or 'kafka finish' has removed the originals; "+
+			"check --data-dir, or use 'chronik-server kafka export'", d.Data)
+	}
+	var j *journal
+	if phase != datadir.NoImport {
+		if j, err = loadJournal(fsys, d.Data, phase); err != nil {
+			return nil, err
+		}
+		if j.MetadataDir != "" && len(d.all()) > 1 {
+			j.MetadataDir = d.Metadata
+		}
+		d = j.dirs()
+	}
+	lock, err := Lock(fsys, d)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	if now, err := datadir.ImportPhase(fsys, d.Data); now != phase || err != nil {
+		return nil, cmp.Or[error](err, lockedError(d.Data))
+	}
+	// Without Kafka's meta.properties, the originals are needed. With it, they exist only if an operator copied that file.
+	if kept, err := vfs.Exists(fsys, originals(d.Data)); err != nil {
+		return nil, err
+	} else if j != nil && (kept || !restored) {
+		if lost, err = j.undo(accept); err != nil {
+			return lost, err
+		}
+	}
+	err = removeAll(fsys, d.Data, ".pid", "disk-probe.tmp", linkProbeName, metaName+".tmp", string(datadir.Moving)+".tmp", string(datadir.Converting)+".tmp")
+	return lost, cmp.Or(err, removeJournal(fsys, d.Data))
+}
+
+func (j *journal) undo(accept bool) (lost []Written, err error) {
+	if err := j.checkOriginals(); err != nil {
+		return nil, err
+	}
+	if j.phase == datadir.Imported {
+		switch lost, err = j.written(); {
+		case accept:
+		case err != nil:
+			return nil, fmt.Errorf("%w, and they cannot be listed: %w", ErrNotAccepted, err)
+		case len(lost) > 0:
+			return lost, ErrNotAccepted
+		}
+	}
+	if j.allMoved() {
+		if err := j.enter(datadir.Discarding); err != nil {
+			return lost, err
+		}
+		if err := j.discard(); err != nil {
+			return lost, err
+		}
+	}
+	if err := j.enter(datadir.Restoring); err != nil {
+		return lost, err
+	}
+	return lost, j.restore()
+}
+
+// allMoved reports whether all of Kafka's files are in kafka.original.
+func (j *journal) allMoved() bool { return j.phase != datadir.Moving && j.phase != datadir.Restoring }
+
+// checkOriginals prevents an undo from discarding the only copy of a log.
+func (j *journal) checkOriginals() error {
+	if !j.allMoved() {
+		return nil
+	}
+	const remedy = "mount or restore it, or use 'chronik-server kafka export'"
+	for i, dir := range j.dirs().all() {
+		if p, _ := vfs.ReadFile(j.fs, filepath.Join(originals(dir), metaName)); !bytes.Equal(p, j.Identities[i]) {
+			return fmt.Errorf("%s is missing, unreadable, or belongs to another node; %s", originals(dir), remedy)
+		}
+	}
+	needed := []string{metadataLogDir(j.fs, j.dirs())}
+	for name := range j.Logs {
+		needed = append(needed, filepath.Join(originals(j.dir), name))
+	}
+	for _, dir := range needed {
+		if _, err := j.fs.Stat(dir); err != nil {
+			return fmt.Errorf("an original log is missing: %w; %s", err, remedy)
+		}
+	}
+	return nil
+}
+
+func (j *journal) written() (all []Written, err error) {
+	if err := storage.ReplayWAL(j.fs, j.dir); err != nil {
+		return nil, err
+	}
+	extents, err := storage.ReadExtents(j.fs, j.dir)
+	for _, e := range extents {
+		first := int64(0)
+		if imported := j.Logs[e.ID.String()]; imported.TopicID == kraft.UUID(e.ID.TopicID).String() {
+			first = imported.Offset
+			if i := slices.IndexFunc(e.Epochs, func(x storage.Epoch) bool { return x.Epoch > imported.Epoch }); i >= 0 {
+				first = min(first, e.Epochs[i].Start) // lower after a truncation
+			}
+		}
+		if first < e.End {
+			all = append(all, Written{Log: e.ID.String(), First: first, Last: e.End - 1})
+		}
+	}
+	return all, err
+}
+
+// restore moves the originals back, and only then admits Kafka.
+func (j *journal) restore() error {
+	for _, dir := range j.dirs().all() {
+		entries, err := j.fs.ReadDir(originals(dir))
+		if err == nil {
+			entries = slices.DeleteFunc(entries, func(e vfs.FileInfo) bool { return e.Name == metaName || e.Name == metaName+".tmp" })
+			err = moveAll(j.fs, originals(dir), dir, entries)
+		} else {
+			err = ignoreMissing(err)
+		}
+		if err != nil {
+			return err
+		}
+		if err := removeAll(j.fs, dir, datadir.OriginalName); err != nil {
+			return err
+		}
+	}
+	for i, dir := range slices.Backward(j.dirs().all()) {
+		if err := vfs.ReplaceFileDurable(j.fs, filepath.Join(dir, metaName), j.Identities[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
