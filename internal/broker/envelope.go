@@ -22,6 +22,7 @@ type envelopeOperation struct {
 // envelopeOperations has a row for each field of adminv1.Request.
 var envelopeOperations = map[string]envelopeOperation{
 	"list_problems": {acl.Describe, (*Broker).listProblems},
+	"finish_import": {acl.Alter, (*Broker).finishImport},
 }
 
 // serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.

@@ -162,6 +162,9 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 		if !slices.Equal(h.GetFounders(), b.founders) {
 			return nil, b.disagree(h)
 		}
+		if err := b.checkBothImport(h); err != nil {
+			return nil, err
+		}
 		if h.GetPresetClusterId() != b.o.ClusterID {
 			return nil, fatalf(ReasonFounders, "node %d has cluster.id=%q, but node %d has %q; give all initial voters the same cluster.id",
 				b.o.NodeID, b.o.ClusterID, id, h.GetPresetClusterId())

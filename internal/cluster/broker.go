@@ -83,7 +83,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 	req := &clusterv1.RegisterRequest{
 		NodeId: c.o.NodeID, Incarnation: c.o.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
 		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.o.RaftAddr, BootId: b.BootID,
-		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.o.Roles),
+		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
 		Store: b.Store, StoreError: metadata.Clip(b.StoreError),
 	}
 	for i, incarnation := range b.Interrupted {

@@ -57,6 +57,9 @@ type Cluster struct {
 
 	foreign foreignPeers
 
+	seeds        *seeds
+	kafkaCallers sync.Map // node id to its *clusterv1.Hello
+
 	location  atomic.Pointer[location] // nil before locate, and without a Raft port
 	relocated chan struct{}            // one token: location is to be saved
 
@@ -110,6 +113,11 @@ func New(o Options) (*Cluster, error) {
 	c.book.SetNewcomers(o.NewNodes)
 	c.callMetrics = rpc.NewMetrics(o.Registerer)
 	c.peers = rpc.NewPeers(rpc.PeersOptions{Network: o.Network, Book: c.book, Logger: o.Logger, Metrics: c.callMetrics, Security: o.Security, OnGone: c.onGone})
+	c.seeds = &seeds{c: c}
+	if o.Identity.ClusterID == "" {
+		c.seeds.image.Store(o.Seed)
+	}
+	c.o.Seed = nil // it can be large
 	c.ctl = c.newLoop()
 	c.balancer = c.newBalancer()
 	c.lifecycle = newLifecycle(c)
@@ -141,6 +149,7 @@ func (c *Cluster) Listen(ctx context.Context) error {
 	clusterv1.RegisterClusterServer(s, service{c: c})
 	clusterv1.RegisterObserveServer(s, service{c: c})
 	clusterv1.RegisterBalanceServer(s, balanceService{c: c})
+	clusterv1.RegisterSeedsServer(s, c.seeds)
 	adminv1.RegisterRelayServer(s, relayService{c: c})
 	return nil
 }
@@ -202,6 +211,9 @@ func (c *Cluster) Run(ctx context.Context) error {
 	}
 	defer c.endRun()
 	if err := c.checkMark(); err != nil {
+		return errors.Join(err, c.Close())
+	}
+	if err := c.seeds.restore(); err != nil { // before a handshake can report that there is none
 		return errors.Join(err, c.Close())
 	}
 	c.loadNamedNodes()
@@ -341,6 +353,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	parts.Go(func() { c.introduce(ctx) })
 	parts.Go(func() { c.claimPeers(ctx) })
 	parts.Go(func() { c.keepNotes(ctx) })
+	parts.Go(func() { c.seeds.release(ctx) })
 	parts.Go(func() { c.watchOwnDivergence(ctx) })
 	parts.Go(func() { c.watchPeers(ctx) })
 	parts.Go(func() { c.balancer.Run(ctx) })
@@ -436,6 +449,10 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 	}
 	entries := make(map[int32]rpc.Registration)
 	for _, b := range img.Brokers() {
+		if b.Awaited() {
+			c.expectBroker(b)
+			continue
+		}
 		e := rpc.Registration{Entry: rpc.Entry{Address: b.RaftAddr}, Incarnation: b.Incarnation, Epoch: b.Epoch}
 		if len(b.Directories) == 1 {
 			e.Directory = b.Directories[0]

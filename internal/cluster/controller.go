@@ -14,7 +14,7 @@ import (
 func (c *Cluster) newLoop() *loop.Loop {
 	o := &c.o
 	return loop.New(loop.Options{
-		NodeID: o.NodeID, Host: host{c}, Nodes: nodes{c.peers, c},
+		NodeID: o.NodeID, Host: host{c}, Nodes: nodes{c.peers, c}, Seeds: c.seeds,
 		Env: controller.Env{
 			NewID: o.NewID, Intn: o.Intn, Partitions: o.Limits.DefaultPartitions, ReplicationFactor: o.ReplicationFactor,
 			UncleanElection: o.UncleanElection, MinInsyncReplicas: o.MinInsyncReplicas, AutoBalance: o.AutoBalance,

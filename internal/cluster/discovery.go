@@ -59,7 +59,7 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 
 	b, start := newBootstrap(&c.o), time.Now()
 	var listening <-chan time.Time
-	if c.o.Listed {
+	if c.expectsCalls() {
 		listening = time.After(claimWait)
 	}
 	progress := time.NewTicker(logEvery)
@@ -67,7 +67,11 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 	for {
 		obstacle := c.obstacle(unknown)
 		if obstacle == "" && listening == nil {
-			if founders, err := b.decision(); err != nil || founders != nil {
+			founders, err := b.decision()
+			if founders != nil {
+				err = c.chooseSeed(ctx, b)
+			}
+			if (err != nil || founders != nil) && !c.retrySeed(err) {
 				return founders, "", err
 			}
 			if met := b.met; met != nil {
@@ -81,7 +85,12 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 				return nil, "", s.err
 			case s.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER:
 				founders, err := b.meetMember(s.hello)
-				return founders, s.address, err
+				if founders != nil && c.o.Kafka != nil {
+					err = c.seeds.adopt(ctx, s.hello)
+				}
+				if !c.retrySeed(err) {
+					return founders, s.address, err
+				}
 			case s.peer != NoNode:
 				b.record(s)
 			case s.err == nil, errors.Is(s.err, rpc.ErrVacant) && !c.o.JoinAwaitAll:
@@ -97,6 +106,15 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 			return nil, "", ctx.Err()
 		}
 	}
+}
+
+// retrySeed reports whether err is a temporary failure to fetch the seed, and logs it.
+func (c *Cluster) retrySeed(err error) bool {
+	if err == nil || errors.As(err, new(*FatalError)) {
+		return false
+	}
+	c.warnings.Warn(c.log, "seed", "cannot fetch initial metadata yet", "node", c.o.NodeID, "error", errorText(err))
+	return true
 }
 
 // obstacle returns why a cluster may exist already, or "".

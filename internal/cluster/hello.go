@@ -18,11 +18,11 @@ func (c *Cluster) hello() *clusterv1.Hello {
 		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:],
 		Incarnation: c.o.Incarnation[:], Founders: c.o.founders(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
 		RaftAddress: c.o.RaftAddr, Version: c.o.Version, Starting: c.member.current.Load() == nil, Authorizer: c.o.Authorizer,
-		PresetClusterId: c.o.ClusterID, Roles: clusterv1.Roles(c.o.Roles),
+		PresetClusterId: c.o.ClusterID, Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
 	}
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
-		h.FoundingSet = founderMessages(id.Founders)
+		h.FoundingSet, h.HasSeed = founderMessages(id.Founders), !id.Joined && c.seeds.image.Load() != nil
 	} else if met := c.metFounders.Load(); met != nil {
 		h.FoundingSet = founderMessages(*met)
 	}
@@ -93,7 +93,8 @@ const introduceEvery = time.Second
 
 // unheardOf reports whether this node has joined the cluster, and its address is not in the metadata yet.
 func (c *Cluster) unheardOf() bool {
-	return c.identity().Joined && c.Image().Broker(c.o.NodeID) == nil
+	own := c.Image().Broker(c.o.NodeID)
+	return c.identity().Joined && (own == nil || own.Awaited())
 }
 
 // astray reports whether this node knows no leader, and may find a member by --join alone: it may have no log yet that tells where they are, or all nodes have moved

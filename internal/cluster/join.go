@@ -96,7 +96,7 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 	c.book.AddPeer(h.GetNodeId(), m.address)
 	r, err := clusterv1.NewClusterClient(c.peers.Conn(h.GetNodeId(), [16]byte{})).Join(ctx, &clusterv1.JoinRequest{
 		NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:], RaftAddress: c.o.RaftAddr, Features: metadata.AnnouncedFeatures(), ReplaceDisk: c.o.mayReplaceDisk(),
-		Roles: clusterv1.Roles(c.o.Roles),
+		Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
 	})
 	if err != nil {
 		return nil, err

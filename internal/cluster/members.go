@@ -93,7 +93,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 	defer cancel()
 	forwarded := &clusterv1.JoinRequest{
 		NodeId: req.GetNodeId(), DirectoryId: req.GetDirectoryId(), RaftAddress: req.GetRaftAddress(), Features: req.GetFeatures(),
-		ReplaceDisk: req.GetReplaceDisk(), Roles: req.GetRoles(), Forwarded: true,
+		ReplaceDisk: req.GetReplaceDisk(), Roles: req.GetRoles(), Kafka: req.GetKafka(), Forwarded: true,
 	}
 	return clusterv1.NewClusterClient(s.c.conn(leader)).Join(ctx, forwarded)
 }

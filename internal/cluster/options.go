@@ -86,6 +86,10 @@ type Options struct {
 	JoinAwaitAll bool
 	// ClusterID, if set, is the id of the cluster that this node bootstraps or joins.
 	ClusterID string
+	// Kafka describes the imported data directory until this node has registered once. Otherwise it is nil.
+	Kafka *clusterv1.KafkaData
+	// Seed is this node's copy of Kafka's metadata. It must be set with Kafka.
+	Seed *metadata.Image
 	// ReplaceDisk: this node was a member before, and its disk is lost. It never bootstraps.
 	ReplaceDisk bool
 	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.

@@ -30,6 +30,7 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	}
 	s.c.checkGeneration(h)
 	s.c.learnAddress(h)
+	s.c.noteKafkaCaller(h)
 	answer := s.c.hello()
 	answer.Removed, answer.ReplacedBy = s.c.removed(h)
 	for _, b := range s.c.Image().Brokers() {

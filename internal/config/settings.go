@@ -52,6 +52,9 @@ type Settings struct {
 	ReplaceDisk        bool // replace.disk
 	ReplaceDiskAuto    bool // replace.disk.auto
 
+	KafkaImport    bool   // kafka.import
+	MetadataLogDir string // kafka.metadata.dir
+
 	RaftHeartbeatTimeout    time.Duration // raft.heartbeat.timeout.ms
 	RaftElectionTimeout     time.Duration // raft.election.timeout.ms
 	RaftLeaderLeaseTimeout  time.Duration // raft.leader.lease.timeout.ms

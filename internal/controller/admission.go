@@ -26,6 +26,8 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	case old == nil:
 		d.setNodeState(req.GetNodeId(), metadata.NodeActive) // the id of a removed node may be reused
 		return d.ok(), nil
+	case old.Awaited() && req.GetKafka() != nil:
+		return d.ok(), nil
 	case slices.Contains(old.Directories, dir):
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
 			"node %d was a member with this data directory, which has since been emptied or restored from an older copy; "+
@@ -80,7 +82,7 @@ func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.
 				"with its own empty data directory", b.ID)
 		}
 	}
-	return dir, nil
+	return dir, CheckKafkaData(d.img, req.GetNodeId(), req.GetKafka())
 }
 
 func featureRanges(list []*clusterv1.FeatureRange) (ranges []metadata.FeatureRange) {

@@ -26,6 +26,9 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	if err != nil {
 		return nil, err
 	}
+	if err := CheckKafkaData(d.img, b.ID, req.GetKafka()); err != nil {
+		return nil, err
+	}
 	old := d.img.Broker(b.ID)
 	if old != nil {
 		b.Storage = old.Storage // until its heartbeats say something else
@@ -41,6 +44,9 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 			"node id %d is in use by another running process at %s; stop that process, or give this node another --node-id", b.ID, old.RaftAddr)
 	}
 	clean := old == nil || req.GetPreviousBrokerEpoch() == old.Epoch || old.BootID != "" && old.BootID == b.BootID
+	if old.Awaited() {
+		clean = d.kafkaStoppedCleanly(b.ID, req.GetKafka())
+	}
 	if !clean {
 		d.dropped = b
 	}
@@ -48,6 +54,10 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 		clean = false
 	}
 	d.emitAndApply(metadata.BrokerRecord(b))
+	if old.Awaited() {
+		d.foundUsers(b.ID, req.GetInitialUsers())
+		d.adoptMinISR(req.GetKafka())
+	}
 	lost, done := d.electReplicas(b)
 	if !done {
 		return d.registerInParts(old)

@@ -54,6 +54,7 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_AlterConfigs]():                {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_AlterClientQuotas]():           {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_UpdateFeatures]():              {Class: ClassClient, Forwarded: true},
+	kind[clusterv1.Command_FinishImport]():                {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_ElectLeaders]():                {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_AlterPartitionReassignments](): {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_AlterScramCredentials]():       {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},

@@ -162,6 +162,8 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.setNodeStates(k.SetNodeStates)
 	case *clusterv1.Command_SetRebalancing:
 		return d.setRebalancing(k.SetRebalancing)
+	case *clusterv1.Command_FinishImport:
+		return d.finishImport()
 	case *clusterv1.Command_RegisterBroker:
 		return d.registerBroker(k.RegisterBroker)
 	case *clusterv1.Command_FenceBroker:

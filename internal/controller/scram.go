@@ -78,12 +78,16 @@ func (d *decision) setCredential(r *metadatav1.Record) *metadata.Error {
 	if adds && len(d.img.ScramCredentials()) >= d.env.Limits.Resources {
 		return metadata.Errorf(metadata.CodePolicyViolation, "the limit of %d user credentials is reached; delete some", d.env.Limits.Resources)
 	}
+	d.ensureLoginSecret()
+	d.emitAndApply(r)
+	return nil
+}
+
+func (d *decision) ensureLoginSecret() {
 	if len(d.img.LoginSecret()) == 0 {
 		a, b := d.env.NewID(), d.env.NewID()
 		d.emitAndApply(metadata.LoginSecretRecord(slices.Concat(a[:], b[:])))
 	}
-	d.emitAndApply(r)
-	return nil
 }
 
 // removeCredential returns the record that removes a credential.

@@ -102,6 +102,10 @@ func (d *Draft) apply(r *Record) {
 		d.setNodeState(k.NodeState)
 	case *metadatav1.Record_Balancer:
 		d.setBalancer(k.Balancer)
+	case *metadatav1.Record_Seeding:
+		d.img.seeding, d.delta.Cluster = Seeding{Digest: k.Seeding.GetDigest(), Remaining: k.Seeding.GetRemaining()}, true
+	case *metadatav1.Record_KafkaOrigin:
+		d.img.kafkaOrigin, d.delta.Cluster = k.KafkaOrigin, true
 	case *metadatav1.Record_Topic:
 		d.createTopic(toID(k.Topic.GetId()), k.Topic.GetName())
 	case *metadatav1.Record_TopicRemoved:

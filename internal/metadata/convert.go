@@ -154,6 +154,9 @@ func ConfigRecord(topic string, configs map[string]string) *Record {
 	return configRecord(ResourceTopic, topic, configs)
 }
 
+// Record returns the record that sets the resource's configuration; nil if it has none.
+func (r *Resource) Record() *Record { return configRecord(r.Type, r.Name, r.Configs) }
+
 func configRecord(kind ResourceType, resource string, configs map[string]string) *Record {
 	if len(configs) == 0 {
 		return nil

@@ -199,6 +199,11 @@ func (i *Image) clusterDigest() uint64 {
 	}
 	c.flag(9, i.balancer.AutoByDefault)
 	c.flag(10, i.balancer.Rebalancing)
+	c.num(20, int64(i.seeding.Digest))
+	c.num(21, int64(i.seeding.Remaining))
+	if i.kafkaOrigin != nil {
+		c.str(22, string(marshal(i.kafkaOrigin)))
+	}
 	c.storeOwner(52, i.storeOwner)
 	return c.sum()
 }

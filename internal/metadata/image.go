@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const shards = 256
@@ -23,7 +24,10 @@ type Image struct {
 
 	nodeStates map[int32]NodeState // of the nodes that are not active
 	balancer   Balancer
-	storeOwner StoreOwner
+
+	seeding     Seeding
+	kafkaOrigin *metadatav1.KafkaOrigin
+	storeOwner  StoreOwner
 
 	controller int32
 	term       uint64

@@ -225,7 +225,7 @@ func checkBroker(b *metadatav1.Broker) error {
 	if b.GetEpoch() < 0 {
 		return fmt.Errorf("broker %d has the invalid epoch %d", b.GetId(), b.GetEpoch())
 	}
-	if len(b.GetListeners()) == 0 && Roles(b.GetRoles()) != ControllerOnly {
+	if len(b.GetListeners()) == 0 && Roles(b.GetRoles()) != ControllerOnly && !brokerOf(b).Awaited() {
 		return fmt.Errorf("broker %d has no listener", b.GetId())
 	}
 	for _, l := range b.GetListeners() {

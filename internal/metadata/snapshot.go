@@ -81,7 +81,7 @@ func (i *Image) clusterRecords(yield func(*Record) bool) bool {
 			return false
 		}
 	}
-	return true
+	return i.originRecords(yield)
 }
 
 func (i *Image) topicRecords(yield func(*Record) bool) bool {
@@ -104,7 +104,7 @@ func (i *Image) topicRecords(yield func(*Record) bool) bool {
 		}
 	}
 	for _, r := range i.resources {
-		if !yield(configRecord(r.Type, r.Name, r.Configs)) {
+		if !yield(r.Record()) {
 			return false
 		}
 	}

@@ -69,7 +69,7 @@ type Broker struct {
 	Directories []ID
 	// BootID changes whenever the host's page cache is lost; it is only compared.
 	BootID string
-	// Listeners has at least one, unless the node is only a controller. Nodes of earlier versions know only the first, and tell it to all clients.
+	// Listeners has at least one, unless the node is only a controller or is Awaited. Nodes of earlier versions know only the first, and tell it to all clients.
 	Listeners []Listener
 	// RaftAddr is the host:port of the broker's Raft port, as others reach it.
 	RaftAddr string
@@ -140,10 +140,10 @@ func (i *Image) DiskProblems() (lines []string) {
 	return lines
 }
 
-// Online reports whether the broker can serve a replica in dir: dir is registered, or it is zero, because the broker has not created
-// the replica yet.
+// Online reports whether the broker can serve a replica in dir: dir is registered, or the broker has not reported the
+// replica yet.
 func (b *Broker) Online(dir ID) bool {
-	if dir == (ID{}) {
+	if dir == (ID{}) || dir == ImportedDirectory {
 		return true
 	}
 	_, ok := slices.BinarySearchFunc(b.Directories, dir, compareID)

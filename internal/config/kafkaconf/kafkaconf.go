@@ -43,6 +43,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 	s.translateNodeID()
 	s.translateLogDirs()
 	s.translateRenamed()
+	s.raiseToMinimums()
 	s.translateHostAndPort()
 	if s.checkListeners() {
 		s.translateQuorum()
@@ -90,7 +91,7 @@ func (s *Set) translateLogDirs() {
 		s.Ignore("data.dir", "A controller stores only metadata, in metadata.log.dir")
 		s.rename("metadata.log.dir", "data.dir")
 	}
-	s.Ignore("metadata.log.dir", "The metadata log is in the data directory")
+	s.rename("metadata.log.dir", "kafka.metadata.dir")
 }
 
 // translateRenamed handles what Kafka itself has replaced, and a default that another property depends on.

@@ -255,7 +255,7 @@ func (l *Loop) activate(lead *leadership) bool {
 			l.log.Error("cannot bootstrap cluster", "error", ans.GetMessage())
 			return false
 		}
-		records = append(records, recs...)
+		records = append(recs, l.startSeed(img)...)
 	}
 	act := &clusterv1.ActivateController{Node: l.o.NodeID, Term: lead.term}
 	recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)
@@ -264,6 +264,9 @@ func (l *Loop) activate(lead *leadership) bool {
 		return false
 	}
 	img, err := l.propose(lead, append(records, recs...))
+	if err == nil {
+		img, err = l.loadSeed(lead, img)
+	}
 	if err != nil {
 		l.log.Debug("first entry of new controller was not applied", "term", lead.term, "error", err)
 		return false

@@ -62,6 +62,7 @@ type Options struct {
 	NodeID int32
 	Host   Host
 	Nodes  Nodes
+	Seeds  Seeds // nil if the cluster starts empty
 
 	// Env has the settings that decisions use. The loop adds what only it knows.
 	Env controller.Env

@@ -33,6 +33,7 @@ type Request struct {
 	// Types that are valid to be assigned to Operation:
 	//
 	//	*Request_ListProblems
+	//	*Request_FinishImport
 	Operation     isRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -84,6 +85,15 @@ func (x *Request) GetListProblems() *ListProblemsRequest {
 	return nil
 }
 
+func (x *Request) GetFinishImport() *FinishImportRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_FinishImport); ok {
+			return x.FinishImport
+		}
+	}
+	return nil
+}
+
 type isRequest_Operation interface {
 	isRequest_Operation()
 }
@@ -92,7 +102,13 @@ type Request_ListProblems struct {
 	ListProblems *ListProblemsRequest `protobuf:"bytes,1,opt,name=list_problems,json=listProblems,proto3,oneof"`
 }
 
+type Request_FinishImport struct {
+	FinishImport *FinishImportRequest `protobuf:"bytes,20,opt,name=finish_import,json=finishImport,proto3,oneof"`
+}
+
 func (*Request_ListProblems) isRequest_Operation() {}
+
+func (*Request_FinishImport) isRequest_Operation() {}
 
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -267,6 +283,43 @@ func (x *ListProblemsResponse) GetProblems() []*Problem {
 	return nil
 }
 
+// FinishImportRequest makes every node remove Kafka's original files. It has no result.
+type FinishImportRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishImportRequest) Reset() {
+	*x = FinishImportRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishImportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishImportRequest) ProtoMessage() {}
+
+func (x *FinishImportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishImportRequest.ProtoReflect.Descriptor instead.
+func (*FinishImportRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
 // Problem has the fields of problem.Problem.
 type Problem struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -284,7 +337,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +349,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +362,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Problem) GetKind() string {
@@ -365,9 +418,10 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\"d\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\"\xb2\x01\n" +
 	"\aRequest\x12L\n" +
-	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblemsB\v\n" +
+	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
+	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImportB\v\n" +
 	"\toperation\"\xa7\x01\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
@@ -380,7 +434,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\b_node_id\"M\n" +
 	"\x14ListProblemsResponse\x125\n" +
-	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\"\xb3\x01\n" +
+	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\"\x15\n" +
+	"\x13FinishImportRequest\"\xb3\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\bR\awarning\x12\x14\n" +
@@ -404,25 +459,27 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*Request)(nil),              // 0: chronik.admin.v1.Request
 	(*Response)(nil),             // 1: chronik.admin.v1.Response
 	(*ListProblemsRequest)(nil),  // 2: chronik.admin.v1.ListProblemsRequest
 	(*ListProblemsResponse)(nil), // 3: chronik.admin.v1.ListProblemsResponse
-	(*Problem)(nil),              // 4: chronik.admin.v1.Problem
+	(*FinishImportRequest)(nil),  // 4: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),              // 5: chronik.admin.v1.Problem
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2, // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
-	3, // 1: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	4, // 2: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	2, // 3: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3, // 4: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 1: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
+	3, // 2: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	5, // 3: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	2, // 4: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3, // 5: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -432,6 +489,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_ListProblems)(nil),
+		(*Request_FinishImport)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
@@ -443,7 +501,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -975,10 +975,13 @@ type Hello struct {
 	// In an answer with removed: the data directory with which the caller's node id is a member now; empty if it is none.
 	ReplacedBy []byte `protobuf:"bytes,18,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
 	// The cluster.id that the sender is configured with. All initial voters must have the same.
-	PresetClusterId string `protobuf:"bytes,19,opt,name=preset_cluster_id,json=presetClusterId,proto3" json:"preset_cluster_id,omitempty"`
-	Roles           Roles  `protobuf:"varint,20,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	PresetClusterId string     `protobuf:"bytes,19,opt,name=preset_cluster_id,json=presetClusterId,proto3" json:"preset_cluster_id,omitempty"`
+	Roles           Roles      `protobuf:"varint,20,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Kafka           *KafkaData `protobuf:"bytes,21,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	// The sender has initial metadata that the cluster has yet to load.
+	HasSeed       bool `protobuf:"varint,22,opt,name=has_seed,json=hasSeed,proto3" json:"has_seed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -1151,6 +1154,20 @@ func (x *Hello) GetRoles() Roles {
 	return Roles_ROLES_UNSPECIFIED
 }
 
+func (x *Hello) GetKafka() *KafkaData {
+	if x != nil {
+		return x.Kafka
+	}
+	return nil
+}
+
+func (x *Hello) GetHasSeed() bool {
+	if x != nil {
+		return x.HasSeed
+	}
+	return false
+}
+
 type Ping struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message of each direction, and only there.
@@ -1257,8 +1274,9 @@ type JoinRequest struct {
 	// The node was a member before, and its disk is lost.
 	ReplaceDisk bool `protobuf:"varint,5,opt,name=replace_disk,json=replaceDisk,proto3" json:"replace_disk,omitempty"`
 	// A member passes the request on. It is not passed on a second time.
-	Forwarded     bool  `protobuf:"varint,6,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
-	Roles         Roles `protobuf:"varint,7,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Forwarded     bool       `protobuf:"varint,6,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Roles         Roles      `protobuf:"varint,7,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Kafka         *KafkaData `protobuf:"bytes,8,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1340,6 +1358,13 @@ func (x *JoinRequest) GetRoles() Roles {
 		return x.Roles
 	}
 	return Roles_ROLES_UNSPECIFIED
+}
+
+func (x *JoinRequest) GetKafka() *KafkaData {
+	if x != nil {
+		return x.Kafka
+	}
+	return nil
 }
 
 type JoinResponse struct {
@@ -1784,9 +1809,10 @@ type RegisterRequest struct {
 	// The node was started with cordoned.log.dirs.
 	Cordoned bool `protobuf:"varint,20,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	// The location of the node's object store, without secrets, or else the reason why it has none.
-	Store         string `protobuf:"bytes,25,opt,name=store,proto3" json:"store,omitempty"`
-	StoreError    string `protobuf:"bytes,26,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
-	Roles         Roles  `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Store         string     `protobuf:"bytes,25,opt,name=store,proto3" json:"store,omitempty"`
+	StoreError    string     `protobuf:"bytes,26,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	Roles         Roles      `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Kafka         *KafkaData `protobuf:"bytes,30,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1952,6 +1978,13 @@ func (x *RegisterRequest) GetRoles() Roles {
 		return x.Roles
 	}
 	return Roles_ROLES_UNSPECIFIED
+}
+
+func (x *RegisterRequest) GetKafka() *KafkaData {
+	if x != nil {
+		return x.Kafka
+	}
+	return nil
 }
 
 type RegisterResponse struct {
@@ -2438,6 +2471,7 @@ type Command struct {
 	//	*Command_DeleteAcls
 	//	*Command_SetNodeStates
 	//	*Command_SetRebalancing
+	//	*Command_FinishImport
 	//	*Command_AdoptStore
 	//	*Command_RegisterBroker
 	//	*Command_FenceBroker
@@ -2640,6 +2674,15 @@ func (x *Command) GetSetRebalancing() *SetRebalancing {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetRebalancing); ok {
 			return x.SetRebalancing
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFinishImport() *FinishImport {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_FinishImport); ok {
+			return x.FinishImport
 		}
 	}
 	return nil
@@ -2868,6 +2911,10 @@ type Command_SetRebalancing struct {
 	SetRebalancing *SetRebalancing `protobuf:"bytes,23,opt,name=set_rebalancing,json=setRebalancing,proto3,oneof"`
 }
 
+type Command_FinishImport struct {
+	FinishImport *FinishImport `protobuf:"bytes,60,opt,name=finish_import,json=finishImport,proto3,oneof"`
+}
+
 type Command_AdoptStore struct {
 	AdoptStore *AdoptStore `protobuf:"bytes,29,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
 }
@@ -2969,6 +3016,8 @@ func (*Command_DeleteAcls) isCommand_Kind() {}
 func (*Command_SetNodeStates) isCommand_Kind() {}
 
 func (*Command_SetRebalancing) isCommand_Kind() {}
+
+func (*Command_FinishImport) isCommand_Kind() {}
 
 func (*Command_AdoptStore) isCommand_Kind() {}
 
@@ -8040,7 +8089,7 @@ var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a chronik/cluster/v1/balance.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
+	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -8083,7 +8132,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06age_ms\x18\x02 \x01(\x12R\x05ageMs\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xea\x05\n" +
+	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xba\x06\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12\x1d\n" +
@@ -8111,7 +8160,9 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vreplaced_by\x18\x12 \x01(\fR\n" +
 	"replacedBy\x12*\n" +
 	"\x11preset_cluster_id\x18\x13 \x01(\tR\x0fpresetClusterId\x12/\n" +
-	"\x05roles\x18\x14 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"\xe8\x01\n" +
+	"\x05roles\x18\x14 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
+	"\x05kafka\x18\x15 \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\x12\x19\n" +
+	"\bhas_seed\x18\x16 \x01(\bR\ahasSeed\"\xe8\x01\n" +
 	"\x04Ping\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x19.chronik.cluster.v1.HelloR\x05hello\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x1b\n" +
@@ -8121,7 +8172,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vimage_index\x18\x05 \x01(\x04R\n" +
 	"imageIndex\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\x05R\x06leader\x12\x18\n" +
-	"\agoodbye\x18\a \x01(\bR\agoodbye\"\x9c\x02\n" +
+	"\agoodbye\x18\a \x01(\bR\agoodbye\"\xd1\x02\n" +
 	"\vJoinRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\x12!\n" +
@@ -8129,7 +8180,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bfeatures\x18\x04 \x03(\v2 .chronik.cluster.v1.FeatureRangeR\bfeatures\x12!\n" +
 	"\freplace_disk\x18\x05 \x01(\bR\vreplaceDisk\x12\x1c\n" +
 	"\tforwarded\x18\x06 \x01(\bR\tforwarded\x12/\n" +
-	"\x05roles\x18\a \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"\xa4\x02\n" +
+	"\x05roles\x18\a \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
+	"\x05kafka\x18\b \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\"\xa4\x02\n" +
 	"\fJoinResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1d\n" +
@@ -8163,7 +8215,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\x86\x06\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xbb\x06\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -8188,7 +8240,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05store\x18\x19 \x01(\tR\x05store\x12\x1f\n" +
 	"\vstore_error\x18\x1a \x01(\tR\n" +
 	"storeError\x12/\n" +
-	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\"y\n" +
+	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
+	"\x05kafka\x18\x1e \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\"y\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -8227,7 +8280,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xfa\x14\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xc3\x15\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8249,7 +8302,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vdelete_acls\x18\x15 \x01(\v2\x1e.chronik.cluster.v1.DeleteAclsH\x00R\n" +
 	"deleteAcls\x12K\n" +
 	"\x0fset_node_states\x18\x16 \x01(\v2!.chronik.cluster.v1.SetNodeStatesH\x00R\rsetNodeStates\x12M\n" +
-	"\x0fset_rebalancing\x18\x17 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\x0esetRebalancing\x12A\n" +
+	"\x0fset_rebalancing\x18\x17 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\x0esetRebalancing\x12G\n" +
+	"\rfinish_import\x18< \x01(\v2 .chronik.cluster.v1.FinishImportH\x00R\ffinishImport\x12A\n" +
 	"\vadopt_store\x18\x1d \x01(\v2\x1e.chronik.cluster.v1.AdoptStoreH\x00R\n" +
 	"adoptStore\x12M\n" +
 	"\x0fregister_broker\x18\x1e \x01(\v2\".chronik.cluster.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12D\n" +
@@ -8809,13 +8863,15 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*AlterPartition_Partition)(nil),                    // 115: chronik.cluster.v1.AlterPartition.Partition
 	(*AlterPartitionAnswer_Partition)(nil),              // 116: chronik.cluster.v1.AlterPartitionAnswer.Partition
 	(*FailReplicas_Partition)(nil),                      // 117: chronik.cluster.v1.FailReplicas.Partition
-	(*SetNodeStates)(nil),                               // 118: chronik.cluster.v1.SetNodeStates
-	(*SetRebalancing)(nil),                              // 119: chronik.cluster.v1.SetRebalancing
-	(*AdoptStore)(nil),                                  // 120: chronik.cluster.v1.AdoptStore
-	(*CommitTier)(nil),                                  // 121: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 122: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 123: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 124: chronik.cluster.v1.RenewStoreOwner
+	(*KafkaData)(nil),                                   // 118: chronik.cluster.v1.KafkaData
+	(*SetNodeStates)(nil),                               // 119: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 120: chronik.cluster.v1.SetRebalancing
+	(*FinishImport)(nil),                                // 121: chronik.cluster.v1.FinishImport
+	(*AdoptStore)(nil),                                  // 122: chronik.cluster.v1.AdoptStore
+	(*CommitTier)(nil),                                  // 123: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 124: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 125: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 126: chronik.cluster.v1.RenewStoreOwner
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	82,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
@@ -8827,144 +8883,148 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
 	32,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
 	1,   // 8: chronik.cluster.v1.Hello.roles:type_name -> chronik.cluster.v1.Roles
-	19,  // 9: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
-	27,  // 10: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	1,   // 11: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	18,  // 12: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	32,  // 13: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
-	26,  // 14: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
-	27,  // 15: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	99,  // 16: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	1,   // 17: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
-	2,   // 18: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
-	3,   // 19: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	32,  // 20: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	33,  // 21: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	34,  // 22: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	39,  // 23: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	41,  // 24: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	43,  // 25: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	45,  // 26: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	47,  // 27: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	51,  // 28: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	60,  // 29: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	61,  // 30: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	63,  // 31: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	53,  // 32: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	56,  // 33: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	58,  // 34: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	118, // 35: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
-	119, // 36: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	120, // 37: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
-	65,  // 38: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	67,  // 39: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	68,  // 40: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	69,  // 41: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	70,  // 42: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	72,  // 43: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	74,  // 44: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	76,  // 45: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	121, // 46: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	122, // 47: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	123, // 48: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	124, // 49: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	77,  // 50: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	78,  // 51: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	79,  // 52: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	81,  // 53: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	80,  // 54: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	40,  // 55: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	42,  // 56: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	44,  // 57: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	46,  // 58: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	48,  // 59: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	52,  // 60: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	62,  // 61: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	64,  // 62: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	54,  // 63: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	57,  // 64: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	59,  // 65: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	66,  // 66: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	71,  // 67: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	73,  // 68: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	75,  // 69: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	87,  // 70: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	88,  // 71: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	89,  // 72: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	90,  // 73: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	91,  // 74: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	92,  // 75: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	94,  // 76: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	95,  // 77: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	96,  // 78: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	97,  // 79: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	98,  // 80: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	99,  // 81: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	100, // 82: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	55,  // 83: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	101, // 84: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	102, // 85: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	103, // 86: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	104, // 87: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	105, // 88: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	107, // 89: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	109, // 90: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 91: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	111, // 92: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	28,  // 93: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 94: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	112, // 95: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	113, // 96: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	115, // 97: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	116, // 98: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	117, // 99: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 100: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 101: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	21,  // 102: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	38,  // 103: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	37,  // 104: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	38,  // 105: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 106: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	93,  // 107: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	49,  // 108: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	50,  // 109: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	55,  // 110: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 111: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	106, // 112: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	108, // 113: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	110, // 114: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	114, // 115: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 116: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 117: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	20,  // 118: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	24,  // 119: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	28,  // 120: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	30,  // 121: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	35,  // 122: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 123: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 124: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 125: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 126: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	21,  // 127: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	23,  // 128: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 129: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 130: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	20,  // 131: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	25,  // 132: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	29,  // 133: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	31,  // 134: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	36,  // 135: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 136: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 137: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 138: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 139: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	22,  // 140: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	36,  // 141: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	129, // [129:142] is the sub-list for method output_type
-	116, // [116:129] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	118, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
+	19,  // 10: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
+	27,  // 11: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	1,   // 12: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
+	118, // 13: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	18,  // 14: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
+	32,  // 15: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	26,  // 16: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
+	27,  // 17: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
+	99,  // 18: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	1,   // 19: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
+	118, // 20: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	2,   // 21: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
+	3,   // 22: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
+	32,  // 23: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	33,  // 24: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	34,  // 25: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	39,  // 26: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	41,  // 27: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	43,  // 28: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	45,  // 29: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	47,  // 30: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	51,  // 31: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	60,  // 32: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	61,  // 33: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	63,  // 34: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	53,  // 35: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	56,  // 36: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	58,  // 37: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	119, // 38: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	120, // 39: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	121, // 40: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
+	122, // 41: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
+	65,  // 42: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	67,  // 43: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	68,  // 44: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	69,  // 45: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	70,  // 46: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	72,  // 47: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	74,  // 48: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	76,  // 49: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	123, // 50: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	124, // 51: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	125, // 52: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	126, // 53: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	77,  // 54: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	78,  // 55: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	79,  // 56: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	81,  // 57: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	80,  // 58: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	40,  // 59: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	42,  // 60: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	44,  // 61: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	46,  // 62: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	48,  // 63: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	52,  // 64: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	62,  // 65: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	64,  // 66: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	54,  // 67: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	57,  // 68: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	59,  // 69: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	66,  // 70: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	71,  // 71: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	73,  // 72: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	75,  // 73: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	87,  // 74: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	88,  // 75: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	89,  // 76: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	90,  // 77: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	91,  // 78: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	92,  // 79: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	94,  // 80: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	95,  // 81: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	96,  // 82: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	97,  // 83: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	98,  // 84: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	99,  // 85: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	100, // 86: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	55,  // 87: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	101, // 88: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	102, // 89: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	103, // 90: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	104, // 91: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	105, // 92: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	107, // 93: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	109, // 94: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 95: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	111, // 96: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	28,  // 97: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 98: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	112, // 99: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	113, // 100: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	115, // 101: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	116, // 102: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	117, // 103: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 104: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 105: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	21,  // 106: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	38,  // 107: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	37,  // 108: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	38,  // 109: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 110: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	93,  // 111: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	49,  // 112: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	50,  // 113: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	55,  // 114: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 115: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	106, // 116: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	108, // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	110, // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	114, // 119: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 120: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 121: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	20,  // 122: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	24,  // 123: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	28,  // 124: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	30,  // 125: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	35,  // 126: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 127: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 128: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 129: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 130: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	21,  // 131: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	23,  // 132: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 133: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 134: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	20,  // 135: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	25,  // 136: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	29,  // 137: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	31,  // 138: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	36,  // 139: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 140: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 141: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 142: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 143: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	22,  // 144: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	36,  // 145: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	133, // [133:146] is the sub-list for method output_type
+	120, // [120:133] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -8973,6 +9033,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		return
 	}
 	file_chronik_cluster_v1_balance_proto_init()
+	file_chronik_cluster_v1_import_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
 	file_chronik_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
@@ -8989,6 +9050,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_DeleteAcls)(nil),
 		(*Command_SetNodeStates)(nil),
 		(*Command_SetRebalancing)(nil),
+		(*Command_FinishImport)(nil),
 		(*Command_AdoptStore)(nil),
 		(*Command_RegisterBroker)(nil),
 		(*Command_FenceBroker)(nil),

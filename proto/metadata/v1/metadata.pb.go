@@ -270,6 +270,8 @@ type Record struct {
 	//	*Record_ControllerActive
 	//	*Record_FeatureLevel
 	//	*Record_Balancer
+	//	*Record_Seeding
+	//	*Record_KafkaOrigin
 	//	*Record_Broker
 	//	*Record_BrokerChange
 	//	*Record_BrokerRemoved
@@ -362,6 +364,24 @@ func (x *Record) GetBalancer() *Balancer {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_Balancer); ok {
 			return x.Balancer
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetSeeding() *Seeding {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Seeding); ok {
+			return x.Seeding
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetKafkaOrigin() *KafkaOrigin {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_KafkaOrigin); ok {
+			return x.KafkaOrigin
 		}
 	}
 	return nil
@@ -560,6 +580,15 @@ type Record_Balancer struct {
 	Balancer *Balancer `protobuf:"bytes,4,opt,name=balancer,proto3,oneof"`
 }
 
+type Record_Seeding struct {
+	// Written only in clusters that were bootstrapped with a seed, at chronik.storage.version 2 or later.
+	Seeding *Seeding `protobuf:"bytes,5,opt,name=seeding,proto3,oneof"`
+}
+
+type Record_KafkaOrigin struct {
+	KafkaOrigin *KafkaOrigin `protobuf:"bytes,6,opt,name=kafka_origin,json=kafkaOrigin,proto3,oneof"`
+}
+
 type Record_Broker struct {
 	// 10 to 19: nodes.
 	Broker *Broker `protobuf:"bytes,10,opt,name=broker,proto3,oneof"`
@@ -651,6 +680,10 @@ func (*Record_ControllerActive) isRecord_Kind() {}
 func (*Record_FeatureLevel) isRecord_Kind() {}
 
 func (*Record_Balancer) isRecord_Kind() {}
+
+func (*Record_Seeding) isRecord_Kind() {}
+
+func (*Record_KafkaOrigin) isRecord_Kind() {}
 
 func (*Record_Broker) isRecord_Kind() {}
 
@@ -1252,7 +1285,142 @@ func (x *Balancer) GetRebalancing() bool {
 	return false
 }
 
-// Topic is followed by its partitions, in order, in the same entry.
+// Seeding is the progress of loading the cluster's initial metadata. Both fields are 0 at the end.
+type Seeding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The digest of the image that is being loaded.
+	Digest uint64 `protobuf:"fixed64,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The number of its records that later entries add.
+	Remaining     uint64 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Seeding) Reset() {
+	*x = Seeding{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Seeding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Seeding) ProtoMessage() {}
+
+func (x *Seeding) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Seeding.ProtoReflect.Descriptor instead.
+func (*Seeding) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Seeding) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *Seeding) GetRemaining() uint64 {
+	if x != nil {
+		return x.Remaining
+	}
+	return 0
+}
+
+// KafkaOrigin describes the Apache Kafka cluster that was imported.
+type KafkaOrigin struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	MetadataEnd *v1.KafkaPosition      `protobuf:"bytes,1,opt,name=metadata_end,json=metadataEnd,proto3" json:"metadata_end,omitempty"`
+	Voters      []int32                `protobuf:"varint,2,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	// Kafka's levels. They have no effect.
+	Features []*FeatureLevel `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty"`
+	// The last registrations with Kafka.
+	Brokers []*KafkaOrigin_Broker `protobuf:"bytes,4,rep,name=brokers,proto3" json:"brokers,omitempty"`
+	// The nodes remove Kafka's original files.
+	Finished      bool `protobuf:"varint,5,opt,name=finished,proto3" json:"finished,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KafkaOrigin) Reset() {
+	*x = KafkaOrigin{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KafkaOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KafkaOrigin) ProtoMessage() {}
+
+func (x *KafkaOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KafkaOrigin.ProtoReflect.Descriptor instead.
+func (*KafkaOrigin) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *KafkaOrigin) GetMetadataEnd() *v1.KafkaPosition {
+	if x != nil {
+		return x.MetadataEnd
+	}
+	return nil
+}
+
+func (x *KafkaOrigin) GetVoters() []int32 {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
+func (x *KafkaOrigin) GetFeatures() []*FeatureLevel {
+	if x != nil {
+		return x.Features
+	}
+	return nil
+}
+
+func (x *KafkaOrigin) GetBrokers() []*KafkaOrigin_Broker {
+	if x != nil {
+		return x.Brokers
+	}
+	return nil
+}
+
+func (x *KafkaOrigin) GetFinished() bool {
+	if x != nil {
+		return x.Finished
+	}
+	return false
+}
+
+// Topic is followed by its partitions, in order. They are in the same entry, except in a seed.
 type Topic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1263,7 +1431,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[10]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1443,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[10]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1456,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{10}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Topic) GetId() []byte {
@@ -1315,7 +1483,7 @@ type TopicRemoved struct {
 
 func (x *TopicRemoved) Reset() {
 	*x = TopicRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[11]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1495,7 @@ func (x *TopicRemoved) String() string {
 func (*TopicRemoved) ProtoMessage() {}
 
 func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[11]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1508,7 @@ func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRemoved.ProtoReflect.Descriptor instead.
 func (*TopicRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{11}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TopicRemoved) GetId() []byte {
@@ -1385,7 +1553,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1565,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1578,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Partition) GetTopicId() []byte {
@@ -1552,7 +1720,7 @@ type PartitionChange struct {
 
 func (x *PartitionChange) Reset() {
 	*x = PartitionChange{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1732,7 @@ func (x *PartitionChange) String() string {
 func (*PartitionChange) ProtoMessage() {}
 
 func (x *PartitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1745,7 @@ func (x *PartitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange.ProtoReflect.Descriptor instead.
 func (*PartitionChange) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PartitionChange) GetTopicId() []byte {
@@ -1704,7 +1872,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1884,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1897,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Tier) GetTopicId() []byte {
@@ -1763,7 +1931,7 @@ type TierRemoved struct {
 
 func (x *TierRemoved) Reset() {
 	*x = TierRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +1943,7 @@ func (x *TierRemoved) String() string {
 func (*TierRemoved) ProtoMessage() {}
 
 func (x *TierRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +1956,7 @@ func (x *TierRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
 func (*TierRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TierRemoved) GetTopicId() []byte {
@@ -1811,7 +1979,7 @@ type StoreOwner struct {
 
 func (x *StoreOwner) Reset() {
 	*x = StoreOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1991,7 @@ func (x *StoreOwner) String() string {
 func (*StoreOwner) ProtoMessage() {}
 
 func (x *StoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2004,7 @@ func (x *StoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
 func (*StoreOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoreOwner) GetSequence() int64 {
@@ -1879,7 +2047,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +2059,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +2072,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -1939,7 +2107,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2119,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2132,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -1996,7 +2164,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2176,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2189,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -2077,7 +2245,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2089,7 +2257,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2102,7 +2270,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -2122,7 +2290,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2302,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2315,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -2170,7 +2338,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2350,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2363,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -2219,6 +2387,58 @@ func (x *CommandResult) GetIndex() uint64 {
 	return 0
 }
 
+type KafkaOrigin_Broker struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Epoch         int64                  `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KafkaOrigin_Broker) Reset() {
+	*x = KafkaOrigin_Broker{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KafkaOrigin_Broker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KafkaOrigin_Broker) ProtoMessage() {}
+
+func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KafkaOrigin_Broker.ProtoReflect.Descriptor instead.
+func (*KafkaOrigin_Broker) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{11, 0}
+}
+
+func (x *KafkaOrigin_Broker) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *KafkaOrigin_Broker) GetEpoch() int64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 type PartitionChange_Nodes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []int32                `protobuf:"varint,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
@@ -2228,7 +2448,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2460,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2473,7 @@ func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Nodes.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Nodes) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *PartitionChange_Nodes) GetIds() []int32 {
@@ -2272,7 +2492,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2504,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2517,7 @@ func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Directories.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Directories) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13, 1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15, 1}
 }
 
 func (x *PartitionChange_Directories) GetIds() [][]byte {
@@ -2317,7 +2537,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2549,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2562,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -2363,17 +2583,19 @@ var File_chronik_metadata_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
+	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xb1\f\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xb2\r\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
 	"\rfeature_level\x18\x03 \x01(\v2!.chronik.metadata.v1.FeatureLevelH\x00R\ffeatureLevel\x12;\n" +
-	"\bbalancer\x18\x04 \x01(\v2\x1d.chronik.metadata.v1.BalancerH\x00R\bbalancer\x125\n" +
+	"\bbalancer\x18\x04 \x01(\v2\x1d.chronik.metadata.v1.BalancerH\x00R\bbalancer\x128\n" +
+	"\aseeding\x18\x05 \x01(\v2\x1c.chronik.metadata.v1.SeedingH\x00R\aseeding\x12E\n" +
+	"\fkafka_origin\x18\x06 \x01(\v2 .chronik.metadata.v1.KafkaOriginH\x00R\vkafkaOrigin\x125\n" +
 	"\x06broker\x18\n" +
 	" \x01(\v2\x1b.chronik.metadata.v1.BrokerH\x00R\x06broker\x12H\n" +
 	"\rbroker_change\x18\v \x01(\v2!.chronik.metadata.v1.BrokerChangeH\x00R\fbrokerChange\x12K\n" +
@@ -2446,7 +2668,19 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.chronik.cluster.v1.AdminStateR\x05state\"T\n" +
 	"\bBalancer\x12&\n" +
 	"\x0fauto_by_default\x18\x01 \x01(\bR\rautoByDefault\x12 \n" +
-	"\vrebalancing\x18\x02 \x01(\bR\vrebalancing\"+\n" +
+	"\vrebalancing\x18\x02 \x01(\bR\vrebalancing\"?\n" +
+	"\aSeeding\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\x06R\x06digest\x12\x1c\n" +
+	"\tremaining\x18\x02 \x01(\x04R\tremaining\"\xb9\x02\n" +
+	"\vKafkaOrigin\x12D\n" +
+	"\fmetadata_end\x18\x01 \x01(\v2!.chronik.cluster.v1.KafkaPositionR\vmetadataEnd\x12\x16\n" +
+	"\x06voters\x18\x02 \x03(\x05R\x06voters\x12=\n" +
+	"\bfeatures\x18\x03 \x03(\v2!.chronik.metadata.v1.FeatureLevelR\bfeatures\x12A\n" +
+	"\abrokers\x18\x04 \x03(\v2'.chronik.metadata.v1.KafkaOrigin.BrokerR\abrokers\x12\x1a\n" +
+	"\bfinished\x18\x05 \x01(\bR\bfinished\x1a.\n" +
+	"\x06Broker\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"+\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x1e\n" +
@@ -2572,7 +2806,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -2587,34 +2821,38 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*BrokerRemoved)(nil),               // 10: chronik.metadata.v1.BrokerRemoved
 	(*NodeStateChange)(nil),             // 11: chronik.metadata.v1.NodeStateChange
 	(*Balancer)(nil),                    // 12: chronik.metadata.v1.Balancer
-	(*Topic)(nil),                       // 13: chronik.metadata.v1.Topic
-	(*TopicRemoved)(nil),                // 14: chronik.metadata.v1.TopicRemoved
-	(*Partition)(nil),                   // 15: chronik.metadata.v1.Partition
-	(*PartitionChange)(nil),             // 16: chronik.metadata.v1.PartitionChange
-	(*Tier)(nil),                        // 17: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 18: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 19: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 20: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 21: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 22: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 23: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 24: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 25: chronik.metadata.v1.CommandResult
-	(*PartitionChange_Nodes)(nil),       // 26: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 27: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 28: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 29: chronik.cluster.v1.Acl
-	(*v1.Founder)(nil),                  // 30: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 31: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 32: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 33: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 34: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 35: chronik.cluster.v1.AdminState
-	(*v1.TierPointer)(nil),              // 36: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 37: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 38: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 39: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 40: chronik.cluster.v1.Answer
+	(*Seeding)(nil),                     // 13: chronik.metadata.v1.Seeding
+	(*KafkaOrigin)(nil),                 // 14: chronik.metadata.v1.KafkaOrigin
+	(*Topic)(nil),                       // 15: chronik.metadata.v1.Topic
+	(*TopicRemoved)(nil),                // 16: chronik.metadata.v1.TopicRemoved
+	(*Partition)(nil),                   // 17: chronik.metadata.v1.Partition
+	(*PartitionChange)(nil),             // 18: chronik.metadata.v1.PartitionChange
+	(*Tier)(nil),                        // 19: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 20: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 21: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 22: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 23: chronik.metadata.v1.ClientQuota
+	(*ScramCredential)(nil),             // 24: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 25: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 26: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 27: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 28: chronik.metadata.v1.KafkaOrigin.Broker
+	(*PartitionChange_Nodes)(nil),       // 29: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 30: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 31: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 32: chronik.cluster.v1.Acl
+	(*v1.Founder)(nil),                  // 33: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 34: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 35: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 36: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 37: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 38: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 39: chronik.cluster.v1.KafkaPosition
+	(*v1.TierPointer)(nil),              // 40: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 41: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 42: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 43: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 44: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -2622,54 +2860,59 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	6,  // 2: chronik.metadata.v1.Record.controller_active:type_name -> chronik.metadata.v1.ControllerActive
 	7,  // 3: chronik.metadata.v1.Record.feature_level:type_name -> chronik.metadata.v1.FeatureLevel
 	12, // 4: chronik.metadata.v1.Record.balancer:type_name -> chronik.metadata.v1.Balancer
-	8,  // 5: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
-	9,  // 6: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
-	10, // 7: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
-	11, // 8: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
-	13, // 9: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
-	14, // 10: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
-	15, // 11: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
-	16, // 12: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	20, // 13: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	21, // 14: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	22, // 15: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	23, // 16: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	29, // 17: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	29, // 18: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	24, // 19: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	25, // 20: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	17, // 21: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	18, // 22: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	19, // 23: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	30, // 24: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	31, // 25: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	32, // 26: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	33, // 27: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	34, // 28: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	33, // 29: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	35, // 30: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	0,  // 31: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	26, // 32: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	27, // 33: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	26, // 34: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	26, // 35: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 36: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	26, // 37: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	26, // 38: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	26, // 39: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	36, // 40: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 41: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	28, // 42: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	37, // 43: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	38, // 44: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 45: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	39, // 46: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	40, // 47: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	13, // 5: chronik.metadata.v1.Record.seeding:type_name -> chronik.metadata.v1.Seeding
+	14, // 6: chronik.metadata.v1.Record.kafka_origin:type_name -> chronik.metadata.v1.KafkaOrigin
+	8,  // 7: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
+	9,  // 8: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
+	10, // 9: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
+	11, // 10: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
+	15, // 11: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
+	16, // 12: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
+	17, // 13: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
+	18, // 14: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
+	22, // 15: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	23, // 16: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	24, // 17: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	25, // 18: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	32, // 19: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	32, // 20: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	26, // 21: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	27, // 22: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	19, // 23: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	20, // 24: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	21, // 25: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	33, // 26: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	34, // 27: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	35, // 28: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	36, // 29: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	37, // 30: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	36, // 31: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	38, // 32: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	39, // 33: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	7,  // 34: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	28, // 35: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	0,  // 36: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	29, // 37: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	30, // 38: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	29, // 39: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	29, // 40: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 41: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	29, // 42: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	29, // 43: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	29, // 44: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 45: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 46: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	31, // 47: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	41, // 48: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	42, // 49: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 50: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	43, // 51: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	44, // 52: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -2682,6 +2925,8 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_ControllerActive)(nil),
 		(*Record_FeatureLevel)(nil),
 		(*Record_Balancer)(nil),
+		(*Record_Seeding)(nil),
+		(*Record_KafkaOrigin)(nil),
 		(*Record_Broker)(nil),
 		(*Record_BrokerChange)(nil),
 		(*Record_BrokerRemoved)(nil),
@@ -2703,15 +2948,15 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_StoreOwner)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[13].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[25].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[15].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[28].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   26,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,33 @@
+package kafkaconf
+
+import (
+	"strconv"
+	"strings"
+)
+
+// minimums has the topic and broker properties for which Kafka 3 accepts lower values. The minimum either has the
+// same meaning or only changes the size of files.
+var minimums = map[string]int64{
+	"segment.bytes": 1 << 20, "log.segment.bytes": 1 << 20, "offsets.topic.segment.bytes": 1 << 20,
+	"segment.index.bytes": 4,
+	"flush.messages":      1,
+	"retention.bytes":     -1, "log.retention.bytes": -1,
+	"log.retention.ms": -1,
+}
+
+// RaiseToMinimum returns the valid equivalent of a value that only Kafka accepts, and any other value unchanged.
+func RaiseToMinimum(name, value string) string {
+	minimum, limited := minimums[name]
+	if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); limited && err == nil && n < minimum {
+		return strconv.FormatInt(minimum, 10)
+	}
+	return value
+}
+
+func (s *Set) raiseToMinimums() {
+	for name := range minimums {
+		if !s.isOwn(s.inputs[name]) {
+			s.replace(name, RaiseToMinimum(name, s.Text(name)))
+		}
+	}
+}

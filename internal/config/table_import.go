@@ -1,0 +1,19 @@
+package config
+
+// importProperties declares the import of Apache Kafka's data directories.
+func importProperties() []Property {
+	return []Property{
+		{
+			Name: "kafka.import", Type: Boolean, Own: true, Default: "false",
+			Doc: "Allows the node to start on a data directory of Apache Kafka, which it checks and converts in place. " +
+				"It has no effect on any other directory, so it can stay set.",
+			field: func(s *Settings) any { return &s.KafkaImport },
+		},
+		{
+			Name: "kafka.metadata.dir", Type: String, Own: true, Unset: true,
+			Doc: "The directory of Kafka's metadata log, if that is not data.dir. Kafka's metadata.log.dir sets it. " +
+				"Only an import and the kafka commands use it.",
+			field: func(s *Settings) any { return &s.MetadataLogDir },
+		},
+	}
+}

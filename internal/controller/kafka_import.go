@@ -1,0 +1,65 @@
+package controller
+
+import (
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+// CheckKafkaData rejects a node with Kafka's data if img may lack its topics, because the node would set their logs
+// aside. data is nil for any other node.
+func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) *metadata.Error {
+	own, imported := data.GetMetadataEnd(), img.KafkaOrigin().GetMetadataEnd()
+	switch {
+	case data == nil:
+	case imported == nil:
+		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has Kafka's data, but the cluster was bootstrapped without Kafka's "+
+			"metadata; stop the controllers, and start them on Kafka's volumes with kafka.import=true", node)
+	case metadata.CompareKafkaPositions(own, imported) > 0:
+		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has newer Kafka metadata (epoch %d, offset %d) than the controllers "+
+			"(epoch %d, offset %d); run 'chronik-server kafka undo' on all nodes, check that the controllers have their current volumes, "+
+			"run Kafka until its quorum has a leader, and import again", node, own.GetEpoch(), own.GetOffset(), imported.GetEpoch(), imported.GetOffset())
+	}
+	return nil
+}
+
+// kafkaStoppedCleanly reports whether a broker flushed its logs at the end of its last registration with Kafka.
+// Kafka acknowledges records before it flushes them, so any other broker may have lost some.
+func (d *decision) kafkaStoppedCleanly(node int32, data *clusterv1.KafkaData) bool {
+	return data.GetClean() && slices.ContainsFunc(d.img.KafkaOrigin().GetBrokers(), func(b *metadatav1.KafkaOrigin_Broker) bool {
+		return b.GetId() == node && (data.BrokerEpoch == nil || data.GetBrokerEpoch() == b.GetEpoch())
+	})
+}
+
+// adoptMinISR makes the static min.insync.replicas of the first broker the cluster's default, unless there is one.
+// Kafka 3 reads it on the brokers, so dedicated controllers usually lack it. No partition has a leader yet.
+func (d *decision) adoptMinISR(data *clusterv1.KafkaData) {
+	_, set := d.img.Config(metadata.ResourceBroker, "")[minISRConfig]
+	first := len(d.img.DataBrokers())-len(d.img.AwaitedBrokers()) == 1
+	if n := data.GetMinInsyncReplicas(); n > 0 && first && !set {
+		d.emitAndApply(changedSettings(config.KindBroker, "", nil, map[string]string{minISRConfig: strconv.Itoa(int(n))}))
+	}
+}
+
+// finishImport records that Kafka's original files are no longer needed. Each node removes its own.
+func (d *decision) finishImport() (*clusterv1.Answer, *metadata.Error) {
+	origin := proto.CloneOf(d.img.KafkaOrigin())
+	if origin == nil {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "this cluster was not imported from Kafka, so there is nothing to finish")
+	}
+	if awaited := d.img.AwaitedBrokers(); len(awaited) > 0 {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "Kafka's broker %d has not arrived, so you may still need to undo the import; "+
+			"start it with kafka.import=true, or remove it with 'chronik-server cluster unregister %[1]d'", awaited[0])
+	}
+	if !origin.GetFinished() {
+		origin.Finished = true
+		d.emit(metadata.KafkaOriginRecord(origin))
+	}
+	return d.ok(), nil
+}

@@ -1,0 +1,48 @@
+package controller
+
+import (
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Seed loads an image of any size into a new cluster, one entry at a time. Each entry records the progress, so
+// another controller with the same image can resume. No command may be decided until the last entry is applied.
+type Seed struct {
+	image   *metadata.Image
+	records []*metadata.Record
+}
+
+// NewSeed prepares an image that has no cluster id. The cluster keeps the feature levels of its bootstrap.
+func NewSeed(image *metadata.Image) *Seed {
+	s := &Seed{image: image, records: []*metadata.Record{image.Balancer().Record()}}
+	for r := range image.Records() {
+		if r.GetFeatureLevel() == nil {
+			s.records = append(s.records, r)
+		}
+	}
+	return s
+}
+
+// Start returns the progress that the cluster's first entry must record.
+func (s *Seed) Start() metadata.Seeding {
+	return metadata.Seeding{Digest: s.image.Digest(), Remaining: uint64(len(s.records))}
+}
+
+// Next returns the records of the entry that follows img, which must be loading this seed.
+func (s *Seed) Next(img *metadata.Image, env Env) []*metadata.Record {
+	d, progress := newDecision(img, env), img.Seeding()
+	d.bytes = metadata.RecordSize(progress.Record())
+	if len(s.image.ScramCredentials()) > 0 {
+		d.ensureLoginSecret()
+	}
+	for i, r := range s.records[len(s.records)-int(progress.Remaining):] {
+		if i > 0 && !d.fits(r) {
+			break
+		}
+		d.emit(r)
+		progress.Remaining--
+	}
+	if progress.Remaining == 0 {
+		progress = metadata.Seeding{}
+	}
+	return append(d.records, progress.Record())
+}

@@ -1,0 +1,66 @@
+package metadata
+
+import (
+	"cmp"
+	"iter"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+// ImportedDirectory is the directory of a replica from Apache Kafka until its broker reports the log. Unlike the
+// zero id, it asserts that the log exists, so a missing log is lost and is not created empty.
+var ImportedDirectory = ID{15: 50}
+
+// Awaited reports whether the registration stands in for a Kafka broker that has not registered since the import.
+// It is fenced, has no Raft address or directory, and may have no listener.
+func (b *Broker) Awaited() bool {
+	return b != nil && b.Incarnation == ID{} && b.Fenced && len(b.Directories) == 0
+}
+
+// AwaitedBrokers returns the sorted ids of the brokers that are Awaited.
+func (i *Image) AwaitedBrokers() (ids []int32) {
+	for _, b := range i.brokers {
+		if b.Awaited() {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// KafkaOrigin describes the Kafka cluster that this cluster was imported from. It is nil for other clusters.
+func (i *Image) KafkaOrigin() *metadatav1.KafkaOrigin { return i.kafkaOrigin }
+
+// KafkaOriginRecord returns the record that sets the origin.
+func KafkaOriginRecord(o *metadatav1.KafkaOrigin) *Record {
+	return &Record{Kind: &metadatav1.Record_KafkaOrigin{KafkaOrigin: o}}
+}
+
+// CompareKafkaPositions orders copies of Kafka's metadata log as an election does.
+func CompareKafkaPositions(a, b *clusterv1.KafkaPosition) int {
+	return cmp.Or(cmp.Compare(a.GetEpoch(), b.GetEpoch()), cmp.Compare(a.GetOffset(), b.GetOffset()))
+}
+
+// Seeding is the progress of loading a seed, the image that a new cluster starts with. It is zero when nothing is
+// left to load.
+type Seeding struct {
+	Digest    uint64 // of the seed
+	Remaining uint64 // records
+}
+
+// Seeding returns how much of its seed the image still lacks.
+func (i *Image) Seeding() Seeding { return i.seeding }
+
+// Record returns the record that sets this progress.
+func (s Seeding) Record() *Record {
+	return &Record{Kind: &metadatav1.Record_Seeding{Seeding: &metadatav1.Seeding{Digest: s.Digest, Remaining: s.Remaining}}}
+}
+
+// Records yields the records that rebuild the image. Equal images yield equal sequences.
+func (i *Image) Records() iter.Seq[*Record] {
+	return func(yield func(*Record) bool) { i.records(yield) }
+}
+
+func (i *Image) originRecords(yield func(*Record) bool) bool {
+	return (i.kafkaOrigin == nil || yield(KafkaOriginRecord(i.kafkaOrigin))) && (i.seeding == Seeding{} || yield(i.seeding.Record()))
+}
