@@ -4,7 +4,9 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 )
 
 // compactInternalFrom is the size from which the active segment of an internal topic is compacted. It is small, so that a
@@ -31,6 +33,9 @@ func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
 	}
 	if m.img.Load().IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
+		if name == metadata.ShareGroupStateTopic {
+			o.Deltas = compaction.ShareUpdates
+		}
 	}
 	return o
 }

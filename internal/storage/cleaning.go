@@ -44,7 +44,7 @@ func (r *cleaning) prepare() error {
 	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
-		PurgeBelow: r.log.purgeLimit(), MapBytes: r.o.DedupeBytes, LoadFactor: r.o.LoadFactor,
+		PurgeBelow: r.log.purgeLimit(), MapBytes: r.o.DedupeBytes, LoadFactor: r.o.LoadFactor, Deltas: r.plan.options.Deltas,
 		Needed: func(b record.Batch) bool {
 			first := b.LeaderEpoch() > epoch
 			epoch = max(epoch, b.LeaderEpoch())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -66,6 +67,7 @@ type LogOptions struct {
 	// CompactActiveFrom is the size from which on the cleaner seals an active segment that makes the log dirty enough to be cleaned. With 0
 	// records stay until segment.bytes or segment.ms has sealed their segment, which readers may rely on.
 	CompactActiveFrom int64
+	Deltas            compaction.Deltas
 
 	Internal bool // an internal topic: on a full disk it may use a part of the reserve, and a batch larger than a segment is one by itself
 

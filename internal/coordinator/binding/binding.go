@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -71,6 +72,7 @@ func (s TopicSettings) MaxEventBytes() int {
 type Coordinator[M coordinator.Machine] struct {
 	o      Options
 	topic  string
+	deltas compaction.Deltas
 	shards *coordinator.Runtime[M]
 	img    atomic.Pointer[metadata.Image]
 
@@ -129,7 +131,7 @@ func (c *Coordinator[M]) OnImage(img *metadata.Image, d *metadata.Delta) {
 }
 
 func (c *Coordinator[M]) logOf(topic metadata.ID, partition int32) *partitionLog {
-	return &partitionLog{replicas: c.o.Replicas, topic: topic, index: partition, clock: c.o.Clock, quorum: c.o.Quorum}
+	return &partitionLog{replicas: c.o.Replicas, topic: topic, index: partition, clock: c.o.Clock, quorum: c.o.Quorum, deltas: c.deltas}
 }
 
 // Submit hands an event to the shard of a key. Exactly one of run and fail is called.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 )
 
 // latestByKey passes on the records of a log nearly as compaction would leave them. It holds a number of records at a time,
@@ -15,12 +16,13 @@ import (
 // look-up and a copy, and is not applied to the state machine. Most records of a log's active segment are such commits, and
 // that is often not compacted yet.
 type latestByKey struct {
-	apply func(coordinator.Record) error
-	keys  int      // the most records in held; a power of two
-	slots []uint32 // a hash table from keys to their index in held, plus 1; 0: free
-	seed  maphash.Seed
-	held  []heldRecord
-	bytes []byte // the keys and values of held, and values that were replaced
+	apply  func(coordinator.Record) error
+	deltas compaction.Deltas // they replace no record
+	keys   int               // the most records in held; a power of two
+	slots  []uint32          // a hash table from keys to their index in held, plus 1; 0: free
+	seed   maphash.Seed
+	held   []heldRecord
+	bytes  []byte // the keys and values of held, and values that were replaced
 }
 
 const (
@@ -48,7 +50,7 @@ func newLatestByKey(keys int, apply func(coordinator.Record) error) *latestByKey
 // add takes the record at an offset. It keeps copies of the record's bytes.
 func (l *latestByKey) add(offset int64, r coordinator.Record) error {
 	size := len(r.Key) + len(r.Value)
-	if r.Key == nil || r.Transaction != nil || size > latestBytes { // a transactional record may yet be aborted
+	if r.Key == nil || r.Transaction != nil || size > latestBytes || l.deltas.Match(r.Key) { // a transactional record may yet be aborted
 		if err := l.flush(); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 )
 
 // The records that are passed on are in the log's order, and give the same state as all records.
@@ -110,5 +111,19 @@ func TestLatestNamesTheOffset(t *testing.T) {
 	l = newLatestByKey(4, func(r coordinator.Record) error { n += len(r.Value); return nil })
 	if err := errors.Join(l.add(0, big), l.add(1, coordinator.Record{Key: []byte("k"), Value: []byte("x")}), l.flush()); err != nil || n != latestBytes+1 {
 		t.Errorf("%d bytes were handed on, want %d: %v", n, latestBytes+1, err)
+	}
+}
+
+func TestEveryDeltaIsLoaded(t *testing.T) {
+	var got string
+	l := newLatestByKey(4, func(r coordinator.Record) error { got += string(r.Value); return nil })
+	l.deltas = compaction.ShareUpdates
+	for i, kind := range []byte{0, 0, 1, 1} {
+		if err := l.add(int64(i), coordinator.Record{Key: []byte{0, kind, 'k'}, Value: []byte{'a' + byte(i)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := l.flush(); err != nil || got != "bcd" {
+		t.Errorf("loaded %q, error %v; want the last snapshot and both updates", got, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
@@ -21,6 +22,7 @@ type partitionLog struct {
 	index    int32
 	clock    clock.Clock
 	quorum   Quorum
+	deltas   compaction.Deltas
 }
 
 const (
@@ -37,7 +39,7 @@ func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordin
 		return logError(err)
 	}
 	end := offsets.End
-	if err := replay(ctx, p, offsets.Start, p.HighWatermark(), end, apply); err != nil {
+	if err := replay(ctx, p, l.deltas, offsets.Start, p.HighWatermark(), end, apply); err != nil {
 		return err
 	}
 	w := make(flushed, 1)
@@ -95,13 +97,16 @@ type batchSource interface {
 
 // replay calls apply with the records from start to end, except for some that latestByKey leaves out. Records from
 // highWatermark on have the position coordinator.Inherited.
-func replay(ctx context.Context, log batchSource, start, highWatermark, end int64, apply func(coordinator.Record) error) error {
+func replay(
+	ctx context.Context, log batchSource, deltas compaction.Deltas, start, highWatermark, end int64, apply func(coordinator.Record) error,
+) error {
 	var buf []byte
 	position := coordinator.Committed
 	last := newLatestByKey(latestKeys, func(r coordinator.Record) error {
 		r.Position = position
 		return apply(r)
 	})
+	last.deltas = deltas
 	add := func(offset int64, r coordinator.Record) error {
 		if offset >= highWatermark && position == coordinator.Committed {
 			if err := last.flush(); err != nil { // an uncommitted record must not hide a committed one

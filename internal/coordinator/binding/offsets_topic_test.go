@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 )
 
 // However many offsets were committed, the topic that holds them is as small as those that count, and loads as fast.
@@ -63,7 +64,7 @@ func TestOffsetsTopicStaysSmall(t *testing.T) {
 	records := 0
 	m := group.New(group.Options{})
 	began := time.Now()
-	err = replay(t.Context(), l, l.Start(), l.End(), l.End(), func(r coordinator.Record) error { records++; return m.Apply(r) })
+	err = replay(t.Context(), l, compaction.Deltas{}, l.Start(), l.End(), l.End(), func(r coordinator.Record) error { records++; return m.Apply(r) })
 	took := time.Since(began)
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +145,7 @@ func BenchmarkOffsetsTopicLoads(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				m := group.New(group.Options{})
-				if err := replay(b.Context(), l, l.Start(), l.End(), l.End(), m.Apply); err != nil {
+				if err := replay(b.Context(), l, compaction.Deltas{}, l.Start(), l.End(), l.End(), m.Apply); err != nil {
 					b.Fatal(err)
 				}
 			}

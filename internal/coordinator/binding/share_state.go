@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
@@ -47,6 +48,7 @@ func NewShareState(o Options, minISR int, budget *memory.Budget, ctl Controller,
 		Budget: budget,
 	}
 	s.Coordinator = New(o, sharestate.Topic, func(int32) *sharestate.Machine { return sharestate.New(machine) })
+	s.deltas = compaction.ShareUpdates
 	return s
 }
 

@@ -14,7 +14,7 @@ import (
 const (
 	// SweepInterval is the delay before a machine looks for deleted topics and unwritten dead letters.
 	SweepInterval = 2 * time.Second
-	// sweepBytes bounds the tombstones of one sweep, so that they fit into a batch.
+	// sweepBytes bounds the records of one sweep, so that they fit into a batch.
 	sweepBytes = 256 << 10
 )
 
@@ -42,13 +42,14 @@ type Done = func(State, error)
 type Machine struct {
 	o        Options
 	states   map[Key]State
-	sweepDue bool  // the timer is set
-	bytes    int64 // of states
-	charged  bool  // bytes is in the budget; a machine that fails to load is dropped without Unload
+	amended  map[Key]bool // states that depend on update records
+	sweepDue bool         // the timer is set
+	bytes    int64        // of states
+	charged  bool         // bytes is in the budget; a machine that fails to load is dropped without Unload
 }
 
 // New returns an empty machine.
-func New(o Options) *Machine { return &Machine{o: o, states: map[Key]State{}} }
+func New(o Options) *Machine { return &Machine{o: o, states: map[Key]State{}, amended: map[Key]bool{}} }
 
 // Initialize starts a state epoch with a snapshot. A repeated request keeps the progress since the first one.
 func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, start delivery.Snapshot, done Done) coordinator.Result {
@@ -173,15 +174,22 @@ func (m *Machine) sweepAfter(d time.Duration) []coordinator.Timer {
 func (m *Machine) Expire(coordinator.Now, any) (res coordinator.Result) {
 	m.sweepDue = false
 	size, again := 0, false
+	add := func(r coordinator.Record) {
+		res.Records = append(res.Records, r)
+		size += coordinator.Size(res.Records[len(res.Records)-1:])
+	}
 	for key, s := range m.states {
 		switch exists := m.o.Exists(key); {
+		case exists && m.amended[key]:
+			if again = true; size < sweepBytes {
+				add(s.Record(key))
+			}
 		case exists && s.hasDeadLetters():
 			m.o.Resume(key)
 			again = true
 		case exists:
 		case size < sweepBytes:
-			res.Records = append(res.Records, tombstone(key))
-			size += coordinator.Size(res.Records[len(res.Records)-1:])
+			add(tombstone(key))
 		default:
 			again = true
 		}
@@ -198,9 +206,13 @@ func (m *Machine) Apply(r coordinator.Record) error {
 		return nil // an operator can write a marker to any partition
 	}
 	key, known, err := ParseKey(r.Key)
-	if !known {
+	if err != nil {
 		return err
 	}
+	if !known {
+		return m.applyUpdate(r)
+	}
+	delete(m.amended, key)
 	if r.Value == nil {
 		m.set(key, nil)
 		return nil

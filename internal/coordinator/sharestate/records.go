@@ -12,6 +12,7 @@ import (
 // The records are ShareSnapshotKey and ShareSnapshotValue of Kafka 4.4.
 const (
 	snapshotType = 0
+	updateType   = 1 // see Update
 
 	tagCompleted uint32 = 0
 	// These are Chronik's own. A reader ignores the tags that it does not know.
@@ -24,14 +25,16 @@ const (
 )
 
 // ParseKey decodes the key of a record. known is false for a record that is not a snapshot.
-func ParseKey(b []byte) (key Key, known bool, err error) {
+func ParseKey(b []byte) (key Key, known bool, err error) { return parseKey(b, snapshotType) }
+
+func parseKey(b []byte, recordType int16) (key Key, known bool, err error) {
 	r := wire.Reader{B: b}
-	if r.Int16() != snapshotType {
+	if r.Int16() != recordType {
 		return Key{}, false, nil
 	}
 	key = Key{Group: string(r.String(false)), Topic: r.UUID(), Partition: r.Int32()}
 	if err := r.Err(); err != nil {
-		return Key{}, false, fmt.Errorf("key of a share snapshot: %w", err)
+		return Key{}, false, fmt.Errorf("key of a share state record: %w", err)
 	}
 	return key, true, nil
 }
@@ -42,13 +45,7 @@ func ParseValue(b []byte) (State, error) {
 	r := wire.ReadValue(b)
 	s.SnapshotEpoch, s.StateEpoch, s.LeaderEpoch = r.Int32(), r.Int32(), r.Int32()
 	s.StartOffset, s.CreateMillis, s.WriteMillis = r.Int64(), r.Int64(), r.Int64()
-	if n := r.Array(true, batchBytes); n > 0 {
-		s.Batches = make([]delivery.Batch, n)
-	}
-	for i := range s.Batches {
-		s.Batches[i] = delivery.Batch{First: r.Int64(), Last: r.Int64(), State: delivery.State(r.Int8()), Deliveries: r.Int16()}
-		r.Tags(nil)
-	}
+	s.Batches = readBatches(r)
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
 		switch tag {
 		case tagSequence:
@@ -65,6 +62,17 @@ func ParseValue(b []byte) (State, error) {
 		return State{}, fmt.Errorf("value of a share snapshot: %w", err)
 	}
 	return s, nil
+}
+
+func readBatches(r *wire.Reader) (batches []delivery.Batch) {
+	if n := r.Array(true, batchBytes); n > 0 {
+		batches = make([]delivery.Batch, n)
+	}
+	for i := range batches {
+		batches[i] = delivery.Batch{First: r.Int64(), Last: r.Int64(), State: delivery.State(r.Int8()), Deliveries: r.Int16()}
+		r.Tags(nil)
+	}
+	return batches
 }
 
 // check returns an error for a snapshot that a leader could not load.

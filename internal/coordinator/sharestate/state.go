@@ -1,7 +1,8 @@
 // Package sharestate is the state machine of the share coordinator. It stores the delivery state of share partitions
 // in __share_group_state, and runs on package coordinator.
 //
-// Every record is a complete snapshot of one share partition, so the topic is compacted like the other internal topics.
+// Every record that it writes is a complete snapshot of one share partition, so the topic is compacted like the other
+// internal topics. It also reads the update records of Apache Kafka (updates.go).
 //
 // # Fencing
 //

@@ -21,6 +21,8 @@ type Options struct {
 	// MapBytes is the most memory for the last offsets of the keys, and LoadFactor how full that may get.
 	MapBytes   int64
 	LoadFactor float64
+	// Deltas stay until a snapshot supersedes them.
+	Deltas Deltas
 	// Needed reports whether a batch has to stay although none of its records does. It is called once for each batch, in their order.
 	Needed func(record.Batch) bool
 }
@@ -195,7 +197,7 @@ func (p *Pass) keep(r record.Record) bool {
 		return true
 	case r.Key == nil: // from a time when the topic was not compacted
 		return false
-	case p.lastOffsets().superseded(r.Key, offset):
+	case p.lastOffsets().superseded(p.o.Deltas.supersededBy(r.Key), offset):
 		return false
 	case r.Value == nil && p.purgeable() && !p.skipped: // a batch that was not opened may hold the deleted value
 		p.purged = offset + 1

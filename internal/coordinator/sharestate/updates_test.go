@@ -1,0 +1,84 @@
+package sharestate
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/wire"
+)
+
+func update(leaderEpoch int32, start int64, b delivery.Batch) coordinator.Record {
+	var w wire.Writer
+	w.Int16(0)
+	w.Int32(0)
+	w.Int32(leaderEpoch)
+	w.Int64(start)
+	w.Array(1)
+	w.Int64(b.First)
+	w.Int64(b.Last)
+	w.Int8(int8(b.State))
+	w.Int16(b.Deliveries)
+	w.Tags(0)
+	w.Tags(0)
+	r := tombstone(key)
+	r.Key[1], r.Value = updateType, w.B
+	return r
+}
+
+func TestUpdatesBecomeASnapshot(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 3, delivery.Snapshot{EpochBound: 1}, r.done))
+	r.apply(update(4, 2, delivery.Batch{First: 0, Last: 5, State: delivery.Available, Deliveries: 1}))
+	r.apply(update(-1, -1, delivery.Batch{First: 4, Last: 7, State: delivery.Acknowledged, Deliveries: 1}))
+	r.sweep()
+	r.failOver() // the rig's log does not have the updates
+
+	r.wantStart(2)
+	want := []delivery.Batch{
+		{First: 2, Last: 3, State: delivery.Available, Deliveries: 1},
+		{First: 4, Last: 7, State: delivery.Acknowledged, Deliveries: 1},
+	}
+	if s := r.state; !slices.Equal(s.Batches, want) || s.Fence != (Fence{StateEpoch: 3, LeaderEpoch: 4}) || s.EpochBound != 0 {
+		t.Errorf("the state is %+v", s)
+	}
+}
+
+func TestATruncatedUpdateFailsTheLoad(t *testing.T) {
+	whole := update(0, 0, delivery.Batch{})
+	for n := range whole.Value {
+		if err := newRig(t).m.Apply(coordinator.Record{Key: whole.Key, Value: whole.Value[:n]}); err == nil {
+			t.Errorf("accepted %d bytes", n)
+		}
+	}
+}
+
+func TestMergeDecidesEachOffset(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	random := func() (batches []delivery.Batch) {
+		for first := rng.Int64N(4); rng.IntN(5) > 0; {
+			b := delivery.Batch{First: first, Last: first + rng.Int64N(6), State: delivery.State(2 * rng.IntN(3)), Deliveries: int16(1 + rng.IntN(2))}
+			batches, first = append(batches, b), b.Last+1+rng.Int64N(2)
+		}
+		return batches
+	}
+	ranks := func(from int64, batches []delivery.Batch) map[int64]int {
+		ranks := map[int64]int{}
+		for _, b := range batches {
+			for offset := max(from, b.First); offset <= b.Last; offset++ {
+				ranks[offset] = max(ranks[offset], 10*int(b.Deliveries)+int(b.State))
+			}
+		}
+		return ranks
+	}
+	for range 2000 {
+		from, a, b := rng.Int64N(8)-1, random(), random()
+		got := merge(from, a, b)
+		if check(delivery.Snapshot{Batches: got}) != nil || !maps.Equal(ranks(0, got), ranks(from, slices.Concat(a, b))) {
+			t.Fatalf("merge(%d, %v, %v) = %v", from, a, b, got)
+		}
+	}
+}
