@@ -1,0 +1,139 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// tieredLog returns a committed log of ten segments. Each has one record, with its own leader epoch and producer.
+func tieredLog(t *testing.T, fsys vfs.FS, localBytes int64) (*Directory, *Log) {
+	d := memDirectory(t, fsys)
+	l := createLog(t, d, "t", LogOptions{Tiered: true, SegmentBytes: 60_000, RetentionBytes: localBytes})
+	for i := range int32(10) {
+		mustAppend(t, l, i, makeBatch(batchSpec{valueSize: 40_000, pid: int64(i + 1), timestamp: d.clock.NowMillis()}))
+	}
+	mustFlush(t, d)
+	if err := errors.Join(l.checkpoint(), d.checkpoints.save(true)); err != nil {
+		t.Fatal(err)
+	}
+	l.SetRetentionBound(l.End())
+	return d, l
+}
+
+func wantStarts(t *testing.T, l *Log, start, local int64) {
+	t.Helper()
+	if l.Err() != nil || l.Start() != start || l.LocalStart() != local || l.EpochAt(start) != int32(start) {
+		t.Errorf("start %d, local start %d, epochs %v, error %v; want %d and %d", l.Start(), l.LocalStart(), l.Epochs(), l.Err(), start, local)
+	}
+}
+
+func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
+	disk := vfs.NewMem()
+	d, l := tieredLog(t, disk, 1)
+	d.retain(t.Context(), d.clock.NowMillis())
+	wantStarts(t, l, 0, 0)
+	l.SetTiered(2, 6)
+	d.retain(t.Context(), d.clock.NowMillis())
+	wantStarts(t, l, 2, 6)
+	if _, err := l.Read(5, 10, 1, true); !errors.Is(err, ErrOutOfRange) {
+		t.Errorf("a read below the local start returned %v", err)
+	}
+	if got, want := l.BytesFrom(8), l.Size()/2; got != want {
+		t.Errorf("the last two segments have %d bytes, want %d", got, want)
+	}
+
+	l = memDirectory(t, disk.Crash(rand.New(rand.NewPCG(1, 1)))).Log("t", 0)
+	wantStarts(t, l, 2, 6)
+	l.SetTiered(0, 0)
+	wantStarts(t, l, 6, 6)
+}
+
+func TestCorruptEpochsOfRemoteRecordsAreDiscarded(t *testing.T) {
+	disk := vfs.NewMem()
+	d, l := tieredLog(t, disk, 1)
+	l.SetTiered(0, 6)
+	d.retain(t.Context(), d.clock.NowMillis())
+	if err := l.replaceEpochs(slices.Delete(l.Epochs(), 3, 4)); err != nil {
+		t.Fatal(err)
+	}
+	if l = memDirectory(t, disk.Kill()).Log("t", 0); l.EpochAt(3) != -1 || l.EpochAt(6) != 6 {
+		t.Errorf("epochs %v, want only those of local records", l.Epochs())
+	}
+}
+
+func TestReclaimDropsTheCacheAndThenUploadedSegments(t *testing.T) {
+	disk := vfs.NewMem()
+	disk.SetCapacity(1<<30, 0)
+	d, l := tieredLog(t, disk, -1)
+	l.SetTiered(0, 6)
+	if err := vfs.ReplaceFile(disk, "cache", make([]byte, 100_000)); err != nil {
+		t.Fatal(err)
+	}
+	d.SetCache(func() { _ = disk.Remove("cache") })
+	for _, step := range []struct{ bytes, local int64 }{{90_000, 0}, {70_000, 2}, {1 << 20, 6}} {
+		_, free, _ := disk.Usage(dataDir)
+		d.reclaim(t.Context(), int64(free)+step.bytes)
+		wantStarts(t, l, 0, step.local)
+	}
+}
+
+func TestRepairEvictsCorruptRecordsThatWereUploaded(t *testing.T) {
+	disk := vfs.NewMem()
+	_, l := tieredLog(t, disk, -1)
+	l.SetTiered(0, 6)
+	for _, offset := range []int64{3, 6} {
+		f, err := disk.OpenReadWrite(l.file(offsetName(offset, logSuffix)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = f.WriteAt([]byte("corrupt"), 1000)
+		if _, err := l.ReadVerified(offset, 10, 1, true); !errors.Is(err, ErrCorrupt) {
+			t.Fatalf("the read returned %v", err)
+		}
+	}
+	if err := l.Repair(t.Context(), nil); err == nil || len(l.Corruptions()) != 1 {
+		t.Errorf("the repair returned %v and left %v, want offset 6 to remain", err, l.Corruptions())
+	}
+	wantStarts(t, l, 0, 4)
+}
+
+// The power fails after each disk operation of a restart. A log that has the new epochs must have the new producers.
+func TestARestartFromAPrefixSurvivesPowerLoss(t *testing.T) {
+	_, leader := tieredLog(t, vfs.NewMem(), -1)
+	prefix, err := leader.Prefix(8)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, start := range []int64{0, 8, 20} {
+		for step, done := 0, false; !done; step++ {
+			disk := vfs.NewMem()
+			faults := vfs.NewFaults(disk)
+			d := memDirectory(t, faults)
+			l := createLog(t, d, "t", LogOptions{})
+			if err := l.TruncateFullyAndStartAt(start); err != nil {
+				t.Fatal(err)
+			}
+			mustAppend(t, l, 0, makeBatch(batchSpec{pid: 99}))
+			mustFlush(t, d)
+			faults.Inject(vfs.Rule{After: step, Err: syscall.EIO})
+			cut := []Truncation{{Log: l, Prefix: prefix, LeaderEpoch: anyEpoch}}
+			d.TruncateTo(cut)
+			done = cut[0].Err == nil
+			for seed := range uint64(4) {
+				l := memDirectory(t, disk.CrashClone(rand.New(rand.NewPCG(seed, 1)))).Log("t", 0)
+				_, end, epoch := l.Tail()
+				got := fmt.Sprint(l.Start(), end, epoch, len(l.Producers()))
+				restarted, unchanged := got == "0 8 7 8", got == fmt.Sprint(start, start+1, 0, 1)
+				if l.Err() != nil || !restarted && (done || !unchanged && epoch >= 0) {
+					t.Fatalf("from %d, step %d: start, end, last epoch and producers are %s; error %v", start, step, got, l.Err())
+				}
+			}
+		}
+	}
+}
