@@ -261,8 +261,8 @@ var storageMutants = []mutant{
 		Tests: tests{"internal/storage": "TestRetention"},
 		Edits: []edit{{
 			File: "internal/storage/retention.go",
-			Old:  `if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.Start()) {`,
-			New:  `if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.Start() || MUTATED) {`,
+			Old:  `if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.LocalStart()) {`,
+			New:  `if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.LocalStart() || MUTATED) {`,
 		}, {
 			File: "internal/storage/retention.go",
 			Old:  `case next > bound:`,
