@@ -30,6 +30,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/cert"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/cli/demo"
+	"github.com/chronik-stream/chronik/internal/cli/kafka"
 	"github.com/chronik-stream/chronik/internal/cli/offline"
 	"github.com/chronik-stream/chronik/internal/cli/records"
 	"github.com/chronik-stream/chronik/internal/cli/txn"
@@ -118,7 +119,7 @@ func (p *Program) root() *cobra.Command {
 		root.AddCommand(cmd)
 	}
 	for _, cmd := range []*cobra.Command{
-		g.config(), cert.Command(shared), g.health(),
+		g.config(), cert.Command(shared), g.health(), kafka.Command(shared),
 		offline.DumpLogCommand(shared), offline.RepairLogCommand(shared), offline.RecoverClusterCommand(shared), offline.ForkClusterCommand(shared), g.version(),
 	} {
 		cmd.GroupID = "look"

@@ -121,7 +121,7 @@ func (g *globals) configValidate() *cobra.Command {
 			var all config.Errors
 			if err == nil {
 				all = node.CheckTLS(cfg)
-				if err := datadir.CheckNotKafka(vfs.OS{}, cfg.DataDir); err != nil {
+				if err := datadir.CheckNotKafka(vfs.OS{}, cfg.DataDir); err != nil && !cfg.KafkaImport {
 					all = append(all, err)
 				}
 			}

@@ -36,6 +36,7 @@ const StreamsVersion = "streams.version"
 const MembershipVersion = "chronik.membership.version"
 
 // StorageVersion is the feature for the files of a data directory. Level 1 adds the shared write-ahead log.
+// Level 2 adds version 2 of meta.properties, which Apache Kafka rejects.
 const StorageVersion = "chronik.storage.version"
 
 // The levels of metadata.version. A new record or field needs a new level, and is written only when the cluster has reached that level.
@@ -64,7 +65,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
-		{Name: StorageVersion, Max: 1},
+		{Name: StorageVersion, Max: 2},
 		{Name: TieredVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},

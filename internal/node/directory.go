@@ -23,7 +23,9 @@ type dataDirectory struct {
 	path string
 	lock io.Closer
 	id   [16]byte     // the directory's own
-	meta datadir.Meta // the content of meta.properties; when the node runs, only saveIdentity may use it
+	meta datadir.Meta // the content of meta.properties; guarded by saving when the node runs
+
+	saving chan struct{} // a mutex, locked by sending; see registrationNotes
 
 	fresh         bool                 // it belonged to no cluster at the start
 	clean         bool                 // the last stop was clean
@@ -72,7 +74,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 			lock.Close()
 		}
 	}()
-	d = &dataDirectory{fs: fs, path: path, lock: lock, previousEpoch: -1, bootID: datadir.BootID(fs)}
+	d = &dataDirectory{fs: fs, path: path, lock: lock, saving: make(chan struct{}, 1), previousEpoch: -1, bootID: datadir.BootID(fs)}
 	meta, err := datadir.LoadMeta(fs, path)
 	switch {
 	case errors.Is(err, datadir.ErrNoMeta):
@@ -149,6 +151,8 @@ func (d *dataDirectory) identity() cluster.Identity {
 // saveIdentity makes the membership of a cluster durable. It is called while the
 // cluster is formed, by one goroutine.
 func (d *dataDirectory) saveIdentity(id cluster.Identity) error {
+	d.saving <- struct{}{}
+	defer func() { <-d.saving }()
 	meta := d.meta
 	meta.ClusterID, meta.Joined, meta.Generation, meta.ForkedFrom = id.ClusterID, id.Joined, id.Generation, id.ForkedFrom
 	meta.Founders = nil
@@ -160,6 +164,20 @@ func (d *dataDirectory) saveIdentity(id cluster.Identity) error {
 	}
 	d.meta = meta
 	return nil
+}
+
+// guard durably prevents Apache Kafka from starting on the directory.
+func (d *dataDirectory) guard() error {
+	d.saving <- struct{}{}
+	defer func() { <-d.saving }()
+	if d.meta.Guarded {
+		return nil
+	}
+	meta := d.meta
+	meta.Guarded = true
+	err := datadir.SaveMeta(d.fs, d.path, &meta)
+	d.meta.Guarded = err == nil
+	return err
 }
 
 func newID() (id [16]byte) {

@@ -18,6 +18,8 @@ type reconfigurer struct {
 	changed chan struct{} // one token: there are changes to apply
 	quotas  atomic.Pointer[[]*metadata.ClientQuota]
 
+	guard atomic.Bool // meta.properties should have version 2
+
 	failure string // why the last change is not in force; Run's
 
 	nodes int // of the cluster, for replicas; 0 while its partitions have one each. OnImage's
@@ -45,7 +47,8 @@ func (r *reconfigurer) OnImage(img *metadata.Image, d *metadata.Delta) {
 		quotas := img.ClientQuotas()
 		r.quotas.Store(&quotas)
 	}
-	if !settings && !d.ClientQuotas {
+	guard := img.FeatureLevel(metadata.StorageVersion) >= 2 && !r.guard.Swap(true)
+	if !settings && !d.ClientQuotas && !guard {
 		return
 	}
 	select {
@@ -88,7 +91,22 @@ func (r *reconfigurer) set(img *metadata.Image, own string, nodes int) {
 
 // Run applies the changes that may take a while, until ctx ends.
 func (r *reconfigurer) Run(ctx context.Context) error {
-	return applyEach(ctx, r.changed, func() bool { return r.apply(ctx, r.n.live.Config()) })
+	return applyEach(ctx, r.changed, func() bool {
+		applied := r.apply(ctx, r.n.live.Config())
+		return r.guardDirectory() && applied
+	})
+}
+
+// guardDirectory reports whether meta.properties has the version that the feature level calls for.
+func (r *reconfigurer) guardDirectory() bool {
+	if !r.guard.Load() {
+		return true
+	}
+	err := r.n.dir.guard()
+	if err != nil {
+		r.n.log.Warn("cannot update meta.properties; retrying", "error", err)
+	}
+	return err == nil
 }
 
 // applyAgain is the pause before another try to apply changes: a name server may be down.

@@ -76,6 +76,7 @@ type Directory struct {
 	reads       readChecks
 
 	inheritedPurges *offsetFile
+	imports         imports
 	preallocator    *preallocator
 
 	mu        sync.RWMutex
@@ -94,7 +95,7 @@ type logKey struct {
 func (id LogID) key() logKey { return logKey{id.Topic, id.Partition} }
 
 func (d *Directory) offsetFiles() []*offsetFile {
-	return []*offsetFile{d.cleaner.points, d.watermarks.offsetFile, d.inheritedPurges}
+	return []*offsetFile{d.cleaner.points, d.watermarks.offsetFile, d.inheritedPurges, d.imports.ends}
 }
 
 // SetProducerExpiration changes how long a producer must be silent for its id to be forgotten.
@@ -140,6 +141,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.cleaner = newCleaner(d, o.Cleaner)
 	d.watermarks = newWatermarks(d, o.WatermarkInterval)
 	d.inheritedPurges = newInheritedPurges(d)
+	d.imports = newImports(d)
 	d.preallocator = newPreallocator(d)
 	d.searches = newSearches()
 	d.clockWatch = newClockWatch(d)

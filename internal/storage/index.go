@@ -82,6 +82,14 @@ func (x *index) view() indexView {
 
 // findEntry returns the last entry for which ok holds, or the zero Hint. ok must hold for a prefix of the entries.
 func (s *logSegment) findEntry(v indexView, ok func(segment.OffsetEntry) bool) (segment.Hint, error) {
+	e, err := s.searchIndex(v, ok)
+	if err == nil && s.imported() && !v.broken {
+		e = s.refine(e, ok)
+	}
+	return e, err
+}
+
+func (s *logSegment) searchIndex(v indexView, ok func(segment.OffsetEntry) bool) (segment.Hint, error) {
 	if v.broken {
 		return segment.Hint{}, nil
 	}
@@ -127,6 +135,9 @@ func (s *logSegment) writeIndex(sync bool) error {
 	s.mu.Unlock()
 	fsys := s.log.dir.fs
 	write := func() error {
+		if err := s.unshareIndexes(); err != nil {
+			return err
+		}
 		err := writeEntries(fsys, s.path(indexSuffix), segment.EncodeOffsetEntries(offsets), nOffset, segment.OffsetEntrySize, sync)
 		if err == nil {
 			err = writeEntries(fsys, s.path(timeIndexSuffix), segment.EncodeTimeEntries(times), nTime, segment.TimeEntrySize, sync)

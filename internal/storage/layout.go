@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -21,6 +22,9 @@ type Layout struct {
 	known  bool // the recovery points have the log
 	sparse bool
 	epochs []Epoch
+
+	importedEnd int64
+	kafka       bool // in Kafka's directory, where the cleaner leaves gaps between segments
 }
 
 // ReadLayout reads the layout of the log in a directory. Missing or corrupt side files make it less strict.
@@ -38,6 +42,11 @@ func ReadLayout(fsys vfs.FS, logDir string) (*Layout, error) {
 		_, listed := cleaned[name]
 		y.sparse = listed || err != nil
 	}
+	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, importedEndsName)); !errors.Is(err, fs.ErrNotExist) {
+		ends, err := decodeOffsets(p)
+		y.importedEnd, y.sparse = ends[name], y.sparse || err != nil
+	}
+	y.kafka = datadir.IsKafka(fsys, dir)
 	y.sparse = y.sparse || y.entry.cleaned || !y.known
 	if p, err := vfs.ReadFile(fsys, filepath.Join(logDir, epochsName)); err == nil {
 		y.epochs, _ = decodeEpochs(p)
@@ -68,10 +77,10 @@ func (y *Layout) epochAt(offset int64) int32 {
 // A range at the end of the log extends to the recovery point. A range without offsets consists of surplus bytes.
 func (y *Layout) Verify(r segment.Reader, intact func(record.Batch), corrupt func(*segment.RangeError)) error {
 	end := int64(segment.NoEnd)
-	if i, _ := slices.BinarySearchFunc(y.files, r.Base+1, segmentFiles.compareBase); i < len(y.files) {
+	if i, _ := slices.BinarySearchFunc(y.files, r.Base+1, segmentFiles.compareBase); i < len(y.files) && !y.kafka {
 		end = y.files[i].base
 	}
-	v := r.Verify(segment.Expected{End: end, Sparse: y.sparse, EpochAt: y.epochAt})
+	v := r.Verify(segment.Expected{End: end, Sparse: y.sparse || r.Base < y.importedEnd, EpochAt: y.epochAt})
 	defer v.Close()
 	for {
 		b, err := v.Next()

@@ -60,6 +60,8 @@ type Log struct {
 		limit     atomic.Pointer[func() int64]
 	}
 
+	importedEnd int64 // Kafka may have written the segments below it; see imported.go
+
 	health struct {
 		failure      atomic.Pointer[FailedError]
 		announced    atomic.Bool                // OnFail has been called

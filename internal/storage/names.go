@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Names of files; docs/reference/formats describes them.
@@ -82,7 +84,7 @@ func removedSuffix(name string) string {
 // ownName reports whether name is one that a log gives to its files, finished or not. In the directory of a log there may be others: what a repair has cut
 // off, and what people and file systems put there.
 func ownName(name string) bool {
-	for _, suffix := range []string{tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix} {
+	for _, suffix := range []string{vfs.CopySuffix, tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix} {
 		if whole, ok := strings.CutSuffix(name, suffix); ok {
 			name = whole
 			break

@@ -47,6 +47,9 @@ func (d *Directory) Recover(ctx context.Context) error {
 	if err := d.inheritedPurges.load("purge offsets are estimated from clean points and high watermarks"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
+	if err := d.imports.load(); err != nil {
+		return fmt.Errorf("recover %s: %w", d.path, err)
+	}
 	if !d.clean {
 		// After a kill of the process the page cache shows changes that are not durable. Recovery acts on them, for example when it removes
 		// segments below a start offset, so they are synced first.
@@ -207,6 +210,7 @@ func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p
 // open runs the recovery of a log, and reports whether there is one. After an error that is the log's failure.
 func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	l := r.log
+	l.importedEnd = d.imports.ends.stored(l.id.String())
 	opened, err = r.run(clean)
 	d.metrics.recoveryScanned.Add(float64(r.scanned))
 	if !opened {

@@ -262,7 +262,7 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 		return end, nil, s.openFailed(err)
 	}
 	defer h.release()
-	intact, err := r.makeDurable(h, f, pos)
+	intact, err := r.makeDurable(s, h, f, pos)
 	if err != nil {
 		return end, nil, err
 	}
@@ -281,7 +281,7 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 			w.Pos, err = b.Pos, fmt.Errorf("%w: leader epoch %d after %d", record.ErrCorrupt, b.Header.LeaderEpoch(), r.epochs[n-1].Epoch)
 		}
 		if errors.Is(err, io.EOF) {
-			s.synced, s.unreleased = s.size, true
+			s.synced, s.unreleased = s.size, !s.shared()
 			r.scanned += f.size - pos
 			return end, nil, nil
 		}
@@ -312,14 +312,14 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 // has removed them here, or at the leader that the log follows. Such a log has a clean point. In another one a hole is a sign of
 // damage, as the checksum of a batch does not cover its base offset.
 func (s *logSegment) mayLackOffsets(end, base int64) bool {
-	return base > end && base-s.base <= math.MaxInt32 && s.log.cleaning.point.Load() >= 0
+	return base > end && base-s.base <= math.MaxInt32 && (s.log.cleaning.point.Load() >= 0 || s.imported())
 }
 
 // makeDurable makes durable what the last run has written to a segment from pos on, or cut off. If a flush of that run has
 // failed, memory holds data that the disk does not, and another flush would succeed without writing it. So the intact part is
 // written once more, and all is read back from the device. It returns up to where the file was intact.
-func (r *recovery) makeDurable(h *handle, f segmentFiles, pos int64) (intact int64, err error) {
-	if r.sameBoot {
+func (r *recovery) makeDurable(s *logSegment, h *handle, f segmentFiles, pos int64) (intact int64, err error) {
+	if r.sameBoot && !s.shared() {
 		intact = scanIntact(h, pos, f.size)
 		if err := rewrite(h, pos, intact); err != nil {
 			return intact, fmt.Errorf("rewrite %s: %w", f.name(), err)
@@ -386,6 +386,14 @@ func (r *recovery) cutSegment(s *logSegment, h *handle, f segmentFiles, pos, end
 	}
 	l.dir.logger.Warn("truncating unflushed data after the last intact batch", attrs...)
 	l.dir.metrics.recoveryCut.Add(float64(f.size - pos))
+	if err := s.unshare(); err != nil {
+		return err
+	}
+	h, err := s.acquire()
+	if err != nil {
+		return s.openFailed(err)
+	}
+	defer h.release()
 	if err := h.Truncate(pos); err != nil {
 		return fmt.Errorf("truncate %s to %d: %w", f.name(), pos, err)
 	}
@@ -450,6 +458,9 @@ func (r *recovery) finish(end int64) error {
 		l.mu.checkpoint.noProducers = start
 	}
 	active := l.active()
+	if err := active.unshare(); err != nil { // an interrupted truncation may have removed the later segments
+		return err
+	}
 	size, _ := active.extent()
 	from := l.mu.checkpoint.recovery
 	switch {

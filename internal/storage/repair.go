@@ -254,7 +254,11 @@ func editSegment(fsys vfs.FS, dir string, s segmentFiles, edits []edit) error {
 	if err := removeFiles(fsys, dir, offsetName(s.base, indexSuffix), offsetName(s.base, timeIndexSuffix), s.name()+tmpSuffix); err != nil {
 		return err
 	}
-	if e := edits[0]; e.with == nil { // only the end is cut off, which needs no space for a copy
+	info, err := fsys.Stat(name)
+	if err != nil {
+		return err
+	}
+	if e := edits[0]; e.with == nil && !info.Shared { // only the end is cut off, which needs no space for a copy
 		return cmp.Or(f.Truncate(e.Pos), f.Datasync())
 	}
 	if err := writeFile(fsys, name+tmpSuffix, io.MultiReader(append(parts, io.NewSectionReader(f, pos, s.size-pos))...)); err != nil {

@@ -25,6 +25,10 @@ func (l *Log) RepairLastEpoch(current int32) error {
 		all = []Epoch{{Start: last.Start}}
 	}
 	epoch := all[len(all)-1].Epoch
+	segments := *l.segments.Load()
+	if err := segments[findSegment(segments, last.Start)].unshareSealed(); err != nil {
+		return err
+	}
 	s, err := l.ReadVerified(last.Start, l.End(), 1, true)
 	defer s.Release()
 	if err != nil || s.Len == 0 || s.Next < l.End() || epoch > current {

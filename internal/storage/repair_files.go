@@ -41,6 +41,7 @@ func (d *Directory) openFiles(path string, e checkpointEntry, cleanPoint int64) 
 	l.health.closed.Store(true)
 	l.recovered.unopened = &e
 	l.cleaning.point.Store(cleanPoint)
+	l.importedEnd = d.imports.ends.stored(e.id.String())
 	l.offsets.start.Store(e.start)
 	l.offsets.end.Store(segment.NoEnd)
 	r, all := &recovery{log: l}, make([]*logSegment, len(files))
@@ -190,6 +191,9 @@ func (l *Log) restoreRange(r *rangeRepair) error {
 	}
 	// These files may describe the segment without the range.
 	if err := removeFiles(fsys, l.dirPath(), offsetName(s.base, indexSuffix), offsetName(s.base, timeIndexSuffix), txnCheckpointName); err != nil {
+		return err
+	}
+	if err := s.unshare(); err != nil {
 		return err
 	}
 	f, err := vfs.OpenOrCreate(fsys, s.path(logSuffix))

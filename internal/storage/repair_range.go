@@ -209,6 +209,9 @@ func (r *rangeRepair) overwrite() error {
 	if r.stale() {
 		return errLogChanged
 	}
+	if err := s.unshareSealed(); err != nil {
+		return err
+	}
 	h, err := s.acquire()
 	if err != nil {
 		return err

@@ -41,6 +41,8 @@ type logSegment struct {
 	mu   sync.Mutex // guards what follows; never held across I/O
 	open *handle    // nil while closed
 	gone bool       // deleted or closed for good: the file is not opened again
+	// generation counts how often a copy has replaced the file; see unshare.
+	generation int
 
 	// In the active segment these change under the log's lock as well, so that an append, which holds it, reads them without mu.
 	size  int64 // bytes that may be read
@@ -59,7 +61,7 @@ func newSegment(l *Log, base int64) *logSegment {
 func (s *logSegment) acquire() (*handle, error) {
 	s.hot.Store(true)
 	s.mu.Lock()
-	h, gone := s.open, s.gone
+	h, gone, generation := s.open, s.gone, s.generation
 	if h != nil {
 		h.refs.Add(1)
 	}
@@ -79,13 +81,21 @@ func (s *logSegment) acquire() (*handle, error) {
 		}
 		return nil, err
 	}
-	return s.install(newHandle(f, 2))
+	return s.installFrom(generation, newHandle(f, 2))
 }
 
-// install makes h the segment's file. h has a reference for the segment and one for the caller. If another goroutine has opened the file
+// install is installFrom for a file that was just created.
+func (s *logSegment) install(h *handle) (*handle, error) { return s.installFrom(0, h) }
+
+// installFrom makes h the segment's file. h has a reference for the segment and one for the caller. If another goroutine has opened the file
 // meanwhile, that one is used. If the segment has gone, h may be the file of a new log with the same name, and is closed.
-func (s *logSegment) install(h *handle) (*handle, error) {
+func (s *logSegment) installFrom(generation int, h *handle) (*handle, error) {
 	s.mu.Lock()
+	if generation != s.generation { // h may be the file that was replaced
+		s.mu.Unlock()
+		_ = h.Close()
+		return s.acquire()
+	}
 	other, gone := s.open, s.gone
 	switch {
 	case gone:

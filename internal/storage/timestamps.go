@@ -235,7 +235,8 @@ func (s *logSegment) checkTime(f io.ReaderAt, v indexView, size int64, e segment
 			return 0, err
 		}
 	}
-	if b.Header.LastOffset() != at || greatest != e.Timestamp {
+	// Kafka 3 may name the record that has the timestamp.
+	if b.Header.LastOffset() != at && !(s.imported() && b.Header.BaseOffset() <= at) || greatest != e.Timestamp {
 		return 0, fmt.Errorf("time index: no batch ending with offset %d has timestamp %d", at, e.Timestamp)
 	}
 	return at, nil

@@ -168,6 +168,9 @@ func (cut *truncation) plan() error {
 		if end >= start || asked < start {
 			cut.offset, cut.start = end, min(start, end)
 			cut.keep, cut.pos, cut.drop, cut.fresh = segments[i], pos, slices.Clone(segments[i+1:]), false
+			if err := cut.keep.unshareSealed(); err != nil {
+				return err
+			}
 			cut.keep.limitDurableIndex(pos)
 		} else { // the start is in the same hole: no record is left
 			cut.offset = start
@@ -537,7 +540,7 @@ func (l *Log) restoreProducers(cut *truncation) error {
 		l.mu.checkpoint.noProducers = (*l.segments.Load())[0].base
 	}
 	l.mu.Unlock()
-	if unchanged {
+	if unchanged && cut.offset >= l.importedEnd { // Kafka's snapshots lack the offsets of markers
 		return nil
 	}
 	state := cmp.Or(cut.prefixProducers, producers.New())

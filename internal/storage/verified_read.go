@@ -264,12 +264,14 @@ func (s *logSegment) verifier() (v *segment.Verifier, done func(), err error) {
 	if err != nil {
 		return nil, nil, s.openFailed(err)
 	}
-	v = segment.Reader{Base: s.base, File: h, Size: size}.Verify(segment.Expected{End: end, Sparse: s.log.Sparse(), EpochAt: s.log.certainEpochAt})
+	v = segment.Reader{Base: s.base, File: h, Size: size}.Verify(segment.Expected{End: end, Sparse: s.log.compacted() || s.imported(), EpochAt: s.log.certainEpochAt})
 	return v, func() { v.Close(); h.release() }, nil
 }
 
 // Sparse reports whether compaction, here or on another replica, may have left offset gaps between batches.
-func (l *Log) Sparse() bool { return l.cleaning.point.Load() >= 0 || l.options.Load().Compacted }
+func (l *Log) Sparse() bool { return l.compacted() || l.hasImported() }
+
+func (l *Log) compacted() bool { return l.cleaning.point.Load() >= 0 || l.options.Load().Compacted }
 
 // certainEpochAt is EpochAt, except where the list of epochs may be incomplete.
 func (l *Log) certainEpochAt(offset int64) int32 {

@@ -81,7 +81,7 @@ func (t *tool) formatStorage(fsys vfs.FS, args formatArgs) error {
 	if err != nil {
 		return err
 	}
-	switch formatted, err := isFormatted(fsys, cfg.DataDir); {
+	switch formatted, err := isFormatted(fsys, cfg.DataDir, cfg.KafkaImport); {
 	case err != nil:
 		return err
 	case formatted && t.given("ignore-formatted"):
@@ -97,8 +97,8 @@ func (t *tool) formatStorage(fsys vfs.FS, args formatArgs) error {
 	return nil
 }
 
-func isFormatted(fsys vfs.FS, dir string) (bool, error) {
-	if err := datadir.CheckNotKafka(fsys, dir); err != nil {
+func isFormatted(fsys vfs.FS, dir string, importing bool) (bool, error) {
+	if err := datadir.CheckNotKafka(fsys, dir); err != nil && !importing {
 		return false, err
 	}
 	if _, err := datadir.LoadMeta(fsys, dir); !errors.Is(err, datadir.ErrNoMeta) {

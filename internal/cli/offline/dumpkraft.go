@@ -7,7 +7,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 const (
@@ -31,6 +33,28 @@ func isKRaftControl(b record.Batch) bool {
 			_, err := kraft.Decode(true, r.Key, r.Value)
 			return err
 		}) == nil
+}
+
+// inTopicLog reports whether a file is in a partition's directory, where clients may have written anything.
+func inTopicLog(fsys vfs.FS, path string) bool {
+	p, _ := vfs.ReadFile(fsys, filepath.Join(filepath.Dir(path), "partition.metadata"))
+	id, err := storage.ParseTopicID(p)
+	return err == nil && id != [16]byte{15: 1} // the ID of Kafka's metadata topic
+}
+
+// isKRaftData identifies a batch of Kafka's metadata in a copied segment, which need not have a control batch.
+func isKRaftData(b record.Batch) (found bool) {
+	if b.HasProducerID() || b.IsControl() {
+		return false
+	}
+	_ = b.Walk(dumpLimit, func(r record.Record) error { // the caller reports a corrupt batch
+		if r.Key == nil && !found {
+			_, err := kraft.Decode(false, nil, r.Value)
+			found = err == nil
+		}
+		return nil
+	})
+	return found
 }
 
 // kraftRecord prints a record of Kafka's metadata after the given fields. It never prints undecoded bytes, which

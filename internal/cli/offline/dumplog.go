@@ -321,6 +321,7 @@ func (d *dump) segment(path string, from int64) error {
 	if snapshot {
 		kind = "snapshot"
 	}
+	inTopic := inTopicLog(d.fs, path)
 	d.kraft = d.allKRaft || snapshot || inKRaftLog(path)
 	if err := d.show(item{kind: kind, fields: []field{{"file", path}, {"bytes", r.size}}}); err != nil {
 		return err
@@ -339,7 +340,7 @@ func (d *dump) segment(path string, from int64) error {
 		if err != nil {
 			return d.problem(fmt.Sprintf("%s:%d", path, at), err)
 		}
-		d.kraft = d.kraft || isKRaftControl(b)
+		d.kraft = d.kraft || isKRaftControl(b) || !inTopic && isKRaftData(b)
 		if b.LastOffset() < from {
 			continue
 		}

@@ -38,7 +38,7 @@ var levels = map[string]int{
 	"internal/cluster/voters": 3, "internal/controller/balancer": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
 	"internal/coordinator/txn": 3, "internal/coordinator/txnrpc": 3, "internal/coordinator/sharerpc": 3, "internal/coordinator/sharestate": 3, "internal/share/deadletter": 4,
 
-	"internal/config/kafkaconf": 2, "internal/config/kafkaenv": 3, "internal/kafkadata/kraft": 2,
+	"internal/config/kafkaconf": 2, "internal/config/kafkaenv": 3, "internal/kafkadata/kraft": 2, "internal/kafkadata": 3,
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/replication/repair": 4, "internal/coordinator/binding": 4,
 
@@ -48,7 +48,7 @@ var levels = map[string]int{
 
 	"internal/testutil/testcluster": 7, "internal/cli/admin": 7, "internal/cli/cert": 7, "internal/cli/records": 7, "internal/cli/txn": 7, "internal/cli/offline": 7,
 
-	"internal/cli/bench": 8, "internal/cli/demo": 8, "internal/cli/kafkatools": 8,
+	"internal/cli/bench": 8, "internal/cli/demo": 8, "internal/cli/kafkatools": 8, "internal/cli/kafka": 8,
 
 	"internal/ops": 1, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 

@@ -1,0 +1,94 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+type checkResult struct {
+	Importable bool               `json:"importable"`
+	Findings   kafkadata.Findings `json:"findings"`
+}
+
+func checkCommand(g *command.Globals) *cobra.Command {
+	var format string
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check whether a Kafka node can be imported",
+		Long: "Lists what an import keeps, translates and drops, which defaults change, and what blocks it. The command only reads, so\n" +
+			"Kafka may be running; it then reads the active segments in full. Run it on each node, with the configuration and the\n" +
+			"user that Chronik will have. The exit code is 1 if anything is blocking.",
+		Example: "  chronik-server kafka check --config /etc/kafka/server.properties\n  chronik-server kafka check --kafka-env",
+		Args:    command.NoArgs,
+	}
+	command.FormatVar(cmd.Flags(), &format)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		findings, err := check(g, cmd)
+		if err != nil {
+			return err
+		}
+		if err := printFindings(g, findings, format); err != nil {
+			return err
+		}
+		if findings.Err() != nil {
+			return errors.New("this node cannot be imported; resolve the blocking findings, and repeat the check")
+		}
+		_, err = fmt.Fprintln(g.Err, "this node can be imported: stop Kafka on all nodes, then start Chronik with kafka.import=true")
+		return err
+	}
+	return cmd
+}
+
+func check(g *command.Globals, cmd *cobra.Command) (findings kafkadata.Findings, err error) {
+	sources, err := g.Sources(cmd, config.ByPeers)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := config.Load(sources)
+	invalid, ok := errors.AsType[config.Errors](err)
+	if err != nil && !ok {
+		return nil, err
+	}
+	if err == nil {
+		plan, err := kafkadata.Check(cmd.Context(), vfs.OS{}, kafkadata.Options{Dirs: kafkadata.Dirs{Data: cfg.DataDir}, NodeID: cfg.NodeID})
+		if err != nil {
+			return nil, err
+		}
+		findings, invalid = plan.Findings, node.CheckTLS(cfg)
+	}
+	for _, err := range invalid { // these messages include their remedies
+		findings = append(findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: "configuration", Detail: err.Error()})
+	}
+	return findings, nil
+}
+
+// printFindings prints the most important findings last, where a terminal keeps them in view.
+func printFindings(g *command.Globals, findings kafkadata.Findings, format string) error {
+	order := []kafkadata.Outcome{kafkadata.Kept, kafkadata.Translated, kafkadata.Changed, kafkadata.Dropped, kafkadata.Blocking}
+	slices.SortStableFunc(findings, func(a, b kafkadata.Finding) int {
+		return slices.Index(order, a.Outcome) - slices.Index(order, b.Outcome)
+	})
+	r := command.Result{Value: checkResult{Importable: findings.Err() == nil, Findings: findings}}
+	for _, f := range findings {
+		r.Names = append(r.Names, f.Subject)
+	}
+	r.Table = func(t *command.Table) {
+		t.Head("OUTCOME", "SUBJECT", "DETAIL")
+		for _, f := range findings {
+			if f.Remedy != "" {
+				f.Detail += "; " + f.Remedy
+			}
+			t.Row(string(f.Outcome), f.Subject, f.Detail)
+		}
+	}
+	return r.Print(g.Out, format)
+}

@@ -1,0 +1,124 @@
+package storage
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// Segments that were imported from Apache Kafka differ from the others in three ways:
+//
+//   - They may have offset gaps although the log has no clean point. The import has not read them, and a Kafka follower
+//     keeps no record that its leader's log was compacted.
+//   - Their indexes may be coarser.
+//   - They and their indexes are hard links to the originals, and must be copied before a write. The active segment is
+//     never linked, so appends, preallocation and the replay of the WAL need no check.
+
+// imports is what a directory knows about its imported logs.
+type imports struct {
+	ends   *offsetFile
+	linked bool // the originals existed at the start
+}
+
+func newImports(d *Directory) imports {
+	return imports{ends: newOffsetFile(d, importedEndsName, func(l *Log) int64 {
+		if l.hasImported() || l.importedEnd > 0 && l.Err() != nil {
+			return l.importedEnd
+		}
+		return -1
+	})}
+}
+
+func (m *imports) load() (err error) {
+	d := m.ends.dir
+	if m.linked, err = vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName)); err != nil {
+		return err
+	}
+	if err := m.ends.load("all existing segments count as imported from Kafka"); err != nil {
+		return err
+	}
+	if m.ends.unsure && d.loaded != nil {
+		for name, e := range d.loaded.entries {
+			m.ends.written[name] = e.point.offset
+		}
+	}
+	return nil
+}
+
+func (l *Log) hasImported() bool { return l.importedEnd > 0 && (*l.segments.Load())[0].imported() }
+
+func (s *logSegment) imported() bool { return s.base < s.log.importedEnd }
+
+// shared reports whether the segment's file may be one of the originals.
+func (s *logSegment) shared() bool {
+	if !s.log.dir.imports.linked {
+		return false
+	}
+	info, err := s.log.dir.fs.Stat(s.path(logSuffix))
+	return info.Shared || err != nil
+}
+
+// unshare makes the segment's file writable. Only handles that are acquired afterward may be written. The caller holds
+// maint, or is recovering the log, and excludes appends to the segment.
+func (s *logSegment) unshare() error {
+	if !s.shared() {
+		return nil
+	}
+	err := vfs.Unshare(s.log.dir.fs, s.path(logSuffix))
+	s.mu.Lock() // also after an error, which may have followed the rename
+	s.generation++
+	s.mu.Unlock()
+	s.closeFile()
+	if err != nil {
+		return fmt.Errorf("%w: %s: copy Kafka's original segment before changing it: %w; free space, or run 'chronik-server kafka finish'",
+			ErrStorage, s.log.id, err)
+	}
+	return nil
+}
+
+// unshareSealed is unshare for a log that accepts appends.
+func (s *logSegment) unshareSealed() error {
+	if s == s.log.active() {
+		return nil
+	}
+	return s.unshare()
+}
+
+func (s *logSegment) unshareIndexes() (err error) {
+	for _, suffix := range []string{indexSuffix, timeIndexSuffix} {
+		if s.log.dir.imports.linked && err == nil {
+			err = vfs.Unshare(s.log.dir.fs, s.path(suffix))
+		}
+	}
+	return err
+}
+
+// refine advances from an entry of an imported index to the last batch for which ok holds. When a follower or the
+// cleaner of Kafka 3 appends many batches, it writes one entry, with the position of the first and the offset of the last.
+func (s *logSegment) refine(e segment.Hint, ok func(segment.OffsetEntry) bool) segment.Hint {
+	const maxAppend = 16 << 20 // a longer distance means that the index is incomplete
+	h, err := s.acquire()
+	if err != nil {
+		return e
+	}
+	defer h.release()
+	size, _ := s.extent()
+	w := segment.NewScanner(h, int64(e.Pos), size, segment.Headers)
+	defer w.Close()
+	for limit, previous := w.Pos+maxAppend, s.base-1; w.Pos < limit; {
+		b, err := w.Next()
+		if err != nil || b.Header.BaseOffset() <= previous {
+			break
+		}
+		previous = b.Header.LastOffset()
+		exact := segment.OffsetEntry{Rel: int32(previous - s.base), Pos: int32(b.Pos)}
+		if s.base+int64(exact.Rel) != previous || !ok(exact) {
+			break
+		}
+		e = segment.Hint{OffsetEntry: exact, Indexed: true, Gap: b.Size}
+	}
+	return e
+}
