@@ -57,7 +57,7 @@ func apis() []row {
 		raw(produceKey, 0, 13, leader, (*session).produce).needs(acl.Write, acl.Topic, acl.TransactionalID).to("write in a transaction").
 			except("versions 0 to 2 are advertised but rejected, as in Kafka"),
 		raw(fetchKey, 4, 18, leader, (*session).fetch).needs(acl.Read, acl.Topic).except("replica fetches return TOPIC_AUTHORIZATION_FAILED"),
-		blocking(1, 11, leader, (*Broker).listOffsets).needs(acl.Describe, acl.Topic).except("tiered storage: its special timestamps return no offset"),
+		blocking(1, 11, leader, (*Broker).listOffsets).needs(acl.Describe, acl.Topic),
 		blocking(0, 13, anyBroker, (*Broker).metadata).needs(acl.Describe, acl.Topic).needs(acl.Create, acl.Topic).or(acl.Create, acl.Cluster).to("create a topic"),
 		deferred(2, 10, groupCoordinator, (*Broker).offsetCommit).needs(acl.Read, acl.Group, acl.Topic),
 		deferred(1, 10, groupCoordinator, (*Broker).offsetFetch).needs(acl.Describe, acl.Group, acl.Topic),

@@ -15,6 +15,8 @@ import (
 
 // Configs is this node's configuration as requests show and change it. config.Live is one.
 type Configs interface {
+	// Config returns the settings in force.
+	Config() *config.Config
 	// DescribeTopic, DescribeGroup and DescribeBroker list every property in force, of a topic and a group with
 	// their own settings over the broker's.
 	DescribeTopic(overrides map[string]string, replicationFactor int) []config.Entry

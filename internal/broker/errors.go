@@ -208,6 +208,7 @@ var codes = []struct {
 	{replica.ErrNotEnoughReplicas, codeNotEnoughReplicas},
 	{replica.ErrNotEnoughReplicasAfter, codeNotEnoughReplicasAfter},
 	{replica.ErrOpening, codeNotLeaderOrFollower},
+	{replica.ErrRemote, codeKafkaStorageError},
 	{replica.ErrTimedOut, codeRequestTimedOut},
 	{replica.ErrOffsetNotAvailable, codeOffsetNotAvailable},
 	{errReplicaFetch, codeTopicAuthorizationFailed},

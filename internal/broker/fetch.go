@@ -33,7 +33,8 @@ import (
 // records. For read_uncommitted that list is null.
 //
 // Records are ranges of segment files that the listener sends; only small ranges are copied. A fetch that must wait is
-// completed by the goroutine that moves a high watermark, unless that needs I/O (fetch_wait.go).
+// completed by the goroutine that moves a high watermark, unless that needs I/O (fetch_wait.go). A partition whose
+// records are being downloaded from the object store is like one without new records.
 
 const (
 	fetchKey = 1
@@ -62,6 +63,7 @@ type fetchPart struct {
 	bytes   int  // of records
 	more    bool // more records follow them
 	pending bool // reading or sending them needs I/O, which the goroutine must not wait for
+	cold    bool // they are in the object store, and their download is in progress or has failed
 
 	forbidden bool         // the client may not read the partition,
 	decided   *acl.Edition // as this authorizer has decided; nil: none has
@@ -187,7 +189,7 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 		Index: f.index, HighWatermark: -1, LastStable: -1, LogStart: -1,
 		NullAborted: !fc.committed, Preferred: -1, Leader: wire.NoLeaderHint, DivergingEpoch: -1, DivergingEnd: -1,
 	}
-	f.more, f.pending = false, false
+	f.more, f.pending, f.cold = false, false, false
 	err := f.err
 	if f.forbidden {
 		err = errForbidden
@@ -201,7 +203,7 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 			NoWait: noWait,
 		})
 		f.pending = r.Pending || noWait && r.Records.Len >= copyBelow
-		f.records, f.more, f.result.Aborted = r.Records, r.More, r.Aborted
+		f.records, f.more, f.cold, f.result.Aborted = r.Records, r.More, r.Cold, r.Aborted
 		f.result.HighWatermark, f.result.LastStable, f.result.LogStart = r.HighWatermark, r.LastStable, r.LogStart
 		f.result.DivergingEpoch, f.result.DivergingEnd = r.DivergingEpoch, r.DivergingEnd
 	}

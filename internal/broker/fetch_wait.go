@@ -79,6 +79,7 @@ type fetchWait struct {
 	s     *session
 	slot  *listener.Slot
 	until time.Time
+	cold  bool  // a part has depended on the object store
 	timed bool  // the set's timer runs for it
 	need  int64 // bytes that must be appended before another try to answer; guarded by the set's mu
 	woken bool  // a goroutine is about to try; guarded by the set's mu
@@ -185,6 +186,9 @@ func (set *fetchSet) answer(r runner) {
 			set.answerInBackground()
 			return
 		}
+		if w.cold && total == 0 && !w.timed && set.extendWait(w) {
+			continue
+		}
 		if enough || forced {
 			set.respond(w)
 			return
@@ -199,6 +203,20 @@ func (set *fetchSet) answer(r runner) {
 		}
 		set.mu.Unlock()
 	}
+}
+
+// extendWait lets a request without records wait for remote.fetch.max.wait.ms, as Kafka does, even if its own wait is
+// shorter. Otherwise the client would poll the download, or its error, in a tight loop. It reports whether the
+// request has changed.
+func (set *fetchSet) extendWait(w *fetchWait) bool {
+	until := w.start.Add(set.b.o.Configs.Config().Tiering.FetchMaxWait)
+	if w.runner != readerRunner || w.s.overdrawn || w.minBytes > 0 && !w.until.Before(until) {
+		return false
+	}
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	w.until, w.minBytes, set.forced = until, 1, set.removed
+	return true
 }
 
 // answerInBackground continues answer on a new goroutine, which exits when the set is no longer busy.
@@ -294,6 +312,8 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 		switch {
 		case f.unknown(): // the response says so, but not at once: the client would ask again at once
 			unknown = true
+		case f.cold: // its error is delayed too
+			w.cold = true
 		case f.result.Code != codeNone || f.result.DivergingEpoch >= 0 || f.result.Preferred >= 0 || f.more:
 			enough = true
 		}

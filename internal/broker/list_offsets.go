@@ -20,10 +20,10 @@ import (
 //	4   leader epoch, in both directions
 //	6   flexible
 //	7   timestamp -3: the record with the greatest timestamp
-//	8   -4: the earliest offset on local disks, which is the log start here
-//	9   -5: the latest offset in tiered storage: there is none
+//	8   -4: the earliest offset on local disks
+//	9   -5: the latest offset in tiered storage
 //	10  a timeout, for tiered storage
-//	11  -6: the earliest offset that waits for tiering: there is none
+//	11  -6: the earliest offset that waits for its upload
 //
 // Offsets are those that a consumer may read up to: -1 is the high watermark, or the last stable offset for
 // read_committed. After an election the answer may be OFFSET_NOT_AVAILABLE for a moment (KIP-207), and before version 5
@@ -49,19 +49,17 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 	resp := kmsg.NewPtrListOffsetsResponse()
 	opening, cancel := context.WithTimeout(c.ctx, openWait)
 	defer cancel()
+	searches := b.newSearches(c, req)
 	times := map[topicPartition]int{} // how often a partition is named; negative once it has been answered
 	for _, t := range req.Topics {
 		for i := range t.Partitions {
 			times[topicPartition{t.Topic, t.Partitions[i].Partition}]++
 		}
 	}
-	var unreadable, overdue bool // what the request asks for
-	req.UnknownTags.Each(func(tag uint32, _ []byte) {
-		unreadable, overdue = unreadable || tag == wire.TagUnreadable, overdue || tag == wire.TagOverdueTransaction
-	})
 	for _, t := range req.Topics {
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
+		rt.Partitions = slices.Grow(rt.Partitions, len(t.Partitions)) // searches keep pointers to the elements
 		refused := c.session.authorize(acl.Describe, acl.Topic, t.Topic)
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
@@ -78,20 +76,15 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 				rt.Partitions = append(rt.Partitions, noOffset(p.Partition, code(refused)))
 				continue
 			}
-			rp := b.listOffset(opening, c, t.Topic, p, req.IsolationLevel == 1)
-			if unreadable {
-				b.tellUnreadable(t.Topic, &rp)
+			partition, errorCode := b.listedPartition(opening, c, t.Topic, p)
+			rt.Partitions = append(rt.Partitions, noOffset(p.Partition, errorCode))
+			if errorCode == codeNone {
+				searches.start(partition, p, &rt.Partitions[len(rt.Partitions)-1])
 			}
-			if overdue {
-				b.addOverdueTransaction(t.Topic, &rp)
-			}
-			if committed, ok := wire.BacklogAgeTag(&p.UnknownTags); ok {
-				b.addBacklogAge(t.Topic, committed, &rp)
-			}
-			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	searches.wait()
 	if _, ok := wire.Tag(&req.UnknownTags, wire.TagStuckQueues); ok {
 		b.addStuckQueues(c.session, resp)
 	}
@@ -107,31 +100,6 @@ func (b *Broker) addStuckQueues(s *session, resp *kmsg.ListOffsetsResponse) {
 	resp.UnknownTags.Set(wire.TagStuckQueues, encoded)
 }
 
-// tellUnreadable adds an error to the response if records of the partition could not be read.
-func (b *Broker) tellUnreadable(topic string, r *kmsg.ListOffsetsResponseTopicPartition) {
-	if p, err := b.o.Replicas.ByName([]byte(topic), r.Partition); err == nil && r.ErrorCode == codeNone {
-		if why := p.Unreadable(); why != nil {
-			r.UnknownTags.Set(wire.TagUnreadable, []byte(*message(why)))
-		}
-	}
-}
-
-// addOverdueTransaction adds the partition's overdue transaction, if it has one, for "cluster status".
-func (b *Broker) addOverdueTransaction(topic string, r *kmsg.ListOffsetsResponseTopicPartition) {
-	if p, err := b.o.Replicas.ByName([]byte(topic), r.Partition); err == nil && r.ErrorCode == codeNone {
-		if t, ok := p.OverdueTransaction(); ok {
-			r.UnknownTags.Set(wire.TagOverdueTransaction, wire.AppendOverdueTransaction(nil, t.First, t.Age))
-		}
-	}
-}
-
-// addBacklogAge adds the lag in time of a consumer at the committed offset, for "group describe".
-func (b *Broker) addBacklogAge(topic string, committed int64, r *kmsg.ListOffsetsResponseTopicPartition) {
-	if p, err := b.o.Replicas.ByName([]byte(topic), r.Partition); err == nil && r.ErrorCode == codeNone {
-		wire.SetBacklogAgeTag(&r.UnknownTags, p.BacklogAge(committed, b.o.Clock.NowMillis()))
-	}
-}
-
 // noOffset answers for a partition whose offsets are not told.
 func noOffset(partition int32, code int16) kmsg.ListOffsetsResponseTopicPartition {
 	r := kmsg.NewListOffsetsResponseTopicPartition()
@@ -139,12 +107,10 @@ func noOffset(partition int32, code int16) kmsg.ListOffsetsResponseTopicPartitio
 	return r
 }
 
-func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *kmsg.ListOffsetsRequestTopicPartition, committed bool) kmsg.ListOffsetsResponseTopicPartition {
-	r := kmsg.NewListOffsetsResponseTopicPartition()
-	r.Partition = q.Partition
+// listedPartition returns the partition that a query names, or the code of the error.
+func (b *Broker) listedPartition(opening context.Context, c *call, topic string, q *kmsg.ListOffsetsRequestTopicPartition) (*replica.Partition, int16) {
 	if since, special := sinceVersion[q.Timestamp]; q.Timestamp < 0 && (!special || c.version < since) {
-		r.ErrorCode = codeUnsupportedVersion
-		return r
+		return nil, codeUnsupportedVersion
 	}
 	p, err := b.o.Replicas.ByName([]byte(topic), q.Partition)
 	if err == nil {
@@ -155,20 +121,11 @@ func (b *Broker) listOffset(opening context.Context, c *call, topic string, q *k
 		}
 		err = p.CheckLeader(q.CurrentLeaderEpoch)
 	}
-	if err == nil {
-		err = offsetFor(p, q.Timestamp, committed, &r)
-	}
-	if err != nil {
-		r = noOffset(q.Partition, code(err))
-		if r.ErrorCode == codeOffsetNotAvailable && c.version < 5 {
-			r.ErrorCode = codeLeaderNotAvailable
-		}
-	}
-	return r
+	return p, code(err)
 }
 
 // offsetFor finds the offset for a timestamp, special or not. Offset -1 says there is none.
-func offsetFor(p *replica.Partition, timestamp int64, committed bool, r *kmsg.ListOffsetsResponseTopicPartition) error {
+func offsetFor(ctx context.Context, p *replica.Partition, timestamp int64, committed bool, r *kmsg.ListOffsetsResponseTopicPartition) error {
 	offsets, err := p.Offsets()
 	if err != nil {
 		return err
@@ -189,15 +146,23 @@ func offsetFor(p *replica.Partition, timestamp int64, committed bool, r *kmsg.Li
 	case earliestLocalTimestamp:
 		r.Offset, r.LeaderEpoch = offsets.LocalStart, p.EpochAt(offsets.LocalStart)
 		return nil
-	case latestTieredTimestamp, earliestPendingTimestamp:
-		r.Offset, r.LeaderEpoch = -1, -1
+	case latestTieredTimestamp:
+		if r.Offset = p.TierPointer().End - 1; r.Offset >= offsets.Start {
+			r.LeaderEpoch = p.EpochAt(r.Offset)
+		}
+		return nil
+	case earliestPendingTimestamp:
+		if p.Config().RemoteStorageEnable {
+			r.Offset = max(p.TierPointer().End, offsets.Start)
+			r.LeaderEpoch = p.EpochAt(r.Offset)
+		}
 		return nil
 	}
 	var found storage.TimestampOffset
 	if timestamp == maxTimestamp {
-		found, err = p.MaxTimestampOffset()
+		found, err = p.MaxTimestampOffset(ctx)
 	} else {
-		found, err = p.OffsetForTime(timestamp)
+		found, err = p.OffsetForTime(ctx, timestamp)
 	}
 	if err != nil {
 		return err

@@ -146,7 +146,7 @@ func remoteReadProperties() []Property {
 		},
 		{
 			Name: "remote.log.reader.threads", Type: Int, Default: "10", Limit: atLeast(1), Change: ClusterWide,
-			Doc:   "The number of concurrent downloads of a broker.",
+			Doc:   "The number of readers for which a broker downloads concurrently. Each allows four requests, for read-ahead.",
 			field: func(s *Settings) any { return &s.Tiering.Readers },
 		},
 		{
@@ -156,7 +156,7 @@ func remoteReadProperties() []Property {
 		},
 		{
 			Name: "remote.fetch.max.wait.ms", Type: Int, Default: "500", Limit: atLeast(1), Change: ClusterWide,
-			Doc:   "The maximum time that a fetch waits for a download.",
+			Doc:   "The time that a fetch without records waits for a download, if the consumer's own maximum wait is shorter.",
 			field: func(s *Settings) any { return &s.Tiering.FetchMaxWait },
 		},
 		{

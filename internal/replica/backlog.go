@@ -1,5 +1,7 @@
 package replica
 
+import "context"
+
 // Backlog returns how many offsets lie between a consumer's committed offset and the high watermark. A negative
 // offset means that nothing is committed, so the whole log counts. Past the high watermark, the backlog is unknown: -1.
 // This broker must lead the partition.
@@ -20,8 +22,8 @@ func (p *Partition) Backlog(committed int64) (int64, error) {
 
 // BacklogAge returns the age in milliseconds of the next batch that a consumer at the committed offset would read,
 // measured from the batch's greatest timestamp. It is 0 only if there is nothing to read, and -1 if the age is unknown.
-// It may read from the disk.
-func (p *Partition) BacklogAge(committed, nowMillis int64) int64 {
+// It may read from the disk. If ctx ends before the object store responds, the age is unknown, but a later call finds it.
+func (p *Partition) BacklogAge(ctx context.Context, committed, nowMillis int64) int64 {
 	log, err := p.leaderLog()
 	if err != nil {
 		return -1
@@ -30,7 +32,7 @@ func (p *Partition) BacklogAge(committed, nowMillis int64) int64 {
 	if from >= end {
 		return 0
 	}
-	switch timestamp, found, err := log.BatchTimestamp(from, end); {
+	switch timestamp, found, err := p.batchTimestamp(ctx, log, from, end); {
 	case err == nil && !found:
 		return 0
 	case err != nil || timestamp < 0:

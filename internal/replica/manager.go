@@ -75,6 +75,7 @@ type Manager struct {
 	urgent atomic.Bool // clients wait for what Run does with a log that is open
 	rescan atomic.Bool // brokers or links have changed in a way that affects ISRs
 
+	remote  Remote // nil without an object store
 	links   links
 	deposed atomic.Bool
 

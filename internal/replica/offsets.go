@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -76,22 +77,30 @@ func (p *Partition) EpochEnd(current, requested int32) (epoch int32, end int64, 
 }
 
 // OffsetForTime returns the leader's first record with this timestamp or a later one. The offset is -1 if there
-// is none, and may be above the high watermark. The lookup may block.
-func (p *Partition) OffsetForTime(timestamp int64) (storage.TimestampOffset, error) {
+// is none, and may be above the high watermark. The lookup may block; ctx bounds its wait for the object store.
+func (p *Partition) OffsetForTime(ctx context.Context, timestamp int64) (storage.TimestampOffset, error) {
 	log, err := p.leaderLog()
 	if err != nil {
 		return storage.TimestampOffset{}, err
 	}
-	return log.OffsetForTime(timestamp)
+	local, err := log.OffsetForTime(timestamp)
+	if err != nil {
+		return local, err
+	}
+	return p.remoteOffsetForTime(ctx, p.remoteLog(log), timestamp, local)
 }
 
 // MaxTimestampOffset is OffsetForTime for the record with the greatest timestamp.
-func (p *Partition) MaxTimestampOffset() (storage.TimestampOffset, error) {
+func (p *Partition) MaxTimestampOffset(ctx context.Context) (storage.TimestampOffset, error) {
 	log, err := p.leaderLog()
 	if err != nil {
 		return storage.TimestampOffset{}, err
 	}
-	return log.MaxTimestampOffset()
+	local, err := log.MaxTimestampOffset()
+	if err != nil {
+		return local, err
+	}
+	return p.remoteMaxTimestampOffset(ctx, p.remoteLog(log), local)
 }
 
 // Producers returns the active producers. Followers report them too, because

@@ -30,6 +30,9 @@ type ReadResult struct {
 	More bool
 	// Pending reports that a NoWait read needs I/O. The caller repeats it on a goroutine that may block.
 	Pending bool
+	// Cold reports that the records are in the object store and not cached. With an error, their download has failed.
+	// Subscribers are woken when a download ends.
+	Cold bool
 	// DivergingEpoch, if it is not -1, tells that the reader's log differs from this one. The reader truncates its log to
 	// DivergingEnd, or to the end of its own records of DivergingEpoch if that is lower. There are no records then.
 	DivergingEpoch int32
@@ -64,31 +67,35 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 		res.DivergingEpoch, res.DivergingEnd = epoch, end
 		return res, nil
 	}
-	if err = res.read(v.log, &q); err != nil {
+	if err = res.read(p, v.log, &q); err != nil {
 		err = p.certain(err)
 	}
 	return res, err
 }
 
 // Read returns the leader's batches like storage.Log.Read, even above the high watermark. It is for the broker's
-// own readers, and may block.
+// own readers, and may wait for the disk. It returns ErrDownloading instead of waiting for the object store.
 func (p *Partition) Read(from, below int64, maxBytes int, minOne bool) (storage.Slice, error) {
 	v := p.view.Load()
 	if err := v.check(-1); err != nil {
 		return storage.Slice{}, err
 	}
-	return v.log.Read(from, below, maxBytes, minOne)
+	s, err := v.log.Read(from, below, maxBytes, minOne)
+	if errors.Is(err, storage.ErrOutOfRange) && isRemote(v.log, from) {
+		s, _, err = p.readRemote(v.log, RemoteRead{From: from, Below: below, MaxBytes: maxBytes, MinOne: minOne})
+	}
+	return s, err
 }
 
 // Suspect schedules a check of the batch at an offset, which a reader has found corrupt.
 func (p *Partition) Suspect(offset int64) {
-	if log := p.Replica(); log != nil {
+	if log := p.Replica(); log != nil && !isRemote(log, offset) {
 		log.Suspect(offset)
 	}
 }
 
 // read adds the records below the high watermark or the last stable offset.
-func (r *ReadResult) read(log *storage.Log, q *ReadRequest) (err error) {
+func (r *ReadResult) read(p *Partition, log *storage.Log, q *ReadRequest) (err error) {
 	below := r.HighWatermark
 	if q.Committed {
 		below = r.LastStable
@@ -106,7 +113,11 @@ func (r *ReadResult) read(log *storage.Log, q *ReadRequest) (err error) {
 	default:
 		r.Records, err = log.ReadRecords(q.Offset, below, q.MaxBytes, q.MinOne)
 	}
-	if errors.Is(err, storage.ErrClosed) {
+	switch {
+	case err == nil:
+	case errors.Is(err, storage.ErrOutOfRange) && isRemote(log, q.Offset):
+		return r.readRemote(p, log, *q, below)
+	case errors.Is(err, storage.ErrClosed):
 		err = ErrNotLeader // deleted or closed since the view was read: the client finds out when it asks again
 	}
 	switch {

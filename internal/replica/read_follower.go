@@ -65,7 +65,7 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	if _, _, diverges, err := diverging(v.log, q.LastFetchedEpoch, q.Offset); diverges || err != nil {
 		return res, storage.ErrOutOfRange
 	}
-	err := res.read(v.log, &q)
+	err := res.read(p, v.log, &q)
 	if errors.Is(err, storage.ErrCorrupt) {
 		err = storage.ErrOutOfRange // the leader may have whole ones
 	}

@@ -31,20 +31,22 @@ type Slice struct {
 	from        int64 // the offset that was asked for, or that of the first record if batches without any were left out
 	truncations uint64
 	cached      tailcache.Ref
+	loan        *loan // instead of all the above; see Borrowed
 }
 
 // Release gives the file back. It is called once.
 func (s Slice) Release() {
 	if s.handle != nil {
 		s.handle.release()
+	} else if s.loan != nil {
+		s.loan.Release()
 	}
 }
 
 // Sent is Release after the slice was sent, with the error of that, if the bytes could not be read.
 func (s Slice) Sent(err error) {
 	if err != nil && !s.Stale() {
-		l := s.segment.log
-		l.cannotRead(s.from, s.Len, l.readFailed(s.File.Name(), err))
+		_ = s.unreadable(err)
 	}
 	s.Release()
 }
@@ -54,8 +56,8 @@ func (s Slice) Stale() bool {
 	return s.segment != nil && s.segment.log.tail.truncations.Load() != s.truncations
 }
 
-// behindEmpty leaves out the batches at the beginning that have no records. all reports that there are no others. It believes no damaged batch.
-func (s Slice) behindEmpty() (rest Slice, all bool) {
+// SkipEmpty leaves out the batches at the beginning that have no records. all reports that there are no others. It believes no damaged batch.
+func (s Slice) SkipEmpty() (rest Slice, all bool) {
 	var head [record.HeaderSize]byte
 	for s.Len > 0 {
 		b := record.Batch(head[:])
@@ -80,10 +82,7 @@ func (s Slice) ReadBytes(dst []byte) ([]byte, error) {
 	case s.Stale():
 		return dst[:n], ErrTruncating
 	case err != nil:
-		l := s.segment.log
-		err = l.readFailed(s.File.Name(), err)
-		l.cannotRead(s.from, s.Len, err)
-		return dst[:n], err
+		return dst[:n], s.unreadable(err)
 	}
 	return dst, nil
 }
@@ -103,7 +102,7 @@ func (s Slice) AppendCached(dst []byte) ([]byte, bool) {
 
 // readStart fills p from the start of the slice.
 func (s Slice) readStart(p []byte) error {
-	if s.segment.log.dir.tails.Read(s.cached, p, s.Off) {
+	if s.segment != nil && s.segment.log.dir.tails.Read(s.cached, p, s.Off) {
 		return nil
 	}
 	return segment.ReadFull(s.File, p, s.Off)
@@ -181,7 +180,7 @@ func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, 
 // readOn reads until a slice begins with records, as far as there are any.
 func (l *Log) readOn(s Slice, below int64, maxBytes int, minOne bool) Slice {
 	for s.Len > 0 {
-		rest, all := s.behindEmpty()
+		rest, all := s.SkipEmpty()
 		if !all {
 			return rest
 		}

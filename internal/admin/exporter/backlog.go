@@ -32,7 +32,11 @@ type position struct {
 // AnswerBacklogs is the leader's side of a request for backlogs.
 func AnswerBacklogs(replicas *replica.Manager, wall clock.Clock, req *clusterv1.BacklogsRequest) *clusterv1.BacklogsResponse {
 	resp, began := &clusterv1.BacklogsResponse{}, time.Now()
-	for _, at := range req.GetPositions() {
+	// The first pass only starts the lookups in the object store, so that they overlap and delay no local partition.
+	noWait, cancel := context.WithCancel(context.Background())
+	cancel()
+	remote := map[int]*replica.Partition{}
+	for i, at := range req.GetPositions() {
 		b := &clusterv1.BacklogsResponse_Backlog{Records: -1, AgeMs: -1}
 		resp.Backlogs = append(resp.Backlogs, b)
 		var topic metadata.ID
@@ -42,8 +46,16 @@ func AnswerBacklogs(replicas *replica.Manager, wall clock.Clock, req *clusterv1.
 			b.Records, err = p.Backlog(at.GetOffset())
 		}
 		if err == nil && (b.Records == 0 || time.Since(began) < ageBudget) {
-			b.AgeMs = p.BacklogAge(at.GetOffset(), wall.NowMillis())
+			b.AgeMs = p.BacklogAge(noWait, at.GetOffset(), wall.NowMillis())
+			if b.AgeMs < 0 && p.HasRemote() {
+				remote[i] = p
+			}
 		}
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), began.Add(ageBudget))
+	defer cancel()
+	for i, p := range remote {
+		resp.Backlogs[i].AgeMs = p.BacklogAge(ctx, req.GetPositions()[i].GetOffset(), wall.NowMillis())
 	}
 	return resp
 }

@@ -97,6 +97,9 @@ func (w *Writer) build(ctx context.Context, l *letters, target config.Topic) (re
 	limit := batchLimit(target)
 	for ; l.more(); l.advance() {
 		r, err := read(l.offset())
+		if err != nil && b.Count() > 0 {
+			break // these letters have left l; the next batch meets the error
+		}
 		if err != nil {
 			return nil, err
 		}

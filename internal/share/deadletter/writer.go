@@ -112,11 +112,28 @@ func (w *Writer) Write(ctx context.Context, key sharestate.Key, batches []delive
 	l := newLetters(key, source.Name, batches, exhausted)
 	for l.more() && err == nil {
 		var n int64
-		n, err = w.writeBatch(ctx, name, l)
+		n, err = w.writeWhenCached(ctx, name, l)
 		written += n
 	}
 	w.track(key, failure{topic: name, since: began, cause: err})
 	return written, err
+}
+
+// writeWhenCached repeats writeBatch while its first record is being downloaded. In between it holds no resources,
+// so the object store delays no other partition's letters.
+func (w *Writer) writeWhenCached(ctx context.Context, name string, l *letters) (int64, error) {
+	const poll = 20 * time.Millisecond
+	for {
+		n, err := w.writeBatch(ctx, name, l)
+		if !errors.Is(err, replica.ErrDownloading) {
+			return n, err
+		}
+		select {
+		case <-time.After(poll):
+		case <-ctx.Done():
+			return 0, err
+		}
+	}
 }
 
 // writeBatch writes as many letters as fit into one batch, and returns their number.

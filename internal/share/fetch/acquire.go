@@ -94,7 +94,7 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 		// The log start offset or the leader epoch has just changed.
 		return acquired{retry: true}, nil
 	}
-	if err != nil || r.Records.Len > d.maxBytes && !d.minOne {
+	if err != nil || r.Cold || r.Records.Len > d.maxBytes && !d.minOne {
 		r.Records.Release()
 		return acquired{}, err
 	}

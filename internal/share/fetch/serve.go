@@ -171,7 +171,8 @@ func (op *operation) partition(id PartitionID) *partition {
 
 func (op *operation) fail(id PartitionID, err error) {
 	op.result(id).FetchErr = err
-	if !errors.Is(err, ErrMemoryLimit) { // the fetch waits, so that the client does not retry in a tight loop
+	// After these errors the fetch waits, so that the client does not retry in a tight loop.
+	if !errors.Is(err, ErrMemoryLimit) && !errors.Is(err, replica.ErrRemote) {
 		op.failed++
 	}
 	op.moved = op.moved || errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrFencedLeaderEpoch)

@@ -175,7 +175,7 @@ func (p *partition) resolve(reset config.OffsetReset) (int64, error) {
 	if err != nil || !reset.ByDuration {
 		return latest, err
 	}
-	found, err := p.source.OffsetForTime(max(0, p.m.o.Clock.NowMillis()-reset.Duration.Milliseconds()))
+	found, err := p.source.OffsetForTime(p.ctx, max(0, p.m.o.Clock.NowMillis()-reset.Duration.Milliseconds()))
 	if err != nil || found.Offset < 0 {
 		return latest, err
 	}

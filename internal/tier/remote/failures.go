@@ -1,0 +1,97 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/tier/cache"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+// reportFor is how long a failure remains a problem if no reader repeats the request.
+const reportFor = time.Minute
+
+// failures tracks the requests whose last attempt failed. Fetch responses have no error message, so the cause
+// reaches the operator only from here.
+type failures struct {
+	logger   *slog.Logger
+	warnings logging.Limiter
+
+	mu      sync.Mutex
+	current map[cache.Range]failure
+}
+
+type partitionName struct {
+	topic string
+	index int32
+}
+
+type failure struct {
+	partitionName
+	err error
+	at  time.Time
+}
+
+// permanent reports whether an error concerns one object rather than the store.
+func permanent(err error) bool {
+	for _, cause := range []error{
+		objectstore.ErrNotFound, objectstore.ErrTruncated, object.ErrCorrupt, object.ErrVersion, manifest.ErrCorrupt, manifest.ErrNewer,
+	} {
+		if errors.Is(err, cause) {
+			return true
+		}
+	}
+	return false
+}
+
+// record records the outcome of a request.
+func (f *failures) record(l *replica.RemoteLog, what cache.Range, err error) {
+	name := partitionName{l.Topic, l.Index}
+	if err != nil {
+		f.warnings.Warn(f.logger, l.Topic, "cannot read remote records", "topic", l.Topic, "partition", l.Index, "error", err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err != nil {
+		f.current[what] = failure{name, err, time.Now()}
+		return
+	}
+	maps.DeleteFunc(f.current, func(r cache.Range, x failure) bool { return r == what || x.partitionName == name && !permanent(x.err) })
+}
+
+func (f *failures) expire() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.current, func(_ cache.Range, x failure) bool { return time.Since(x.at) >= reportFor })
+}
+
+// Problems implements problem.Source. It reports the latest failure of each partition.
+func (r *Reader) Problems() (problems []problem.Problem) {
+	latest := map[partitionName]failure{}
+	r.failures.mu.Lock()
+	for _, x := range r.failures.current {
+		if x.at.After(latest[x.partitionName].at) {
+			latest[x.partitionName] = x
+		}
+	}
+	r.failures.mu.Unlock()
+	for _, x := range latest {
+		p := problem.Problem{Kind: problem.Records, Topic: x.topic, Partition: x.index, Detail: fmt.Sprintf("(%v)", x.err)}
+		if permanent(x.err) {
+			p.Message = "with a missing or corrupt object in the object store; restore the object, or move the consumers past its offsets"
+		} else {
+			p.Warning, p.Message = true, "with failing downloads from the object store; consumers of remote records wait until the cause is fixed"
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
