@@ -1,0 +1,286 @@
+package kafkadata
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+const wholeLog = "0 [0 2 4 6 8 10 12 14 16] 18"
+
+// logCases change the log of threeSegments.
+var logCases = map[string]struct {
+	change func(*fixture)
+	want   string
+}{
+	"clean":                  {func(*fixture) {}, wholeLog},
+	"killed":                 {func(f *fixture) { f.killed(6) }, wholeLog},
+	"empty active segment":   {func(f *fixture) { f.segment(18) }, wholeLog},
+	"no epochs":              {func(f *fixture) { f.remove("orders-0/leader-epoch-checkpoint") }, wholeLog},
+	"stale epochs":           {func(f *fixture) { f.write("orders-0/leader-epoch-checkpoint", "0\n2\n1 0\n5 14\n") }, wholeLog},
+	"preallocated index":     {func(f *fixture) { f.write(ordersFile(6, indexSuffix), zeros(800)) }, wholeLog},
+	"deleted records":        {func(f *fixture) { f.checkpoint(logStartsName, 9) }, "9 [8 10 12 14 16] 18"},
+	"checkpoint with CRLF":   {func(f *fixture) { f.write(logStartsName, "0\r\n1\r\norders 0 14\r\n") }, "14 [14 16] 18"},
+	"start above the end":    {func(f *fixture) { f.killed(0); f.checkpoint(logStartsName, 30) }, "30 [] 30"},
+	"retention":              {func(f *fixture) { f.remove(ordersFile(0, logSuffix)) }, "6 [6 8 10 12 14 16] 18"},
+	"gaps around a batch":    {func(f *fixture) { f.segment(0, batch(2)) }, "0 [2 6 8 10 12 14 16] 18"},
+	"gap inside a segment":   {func(f *fixture) { f.segment(6, batch(6), batch(10)) }, "0 [0 2 4 6 10 12 14 16] 18"},
+	"emptied segments":       {func(f *fixture) { f.segment(0); f.segment(6) }, "0 [12 14 16] 18"},
+	"gap beyond 32 bits":     {func(f *fixture) { f.segment(5e9) }, "0 [0 2 4 6 8 10 12 14 16] 5000000000"},
+	"lost tail of a segment": {func(f *fixture) { f.killed(6); f.segment(6, batch(6)) }, "0 [0 2 4 6] 8"},
+	"gap above the recovery point": {func(f *fixture) {
+		f.killed(0)
+		f.checkpoint(cleanPointsName, 12)
+		f.segment(6, batch(6))
+	}, "0 [0 2 4 6 12 14 16] 18"},
+	"torn batch": {func(f *fixture) {
+		f.killed(6)
+		f.write(ordersFile(6, logSuffix), string(batch(6))+string(batch(8)[:100]))
+	}, "0 [0 2 4 6] 8"},
+	"preallocated segments": {func(f *fixture) {
+		f.killed(12)
+		f.write(ordersFile(12, logSuffix), f.read(ordersFile(12, logSuffix))+zeros(9000))
+		f.write(ordersFile(18, logSuffix), zeros(9000))
+	}, wholeLog},
+	"committed compaction": {func(f *fixture) {
+		f.killed(12)
+		f.write(ordersFile(0, ".log.swap"), string(batch(8)))
+	}, "0 [8 12 14 16] 18"},
+	"uncommitted compaction": {func(f *fixture) {
+		f.killed(12)
+		f.write(ordersFile(0, ".log.swap"), string(batch(8)))
+		f.write(ordersFile(0, ".index.cleaned"), "")
+		f.write(ordersFile(3, ".log.deleted"), string(batch(3)))
+	}, wholeLog},
+}
+
+func TestImportedLogs(t *testing.T) {
+	for name, c := range logCases {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.threeSegments()
+			c.change(f)
+			before := f.tree()
+			f.mustImport()
+			if damage := must(storage.FindDamage(f.fs, "/data", "orders-0")); len(damage) > 0 {
+				t.Fatal(damage[0].Reason)
+			}
+			for _, clean := range []bool{true, false} {
+				_, l, stop := f.open(storage.DirectoryOptions{Clean: clean})
+				if f.wantLog(l, c.want); l.Intact() != clean {
+					t.Errorf("Intact() = %v", !clean)
+				}
+				stop()
+			}
+			f.remove("recovery-point") // forces a scan of all segments, and loses the log start
+			_, l, stop := f.open(storage.DirectoryOptions{})
+			_, batches, _ := strings.Cut(c.want, "[")
+			if got, err := describe(l); err != nil || !strings.HasSuffix(got, batches) {
+				t.Errorf("after a full scan: %s, %v", got, err)
+			}
+			stop()
+			must(Undo(f.fs, f.dirs, false))
+			f.wantTree(before)
+		})
+	}
+}
+
+func TestSegmentLostAfterImportIsDetected(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.segment(0, batch(2))
+	f.mustImport()
+	f.remove(ordersFile(6, logSuffix))
+	_, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+	if got, err := describe(l); !errors.Is(err, storage.ErrCorrupt) {
+		t.Fatal(got, err)
+	}
+}
+
+func TestImportKeepsTransactionsAndCheckpoints(t *testing.T) {
+	for name, change := range map[string]func(*fixture){
+		"clean":            func(*fixture) {},
+		"killed":           func(f *fixture) { f.killed(5); f.remove(ordersFile(5, txnIndexSuffix)) },
+		"corrupt index":    func(f *fixture) { f.write(ordersFile(0, txnIndexSuffix), "torn") },
+		"corrupt snapshot": func(f *fixture) { f.corrupt(ordersFile(8, snapshotSuffix), 20) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.segment(0, batch(0, inTransaction(10)), abortMarker(2, 10), batch(3, inTransaction(11)))
+			f.segment(5, batch(5, inTransaction(12)), abortMarker(7, 11))
+			f.checkpoint(watermarksName, 7)
+			f.checkpoint(cleanPointsName, 2)
+			change(f)
+			f.mustImport()
+			d, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+			s, aborted, err := l.ReadCommitted(0, 5, 1<<20, true)
+			s.Release()
+			if want := []record.AbortedTxn{{ProducerID: 10}, {ProducerID: 11, First: 3}}; err != nil || !slices.Equal(aborted, want) {
+				t.Errorf("aborted transactions %v, %v", aborted, err)
+			}
+			if got := fmt.Sprint(len(l.Producers()), l.LastStable(8), l.RetentionBound(), l.PurgeOffset()); got != "3 5 7 2" {
+				t.Errorf("producers, last stable offset, high watermark and clean point: %s", got)
+			}
+			if f.ok(truncate(d, l, 7)); l.LastStable(7) != 3 {
+				t.Error("truncating a marker did not reopen its transaction")
+			}
+		})
+	}
+}
+
+func TestImportKeepsEpochsOfCompactedBatches(t *testing.T) {
+	f := newFixture(t)
+	f.write("orders-0/leader-epoch-checkpoint", "0\n4\n1 0\n2 4\n3 8\n4 14\n")
+	f.segment(0, batch(0))
+	f.segment(10, batch(12, inEpoch(3)))
+	f.mustImport()
+	_, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+	if f.wantLog(l, "0 [0 12] 14"); fmt.Sprint(l.Epochs()) != "[{1 0} {2 4} {3 8}]" {
+		t.Fatal(l.Epochs())
+	}
+}
+
+func TestIndexesOfKafka3AreNotRebuilt(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batches(0, 600)...)
+	size := int32(len(batch(0)))
+	f.write(ordersFile(0, indexSuffix), string(segment.EncodeOffsetEntries([]segment.OffsetEntry{{Rel: 399, Pos: 100 * size}, {Rel: 599, Pos: 200 * size}})))
+	f.write(ordersFile(0, timeIndexSuffix), string(segment.EncodeTimeEntries([]segment.TimeEntry{{Timestamp: firstTime + 398, Rel: 398}, {Timestamp: firstTime + 598, Rel: 598}})))
+	f.mustImport()
+	var log strings.Builder
+	_, l, stop := f.open(storage.DirectoryOptions{Clean: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	for _, offset := range []int64{190, 398, 590, 190, 398, 590} { // verified at first, and then trusted
+		s := must(l.Read(offset, 600, int(3*size), true))
+		if s.Release(); s.Off != offset/2*int64(size) || s.Next != offset+6 || must(l.OffsetForTime(firstTime+offset)).Offset != offset {
+			t.Errorf("offset %d: position %d, next offset %d", offset, s.Off, s.Next)
+		}
+	}
+	if stop(); log.Len() > 0 || !must(f.fs.Stat(f.path(ordersFile(0, indexSuffix)))).Shared {
+		t.Errorf("the index was rebuilt: %s", &log)
+	}
+}
+
+// meteredFS counts the bytes that are read.
+type meteredFS struct {
+	vfs.FS
+	read *int
+}
+
+type meteredFile struct {
+	vfs.File
+	read *int
+}
+
+func (m meteredFS) Open(name string) (vfs.File, error) {
+	f, err := m.FS.Open(name)
+	return meteredFile{f, m.read}, err
+}
+
+func (m meteredFile) ReadAt(p []byte, off int64) (int, error) {
+	*m.read += len(p)
+	return m.File.ReadAt(p, off)
+}
+
+func TestImportDoesNotReadFlushedRecords(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		f, read := newFixture(t), 0
+		f.segment(0, batches(0, 1000)...)
+		if f.segment(1000, batch(1000)); !clean {
+			f.killed(1000)
+		}
+		f.fs = meteredFS{f.fs, &read}
+		f.mustImport()
+		if space := must(OriginalSpace(f.fs, "/data")); int64(read) > space.Total/50 || space.Held > space.Total/50 {
+			t.Errorf("clean=%v: read %d bytes of %+v", clean, read, space)
+		}
+		if o := must(LoadOrigin(f.fs, "/data")); o.Clean != clean || clean != (o.BrokerEpoch == 42) {
+			t.Errorf("origin %+v", o)
+		}
+	}
+}
+
+func TestImportSkipsObsoleteLogs(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.write("orders-0/partition.metadata", "version: 0\ntopic_id: "+kraft.UUID{9}.String())
+	for _, suffix := range []string{"-delete", "-stray", "-future"} {
+		f.write("orders-0."+strings.Repeat("a", 32)+suffix+"/"+offsetName(0, logSuffix), string(batch(0)))
+	}
+	f.write("certs-2026/node.pem", "not Kafka's")
+	if found := fmt.Sprint(f.mustImport().Findings); !strings.Contains(found, "earlier topic") || !strings.Contains(found, "-future") {
+		t.Error(found)
+	}
+	for name := range f.tree() {
+		if strings.HasPrefix(name, "/data/orders") || strings.Contains(name, "original/certs") {
+			t.Errorf("%s exists", name)
+		}
+	}
+}
+
+// oldMessage returns a message in format 0 or 1 with an empty key and value.
+func oldMessage(offset int64, magic byte) string {
+	be, body := binary.BigEndian, append([]byte{magic}, zeros(9+8*int(magic))...)
+	return string(be.AppendUint32(be.AppendUint32(be.AppendUint64(nil, uint64(offset)), uint32(4+len(body))), crc32.ChecksumIEEE(body))) + string(body)
+}
+
+func (f *fixture) faults() *vfs.Faults {
+	faults := vfs.NewFaults(f.fs)
+	f.fs = faults
+	return faults
+}
+
+func TestBlockedImportChangesNothing(t *testing.T) {
+	for want, change := range map[string]func(*fixture){
+		"ZooKeeper mode":                     func(f *fixture) { f.write(metaName, "version=0\nbroker.id=1\n") },
+		"belongs to node 2":                  func(f *fixture) { f.write(metaName, strings.Replace(kafkaMeta, "id=1", "id=2", 1)) },
+		"belongs to cluster":                 func(f *fixture) { f.write(metaName, strings.Replace(kafkaMeta, "Mk", "Xy", 1)) },
+		"meta.properties is missing":         func(f *fixture) { f.remove(metaName) },
+		"metadata log is missing":            func(f *fixture) { f.remove(metadataLogName) },
+		"earlier import":                     func(f *fixture) { f.write("kafka.original/x", "") },
+		"deleted records reappear":           func(f *fixture) { f.write(logStartsName, "0\n2\norders 0") },
+		"partition.metadata is missing":      func(f *fixture) { f.remove("orders-0/partition.metadata") },
+		"00.log: position 0: message format": func(f *fixture) { f.write(ordersFile(0, logSuffix), oldMessage(0, 0)+string(batch(4))) },
+		"18.log: position 0: message format": func(f *fixture) { f.killed(0); f.write(ordersFile(18, logSuffix), oldMessage(18, 1)) },
+		"ends inside a batch":                func(f *fixture) { f.write(ordersFile(12, logSuffix), string(batch(12)[:99])) },
+		"overlaps":                           func(f *fixture) { f.segment(4, batch(4)) },
+		"1 MiB are free":                     func(f *fixture) { f.faults().SetUsage(1<<30, 1<<20) },
+		"is in use":                          func(f *fixture) { must(f.fs.Lock(f.path(lockName))) },
+		"chown": func(f *fixture) {
+			f.faults().Inject(vfs.Rule{Ops: vfs.OpOpen, Path: ordersFile(6, logSuffix), Nth: 2, Err: fs.ErrPermission})
+		},
+		"no hard links": func(f *fixture) {
+			f.segment(18, batches(18, 1000)...)
+			f.faults().SetUsage(1<<30, 129<<20)
+			f.faults().Inject(vfs.Rule{Ops: vfs.OpLink, Err: syscall.EPERM})
+		},
+		"unknown KRaft record type 99": func(f *fixture) {
+			b := record.NewBuilder()
+			b.BaseOffset, b.LeaderEpoch = 2, 1
+			b.Add(firstTime, nil, []byte{1, 99, 0})
+			f.write(metadataLogName+"/"+offsetName(2, logSuffix), string(must(b.Build())))
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			f := newFixture(t)
+			f.threeSegments()
+			change(f)
+			before := f.tree()
+			_, err := f.tryImport()
+			f.wantError(err, want)
+			f.wantTree(before)
+		})
+	}
+}

@@ -1,0 +1,271 @@
+package kafkadata
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
+)
+
+func TestUndoAfterWritesTruncationCompactionAndRetention(t *testing.T) {
+	for _, links := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixtureOn(t, vfs.OS{}, Dirs{Data: t.TempDir(), Metadata: t.TempDir()})
+			if !links {
+				f.faults().Inject(vfs.Rule{Ops: vfs.OpLink, Err: syscall.EPERM})
+			}
+			f.threeSegments()
+			f.segment(0, batch(2))
+			before := f.tree()
+			f.mustImport()
+			d, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+			f.append(d, l)
+			f.wantLog(l, "0 [2 6 8 10 12 14 16 18] 20")
+			f.ok(truncate(d, l, 14))
+			f.append(d, l)
+			l.SetRetentionBound(l.End())
+			l.SetOptions(storage.LogOptions{Compacted: true, CompactActiveFrom: 1})
+			time.Sleep(time.Minute)
+			f.wantLog(l, "0 [14] 16")
+			l.SetOptions(storage.LogOptions{RetentionBytes: storage.RetainNothing})
+			time.Sleep(10 * time.Minute)
+			f.wantLog(l, "16 [] 16")
+			f.append(d, l)
+			stop()
+
+			if lost, err := Undo(f.fs, f.dirs, false); !errors.Is(err, ErrNotAccepted) || len(lost) != 1 || lost[0].Last != 17 {
+				t.Fatalf("without accept: %v, %v", lost, err)
+			}
+			must(Undo(f.fs, Dirs{Data: f.dirs.Data}, true))
+			f.wantTree(before)
+		})
+	}
+}
+
+func TestUndoListsRecordsOfACrashedNode(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.mustImport()
+	d, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+	f.append(d, l)
+	f.append(d, must(d.Create(storage.LogID{Topic: "new", TopicID: [16]byte{1}}, storage.LogOptions{})))
+	f.fs = f.fs.(*vfs.Mem).Crash(rand.New(rand.NewPCG(1, 1)))
+	if lost, err := Undo(f.fs, f.dirs, false); !errors.Is(err, ErrNotAccepted) || !slices.Equal(lost, []Written{{"new-0", 0, 1}, {"orders-0", 18, 19}}) {
+		t.Fatal(lost, err)
+	}
+}
+
+func TestUndoRequiresTheOriginals(t *testing.T) {
+	for _, name := range []string{"", "/orders-0", "/" + metadataLogName} {
+		f := newFixture(t)
+		f.threeSegments()
+		f.mustImport()
+		f.remove(datadir.OriginalName + name)
+		before := f.tree()
+		_, err := Undo(f.fs, f.dirs, true)
+		f.wantError(err, "is missing")
+		f.wantTree(before)
+	}
+}
+
+func TestRepairsDoNotWriteTheOriginals(t *testing.T) {
+	replica := []patch.Source{func(_ context.Context, from, _ int64) (patch.Copy, error) {
+		return patch.Copy{Batches: batch(from), Next: from + 2, Epoch: 1, HighWatermark: 18}, nil
+	}}
+	for name, repair := range map[string]func(*fixture){
+		"online": func(f *fixture) {
+			_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+			defer stop()
+			_, err := describe(l)
+			f.wantError(err, "CRC")
+			f.ok(l.Repair(f.Context(), replica))
+			f.wantLog(l, wholeLog)
+		},
+		"offline log": func(f *fixture) {
+			f.remove("recovery-point")
+			d, l, stop := f.open(storage.DirectoryOptions{OnCorruption: func() {}})
+			defer stop()
+			f.ok(l.Repair(f.Context(), replica))
+			f.wantLog(d.Reopen(l), wholeLog)
+		},
+		"repair-log": func(f *fixture) {
+			f.remove(ordersFile(18, logSuffix))
+			f.remove(ordersFile(12, logSuffix))
+			f.ok(must(storage.FindDamage(f.fs, "/data", "orders-0"))[0].Repair(f.fs, "/data"))
+		},
+		"recovery": func(f *fixture) {
+			for _, name := range []string{"recovery-point", ordersFile(18, logSuffix), ordersFile(12, logSuffix)} {
+				f.remove(name)
+			}
+			_, l, stop := f.open(storage.DirectoryOptions{})
+			defer stop()
+			f.wantLog(l, "0 [0 2 4 6 8] 10")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.threeSegments()
+			f.corrupt(ordersFile(6, logSuffix), 14000)
+			before := f.tree()
+			f.mustImport()
+			repair(f)
+			must(Undo(f.fs, f.dirs, true))
+			f.wantTree(before)
+		})
+	}
+}
+
+func TestEpochRepairDoesNotWriteTheOriginal(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0), batch(2, inEpoch(65)))
+	before := f.tree()
+	f.mustImport()
+	_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+	if f.ok(l.RepairLastEpoch(2)); l.LatestEpoch() != 1 {
+		t.Error(l.Epochs())
+	}
+	stop()
+	must(Undo(f.fs, f.dirs, true))
+	f.wantTree(before)
+}
+
+// atEveryStep interrupts an operation before each of its changes to the disk, and after the last. It calls verify with
+// several outcomes of a power cut there, and with the outcome of a kill.
+func (f *fixture) atEveryStep(operation, verify func(*fixture)) {
+	const changes = vfs.OpAny &^ (vfs.OpOpen | vfs.OpRead | vfs.OpSize | vfs.OpClose | vfs.OpReadDir | vfs.OpStat | vfs.OpUsage)
+	rng := rand.New(rand.NewPCG(1, 2))
+	for step, interrupted := 0, true; interrupted && !f.Failed(); step++ {
+		f.Run(fmt.Sprint("step ", step), func(t *testing.T) {
+			disk := f.fs.(*vfs.Mem).CrashClone(rng)
+			faults := vfs.NewFaults(disk)
+			cut := faults.Inject(vfs.Rule{Ops: changes, After: step, Err: vfs.ErrCrashed})
+			operation(&fixture{T: t, fs: faults, dirs: f.dirs})
+			interrupted = cut.Fired() > 0
+			for _, outcome := range []*vfs.Mem{disk.CrashClone(rng), disk.CrashClone(rng), disk.CrashClone(rng), disk.Kill()} {
+				verify(&fixture{T: t, fs: outcome, dirs: f.dirs})
+			}
+		})
+	}
+}
+
+// crashFixture has a separate metadata directory, a gap and a torn tail.
+func crashFixture(t *testing.T) (f *fixture, log string) {
+	f = newFixtureOn(t, vfs.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
+	f.segment(0, batch(2))
+	f.write(ordersFile(6, logSuffix), string(batch(6))+"torn")
+	f.write("/data/.lock", "")
+	f.write("/metadata/.lock", "")
+	f.killed(6)
+	return f, "0 [2 6] 8"
+}
+
+// wantGuarded fails if Kafka could start without one of its files, or Chronik on an incomplete directory.
+func (f *fixture) wantGuarded(original map[string]string) {
+	f.Helper()
+	if tree := f.tree(); tree["/data/"+metaName] == "file "+kafkaMeta || tree["/metadata/"+metaName] == "file "+kafkaMeta {
+		for name, content := range original {
+			if tree[name] != content && content != "file "+kafkaMeta {
+				f.Fatalf("Kafka can start without %s", name)
+			}
+		}
+	} else if !must(datadir.LoadMeta(f.fs, "/data")).Guarded {
+		f.Fatal("Kafka accepts meta.properties")
+	}
+	if state := must(Detect(f.fs, f.dirs)); (datadir.CheckNotKafka(f.fs, "/data") == nil) != (state == Imported) {
+		f.Fatalf("a node misjudges state %d", state)
+	}
+}
+
+type withoutVolume struct{ vfs.FS }
+
+func (withoutVolume) Volume(string) (vfs.Volume, error) { return nil, vfs.ErrNotSupported }
+
+func TestPowerCutDuringImport(t *testing.T) {
+	f, want := crashFixture(t)
+	before := f.tree()
+	start := func(f *fixture) { _, _ = f.tryImport() }
+	startOnBasicDisk := func(f *fixture) {
+		f.faults().Inject(vfs.Rule{Ops: vfs.OpLink, Err: syscall.EPERM})
+		f.fs = withoutVolume{f.fs}
+		start(f)
+	}
+	undo := func(f *fixture) {
+		must(Undo(f.fs, f.dirs, false))
+		f.wantTree(before)
+	}
+	resume := func(f *fixture) {
+		if f.wantGuarded(before); must(Detect(f.fs, f.dirs)) != Imported {
+			f.mustImport()
+		}
+		_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+		f.wantLog(l, want)
+		stop()
+		must(ReadMetadata(f.fs, f.dirs))
+		undo(f)
+	}
+	f.atEveryStep(start, resume)
+	f.atEveryStep(startOnBasicDisk, resume)
+	f.atEveryStep(start, undo)
+}
+
+func TestPowerCutDuringUndo(t *testing.T) {
+	f, _ := crashFixture(t)
+	before := f.tree()
+	f.mustImport()
+	d, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+	f.append(d, l)
+	stop()
+	f.atEveryStep(func(f *fixture) { _, _ = Undo(f.fs, f.dirs, true) }, func(f *fixture) {
+		f.wantGuarded(before)
+		must(Undo(f.fs, f.dirs, true))
+		f.wantTree(before)
+	})
+}
+
+func TestPowerCutDuringFinish(t *testing.T) {
+	f, want := crashFixture(t)
+	f.mustImport()
+	f.atEveryStep(func(f *fixture) { _ = Finish(f.fs, "/data") }, func(f *fixture) {
+		f.ok(Finish(f.fs, "/data"))
+		_, err := Undo(f.fs, f.dirs, true)
+		f.wantError(err, "no import to undo")
+		if _, err := ReadMetadata(f.fs, f.dirs); !errors.Is(err, fs.ErrNotExist) || must(OriginalSpace(f.fs, "/data")) != (Space{}) {
+			f.Fatal("originals remain")
+		}
+		_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+		f.wantLog(l, want)
+		stop()
+	})
+}
+
+func TestPowerCutDuringTruncationKeepsTheOriginals(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.write(lockName, "")
+	before := f.tree()
+	f.mustImport()
+	f.atEveryStep(func(f *fixture) {
+		d, err := storage.OpenDirectory(storage.DirectoryOptions{FS: f.fs, Path: "/data", Clean: true, BootID: "boot"})
+		if err == nil && d.Recover(f.Context()) == nil {
+			_ = truncate(d, d.Log("orders", 0), 2)
+		}
+	}, func(f *fixture) {
+		d, l, stop := f.open(storage.DirectoryOptions{})
+		f.append(d, l)
+		must(describe(l))
+		stop()
+		must(Undo(f.fs, f.dirs, true))
+		f.wantTree(before)
+	})
+}
