@@ -177,6 +177,10 @@ bench-console: build ## 2 min | - | measure the web console's lists and searches
 bench-groups: build java ## 4 min | JDK, Maven | measure a consumer group of 500 members beside Apache Kafka
 	cd test/bench && $(GO) run ./groups -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
+.PHONY: bench-import
+bench-import: build java ## 4 min | JDK, Maven | measure the import of 5 GiB beside a restart of Apache Kafka; BENCH_DIR keeps the data
+	cd test/bench && $(GO) run ./kafkaimport -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
+
 .PHONY: bench-share
 bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
 	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md

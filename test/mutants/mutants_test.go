@@ -37,6 +37,7 @@ var all = slices.Concat(
 	shareDeliveryMutants,
 	metadataMutants,
 	kraftMutants,
+	kafkaLogMutants,
 	raftMutants,
 	readMutants,
 	replayMutants,

@@ -67,7 +67,7 @@ func TestDumpKRaftHidesWhatItDoesNotKnow(t *testing.T) {
 	write(t, "copy.log", build(t, b))
 	write(t, kraftDir+"/0.log", build(t, b))
 	t.Chdir(kraftDir)
-	for _, args := range [][]string{{"dump-log", "0.log", "--records"}, {"dump-log", "../copy.log", "--cluster-metadata"}} {
+	for _, args := range [][]string{{"dump-log", "0.log", "--records"}, {"dump-log", "../copy.log", "--cluster-metadata"}, {"dump-log", "../copy.log", "--records"}} {
 		wantOutput(t, 1, "name=plugin.token value=***\n", args...)
 		wantOutput(t, 1, `error="unknown KRaft record type 99"`+"\n", args...)
 	}
@@ -104,4 +104,13 @@ func TestVerifyPreallocatedIndexes(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOutput(t, 1, "offset 0 at position 0 follows", "dump-log", "orders-0", "--verify")
+}
+
+func TestVerifyAcceptsGapsBetweenKafkasSegments(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "orders-0/00000000000000000000.log", record.Empty(2, 3, 0))
+	write(t, "orders-0/00000000000000000009.log", record.Empty(9, 9, 0))
+	wantOutput(t, 1, "offsets 4 to 8", "dump-log", "orders-0", "--verify")
+	write(t, "meta.properties", []byte("version=1\nnode.id=1\n"))
+	wantOutput(t, 0, "state=ok", "dump-log", "orders-0", "--verify")
 }

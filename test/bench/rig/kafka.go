@@ -43,20 +43,32 @@ var kafkaJVM = []string{
 	"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 }
 
+// KafkaJVM returns the arguments of java that precede the main class.
+func KafkaJVM(jars string) []string { return append([]string{"-cp", jars}, kafkaJVM...) }
+
+// KafkaClassPath returns the class path and the version of the Kafka that `make java` has fetched.
+func KafkaClassPath() (string, string, error) {
+	jars, err := os.ReadFile("../../bin/java/kafka/classpath")
+	if err != nil {
+		return "", "", fmt.Errorf("%w; make java fetches Kafka", err)
+	}
+	version := kafkaJar.FindSubmatch(jars)
+	if version == nil {
+		return "", "", errors.New("the class path has no Kafka; run make java")
+	}
+	return string(jars), string(version[1]), nil
+}
+
 // Kafka starts nodes of the Apache Kafka that `make java` has fetched, and waits until they serve. It gives the files of a deleted topic back after a
 // second, and looks every 100 ms for topics whose flush.ms has passed: by default none has one. After SlowDown every flush of theirs takes flush longer, unless that is 0.
 // Each setting is a further line of server.properties.
 func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration, settings ...string) (*Kafka, error) {
-	jars, err := os.ReadFile("../../bin/java/kafka/classpath")
+	jars, version, err := KafkaClassPath()
 	if err != nil {
-		return nil, fmt.Errorf("%w; make java fetches Kafka", err)
-	}
-	version := kafkaJar.FindSubmatch(jars)
-	if version == nil {
-		return nil, errors.New("the class path has no Kafka; run make java")
+		return nil, err
 	}
 	dir := r.newDir("kafka")
-	k := &Kafka{Version: string(version[1]), slow: filepath.Join(dir, "slow")}
+	k := &Kafka{Version: version, slow: filepath.Join(dir, "slow")}
 	k.Broker = &Broker{Name: "kafka", dir: dir, data: filepath.Join(dir, "data-*"), stop: k.kill, pids: func() []int { return running(k.Processes) }}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -64,7 +76,7 @@ func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration, setting
 	if k.log, err = os.Create(filepath.Join(dir, "log")); err != nil {
 		return nil, err
 	}
-	if err = k.layOut(ctx, nodes, string(jars), flush, settings); err == nil {
+	if err = k.layOut(ctx, nodes, jars, flush, settings); err == nil {
 		err = k.start(ctx)
 	}
 	if err != nil {
@@ -116,7 +128,7 @@ initial.broker.registration.timeout.ms=600000
 		if out, err := format.CombinedOutput(); err != nil {
 			return fmt.Errorf("format Kafka's directory: %w\n%s", err, out)
 		}
-		args := append(kafkaJVM[:len(kafkaJVM):len(kafkaJVM)], "-cp", jars, "kafka.Kafka", properties)
+		args := append(KafkaJVM(jars), "kafka.Kafka", properties)
 		k.Processes = append(k.Processes, &KafkaNode{args: args, env: env, log: k.log})
 	}
 	return nil
