@@ -52,7 +52,7 @@ func isProperty(name string) bool {
 
 // isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.
 func isFileOrCode(name string) bool {
-	for _, end := range []string{".md", ".go", ".db", ".bin", ".json", ".log", ".yaml", ".proto", ".properties", ".txtar", ".tsv", ".metadata", ".index", ".timeindex", ".snapshot", ".wal", ".wal.checkpoint", ".pem", ".key"} {
+	for _, end := range []string{".md", ".go", ".db", ".bin", ".json", ".log", ".yaml", ".proto", ".properties", ".txtar", ".tsv", ".metadata", ".index", ".timeindex", ".snapshot", ".wal", ".wal.checkpoint", ".pem", ".original", ".key"} {
 		if strings.HasSuffix(name, end) {
 			return true
 		}

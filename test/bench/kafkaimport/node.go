@@ -140,7 +140,7 @@ func (n *node) while(ctx context.Context, server *exec.Cmd, work func(context.Co
 }
 
 func (n *node) importAndUndo(ctx context.Context) (start, error) {
-	s, err := n.measure(ctx, exec.CommandContext(ctx, n.bin, "--config", n.properties(), "-o", "kafka.import=true", "-o", fmt.Sprint("admin.port=", n.adminPort)))
+	s, err := n.measure(ctx, exec.CommandContext(ctx, n.bin, "--config", n.properties(), "-o", "kafka.import=true", "-o", fmt.Sprint("admin.addr=127.0.0.1:", n.adminPort)))
 	if out, undoErr := exec.CommandContext(ctx, n.bin, "kafka", "undo", "--accept", "--config", n.properties()).CombinedOutput(); undoErr != nil {
 		err = errors.Join(err, fmt.Errorf("undo: %w\n%s", undoErr, out))
 	}
