@@ -10,7 +10,7 @@ import (
 // openRemoteReader lets the partitions read from the store. The caller runs the reader.
 func (n *Node) openRemoteReader(store objectstore.Store) (*remote.Reader, error) {
 	reader, err := remote.Open(remote.Options{
-		Store: store, FS: n.env.FS, CacheDir: filepath.Join(n.cfg.DataDir, remote.CacheDir),
+		Store: store, FS: n.env.FS, CacheDir: filepath.Join(n.dir.path, remote.CacheDir),
 		CacheBytes: n.cfg.Tiering.CacheBytes, RequestTimeout: n.cfg.Tiering.RequestTimeout,
 		Readers:        func() int { return int(n.live.Config().Tiering.Readers) },
 		BytesPerSecond: func() int64 { return n.live.Config().Tiering.FetchBytesPerSecond },

@@ -36,6 +36,7 @@ type dump struct {
 	out     io.Writer
 	format  string
 	records bool
+	summary bool                     // --verify: one line per file
 	decode  func(record.Record) item // nil for a topic that is not internal
 	bad     int                      // places that cannot be read
 	// patience is how long a file that ends within something may take to grow: then the rest is being written.
@@ -68,6 +69,8 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 			"records until the node starts again.\n\n" +
 			"It also decodes the segments and snapshots (*.checkpoint) in Apache Kafka's __cluster_metadata-0, and\n" +
 			"hides their secrets. For a segment outside that directory, add --cluster-metadata.\n\n" +
+			"It reads the objects of tiered storage (*.data, *.page and *.manifest), singly or as a partition's\n" +
+			"directory. Download them first, unless the store is a directory.\n\n" +
 			"The exit code is 1 if any data is unreadable or corrupt.",
 		Example: "  chronik-server dump-log chronik-data/node-1/orders-0 --records\n" +
 			"  chronik-server dump-log chronik-data/node-1/__consumer_offsets-7 --offsets\n" +
@@ -103,7 +106,7 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 		if verify && (raft || d.records || from > 0) {
 			return command.Usagef("--verify cannot be combined with --raft, --records or --from")
 		}
-		if verify {
+		if d.summary = verify; verify {
 			d.one = func(path string, _ int64) error { return d.verify(path) }
 		} else {
 			d.one = d.segment
@@ -237,7 +240,7 @@ func (d *dump) problem(where string, err error) error {
 	return d.show(item{kind: "problem", fields: []field{{"at", where}, {"error", err.Error()}}})
 }
 
-// path dumps a segment file, a transaction index, or every segment and KRaft snapshot of a directory.
+// path dumps a file, or every segment, tiered object and KRaft snapshot of a directory.
 func (d *dump) path(path string, from int64) error {
 	info, err := d.fs.Stat(path)
 	if err != nil {
@@ -248,6 +251,9 @@ func (d *dump) path(path string, from int64) error {
 	}
 	if !info.IsDir && (info.Name == wal.FileName || info.Name == wal.CheckpointName) {
 		return d.wal(filepath.Dir(path), from)
+	}
+	if kind, ok := tieredKind(path); ok && !info.IsDir {
+		return d.tiered(path, kind, from)
 	}
 	if !info.IsDir {
 		return d.one(path, from)
@@ -265,14 +271,20 @@ func (d *dump) path(path string, from int64) error {
 		return err
 	}
 	var segments []string
-	partition, snapshots := false, false
+	partition, others := false, false
 	for _, f := range list {
 		partition = partition || f.Name == "partition.metadata"
 		if strings.HasSuffix(f.Name, ".log") && !f.IsDir {
 			segments = append(segments, filepath.Join(path, f.Name))
 		}
+		if kind, ok := tieredKind(f.Name); ok && !f.IsDir {
+			others = true
+			if err := d.tiered(filepath.Join(path, f.Name), kind, from); err != nil {
+				return err
+			}
+		}
 		if end, ok := kraft.ParseSnapshotName(f.Name); ok && !f.IsDir {
-			snapshots = true
+			others = true
 			if from == 0 || end.Offset > from {
 				if err := d.one(filepath.Join(path, f.Name), 0); err != nil { // its offsets are not those of the log
 					return err
@@ -280,7 +292,7 @@ func (d *dump) path(path string, from int64) error {
 			}
 		}
 	}
-	if len(segments) == 0 && snapshots {
+	if len(segments) == 0 && others {
 		return nil
 	}
 	if len(segments) == 0 && partition {

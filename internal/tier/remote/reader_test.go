@@ -1,0 +1,255 @@
+package remote
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+const latency = 50 * time.Millisecond
+
+var slow = storetest.Rule{Ops: storetest.Get, Mode: storetest.Slow, Delay: latency}
+
+// randomLog has gaps, batches of many sizes, and unordered timestamps.
+func (r *rig) randomLog(random *rand.Rand) (replica.RemoteLog, []record.Batch) {
+	var all []record.Batch
+	var objects []manifest.Object
+	for next := int64(0); len(objects) < 7; {
+		base, first := next, len(all)
+		for range 30 {
+			b := batch(next+random.Int64N(3), 1<<random.IntN(16), random.Int64N(999), random.Int64N(999), random.Int64N(999))
+			all, next = append(all, b), b.LastOffset()+1
+		}
+		objects = append(objects, r.object(base, all[first:]))
+	}
+	return r.log(2, objects...), all
+}
+
+func TestReadsMatchTheLog(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		random := rand.New(rand.NewPCG(1, 1))
+		l, all := r.randomLog(random)
+		for from := range l.Pointer.End {
+			q := replica.RemoteRead{From: from, Below: from + 1 + random.Int64N(60), MaxBytes: 1 << random.IntN(20), MinOne: random.IntN(2) == 0}
+			got, next, err := r.read(l, q)
+			r.must(err)
+			x, err := r.polling(l, nil).objectAt(from)
+			r.must(err)
+			below := min(q.Below, x.blockAt(from, r.blockBytes).offsets().End)
+			var want []byte
+			var wantNext int64
+			for _, b := range all {
+				if b.LastOffset() < from {
+					continue
+				}
+				if b.LastOffset() >= below || len(want)+len(b) > q.MaxBytes && (want != nil || !q.MinOne) {
+					break
+				}
+				want, wantNext = append(want, b...), b.LastOffset()+1
+			}
+			if !bytes.Equal(got, want) || next != wantNext {
+				r.t.Fatalf("%+v: %d bytes up to %d, want %d up to %d", q, len(got), next, len(want), wantNext)
+			}
+		}
+	})
+}
+
+func TestSearchesMatchTheLog(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		random := rand.New(rand.NewPCG(2, 2))
+		l, all := r.randomLog(random)
+		timestamps := slices.Repeat([]int64{-1}, int(l.Pointer.End))
+		for _, b := range all {
+			for rec := range b.Records(record.MaxDecompressed) {
+				timestamps[b.BaseOffset()+int64(rec.OffsetDelta)] = b.Timestamp(rec)
+			}
+		}
+		for ; l.Start < l.Pointer.End; l.Start++ {
+			if got, err := r.MaxTimestamp(r.t.Context(), l); err != nil || got != slices.Max(timestamps[l.Start:]) {
+				r.t.Fatalf("from %d: maximum %d, %v", l.Start, got, err)
+			}
+			target := 900 + random.Int64N(105)
+			want := int64(slices.IndexFunc(timestamps[l.Start:], func(t int64) bool { return t >= target }))
+			if want >= 0 {
+				want += l.Start
+			}
+			if got, err := r.OffsetForTime(r.t.Context(), l, target); err != nil || got.Offset != want {
+				r.t.Fatalf("time %d from %d: %+v, %v; want offset %d", target, l.Start, got, err, want)
+			}
+		}
+	})
+}
+
+func TestColdSeekAmong100000ObjectsTakesFourRequests(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		const target = 54_321 * 100
+		real := r.object(target, run(target, target+100, 10_000))
+		objects := slices.Repeat([]manifest.Object{real}, 100_000)
+		for i := range int64(len(objects)) {
+			objects[i].Start, objects[i].End, objects[i].MaxTimestamp = i*100, i*100+100, i*100+99
+		}
+		l := r.log(manifest.PageObjects, objects...)
+		r.store.Inject(slow)
+		began := time.Now()
+		_, _, err := r.read(l, at(target+30))
+		took := time.Since(began)
+		time.Sleep(10 * time.Minute)
+		if n := r.store.Count(storetest.Get); err != nil || took != 4*latency || n != 4+1 {
+			r.t.Errorf("the seek took %v and %d requests, with read-ahead: %v", took, n, err)
+		}
+		if r.values.Size() != 0 || r.diskBytes() != 0 {
+			r.t.Errorf("idle caches have %d and %d bytes", r.values.Size(), r.diskBytes())
+		}
+		found, err := r.OffsetForTime(r.t.Context(), l, target+30)
+		if n := r.store.Count(storetest.Get) - 5; found.Offset != target+30 || n != 4 {
+			r.t.Errorf("the search found %+v with %d requests: %v", found, n, err)
+		}
+	})
+}
+
+func TestReadersShareADownloadThatOutlivesThem(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		l := r.log(1, r.object(0, run(0, 50, 10)))
+		r.store.Inject(slow)
+		for range 3 { // the root, the footer and the block
+			for offset := range int64(50) {
+				if _, _, err := r.Read(l, at(offset)); !errors.Is(err, replica.ErrDownloading) {
+					r.t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Second)
+		}
+		if took, n := r.readAll(l, 0), r.store.Count(storetest.Get); took != 0 || n != 3 {
+			r.t.Errorf("%d requests, and a further wait of %v", n, took)
+		}
+	})
+}
+
+func TestReadAheadHidesLatency(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		const blocks = 48
+		var objects []manifest.Object
+		for base := int64(0); base < blocks; base += 16 {
+			objects = append(objects, r.object(base, run(base, base+16, int(r.blockBytes))))
+		}
+		l := r.log(9, objects...)
+		r.store.Inject(slow)
+		if took := r.readAll(l, 0); took > (4+blocks/aheadBlocks)*latency {
+			r.t.Errorf("%d blocks took %v", blocks, took)
+		}
+	})
+}
+
+// The cache has room for 16 blocks, and the readers pause between their reads.
+func Test200ColdReadersProgressInABoundedCache(t *testing.T) {
+	withReader(t, func(o *Options) { o.CacheBytes = 1 << 20 }, func(r *rig) {
+		batches := run(0, 12, 16_000)
+		var logs []replica.RemoteLog
+		for range 200 {
+			logs = append(logs, r.log(1, r.object(0, batches)))
+		}
+		r.store.Inject(slow)
+		var wg sync.WaitGroup
+		for _, l := range logs {
+			wg.Go(func() {
+				if took := r.readAll(l, 100*time.Millisecond); took > 30*time.Second {
+					r.t.Errorf("a reader took %v", took)
+				}
+			})
+		}
+		wg.Wait()
+		if read, stored := r.store.Bytes(storetest.Get), r.store.Bytes(storetest.Put); read > stored*5/4 {
+			r.t.Errorf("downloaded %d bytes to read %d", read, stored)
+		}
+	})
+}
+
+func TestFetchQuotaPacesDownloads(t *testing.T) {
+	withReader(t, func(o *Options) { o.BytesPerSecond = func() int64 { return 100_000 } }, func(r *rig) {
+		if took := r.readAll(r.log(1, r.object(0, run(0, 40, 100_000))), 0); took < 35*time.Second || took > 41*time.Second {
+			r.t.Errorf("4 MB at 100 kB/s took %v", took)
+		}
+	})
+}
+
+func TestFailuresNameTheirCauseAndHeal(t *testing.T) {
+	put := func(r *rig, key string, p []byte) { r.must(objectstore.PutBytes(r.t.Context(), r.store, key, p)) }
+	for cause, inject := range map[string]func(r *rig, key string, p []byte){
+		"truncated":      func(r *rig, key string, p []byte) { put(r, key, p[:len(p)/2]) },
+		"does not exist": func(r *rig, key string, _ []byte) { r.must(r.store.Delete(r.t.Context(), key)) },
+		"CRC-32C":        func(r *rig, key string, p []byte) { put(r, key, append([]byte{1}, p[1:]...)) },
+		"denied access": func(r *rig, key string, _ []byte) {
+			r.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Fail, Err: objectstore.ErrDenied})
+		},
+		"did not respond within 30s": func(r *rig, key string, _ []byte) {
+			r.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Hang})
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			withReader(t, nil, func(r *rig) {
+				o := r.object(0, run(0, 3, 40_000))
+				l, key := r.log(1, o), manifest.Partition{}.Key(o.Name, manifest.KindData)
+				intact, err := objectstore.ReadAll(r.t.Context(), r.store, key, o.Size)
+				r.must(err)
+				inject(r, key, intact)
+				for range 100 {
+					if _, _, err := r.read(l, at(0)); err == nil || !strings.Contains(err.Error(), cause) || !strings.Contains(err.Error(), key) {
+						r.t.Fatalf("error: %v", err)
+					}
+				}
+				if p, n := r.Problems(), r.store.Count(storetest.Get); len(p) != 1 || !strings.Contains(p[0].Detail, cause) || n > 5 {
+					r.t.Errorf("after %d requests: %+v", n, p)
+				}
+				if _, _, err := r.read(l, at(1)); cause == "CRC-32C" && err != nil {
+					r.t.Errorf("an intact chunk in the same block: %v", err)
+				}
+				r.store.Heal()
+				put(r, key, intact)
+				time.Sleep(time.Second)
+				_, _, _ = r.read(l, at(0)) // starts the next attempt
+				synctest.Wait()
+				if r.readAll(l, 0); len(r.Problems()) > 0 {
+					r.t.Errorf("after the repair: %+v", r.Problems())
+				}
+			})
+		})
+	}
+}
+
+func TestBatchTimestampSkipsAbortedRecordsAndOutlivesItsCaller(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		b := record.NewBuilder()
+		b.ProducerID, b.Transactional = 7, true
+		b.Add(100, nil, nil)
+		aborted, _ := b.Build()
+		marker := record.NewMarker(7, 0, record.Marker{}, 200)
+		marker.SetBaseOffset(1)
+		txn := record.AbortedTxn{ProducerID: 7}
+		l := r.log(9, r.object(0, []record.Batch{aborted}, txn), r.object(1, []record.Batch{marker, record.Empty(2, 2, 0), batch(3, 1, 300)}, txn))
+		r.store.Inject(slow)
+		done, cancel := context.WithCancel(r.t.Context())
+		cancel()
+		for scrape := range 9 {
+			if timestamp, found, err := r.BatchTimestamp(done, l, 0); scrape >= 2 && (!found || timestamp != 300) {
+				r.t.Fatalf("scrape %d: %d, %v", scrape, timestamp, err)
+			}
+			time.Sleep(time.Minute)
+		}
+		if n := r.store.Count(storetest.Get); n != 5 {
+			r.t.Errorf("%d requests", n)
+		}
+	})
+}
