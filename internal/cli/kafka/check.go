@@ -36,7 +36,7 @@ func checkCommand(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := printFindings(g, findings, format); err != nil {
+		if err := printFindings(g, findings, checkResult{Importable: findings.Err() == nil, Findings: findings}, format); err != nil {
 			return err
 		}
 		if findings.Err() != nil {
@@ -72,12 +72,12 @@ func check(g *command.Globals, cmd *cobra.Command) (findings kafkadata.Findings,
 }
 
 // printFindings prints the most important findings last, where a terminal keeps them in view.
-func printFindings(g *command.Globals, findings kafkadata.Findings, format string) error {
+func printFindings(g *command.Globals, findings kafkadata.Findings, value any, format string) error {
 	order := []kafkadata.Outcome{kafkadata.Kept, kafkadata.Translated, kafkadata.Changed, kafkadata.Dropped, kafkadata.Blocking}
 	slices.SortStableFunc(findings, func(a, b kafkadata.Finding) int {
 		return slices.Index(order, a.Outcome) - slices.Index(order, b.Outcome)
 	})
-	r := command.Result{Value: checkResult{Importable: findings.Err() == nil, Findings: findings}}
+	r := command.Result{Value: value}
 	for _, f := range findings {
 		r.Names = append(r.Names, f.Subject)
 	}

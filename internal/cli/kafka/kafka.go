@@ -18,5 +18,6 @@ func Command(g *command.Globals) *cobra.Command {
 	return command.WithSubcommands(cmd,
 		checkCommand(g),
 		undoCommand(g),
+		exportCommand(g),
 	)
 }

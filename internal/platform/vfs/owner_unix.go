@@ -23,7 +23,7 @@ func KeepOwner(dir string, since time.Time) error {
 	}
 	since = since.Add(-50 * time.Millisecond) // times of files come from a clock that moves in steps
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
+		if err != nil || !d.Type().IsRegular() && !d.IsDir() {
 			return err
 		}
 		info, err := d.Info()
@@ -31,7 +31,7 @@ func KeepOwner(dir string, since time.Time) error {
 			return err
 		}
 		// With another name elsewhere the file is not of this directory alone.
-		if s := info.Sys().(*syscall.Stat_t); s.Uid != 0 || s.Nlink != 1 || info.ModTime().Before(since) {
+		if s := info.Sys().(*syscall.Stat_t); s.Uid != 0 || s.Nlink != 1 && !d.IsDir() || info.ModTime().Before(since) {
 			return nil
 		}
 		return os.Lchown(path, int(owner.Uid), int(owner.Gid))

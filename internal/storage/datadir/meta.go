@@ -155,6 +155,9 @@ func LoadMeta(fsys vfs.FS, dir string) (*Meta, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the identity of the data directory: %w", err)
 	}
+	if string(p) == exportingMeta {
+		return nil, fmt.Errorf("data directory %s: %w", dir, ErrExporting)
+	}
 	m, err := decodeMeta(p)
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot read %s: %w; restore it from a backup, or start with an empty data directory", ErrIdentity, path, err)

@@ -1,0 +1,152 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/export"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+type exportResult struct {
+	Exportable bool               `json:"exportable"`
+	Findings   kafkadata.Findings `json:"findings"`
+}
+
+type exporter struct {
+	*command.Globals
+	fs                vfs.OS
+	readFrom, writeTo string
+	listener, format  string
+	dryRun, yes       bool
+}
+
+func exportCommand(g *command.Globals) *cobra.Command {
+	e := &exporter{Globals: g}
+	cmd := &cobra.Command{
+		Use:   "export",
+		Short: "Convert a stopped node's directory for Apache Kafka 4.4",
+		Long: "Converts a node's data directory in place, with all its records, groups, transactions, configurations, users and ACLs.\n" +
+			"Shut down all nodes cleanly. Run the command with --write-snapshot on the node that stopped last, and with --snapshot\n" +
+			"and a copy of that file on all others. A node with newer metadata rejects the file; write a new one there.\n\n" +
+			"Check all nodes with --dry-run first, because a converted node cannot rejoin the Chronik cluster. Until Kafka starts,\n" +
+			"you can repeat the command, after an interruption or with a newer snapshot.",
+		Example: "  chronik-server kafka export --config server.properties --write-snapshot cluster.snapshot --dry-run\n" +
+			"  chronik-server kafka export --data-dir /var/lib/chronik --snapshot cluster.snapshot",
+		Args: command.NoArgs,
+	}
+	flags := cmd.Flags()
+	command.FormatVar(flags, &e.format)
+	flags.StringVar(&e.writeTo, "write-snapshot", "", "use this node's metadata, and write it to a `file` for the other nodes")
+	flags.StringVar(&e.readFrom, "snapshot", "", "use the metadata in a `file` that --write-snapshot wrote")
+	flags.StringVar(&e.listener, "controller-listener", "", "create a dynamic quorum whose controller listener has this `name` (default: a static quorum)")
+	flags.BoolVar(&e.dryRun, "dry-run", false, "check the node and write the snapshot, but do not convert the directory")
+	flags.BoolVarP(&e.yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if (e.readFrom == "") == (e.writeTo == "") {
+			return command.Usagef("specify either --write-snapshot FILE, on the node that stopped last, or --snapshot FILE, on the others")
+		}
+		if e.readFrom != "" && e.listener != "" {
+			return command.Usagef("--controller-listener applies only to --write-snapshot; the snapshot already describes the quorum")
+		}
+		cfg, err := g.Load(cmd, config.ByPeers)
+		if err != nil {
+			return err
+		}
+		if e.writeTo != "" && !flags.Changed("controller-listener") && hasDynamicQuorum(cfg) {
+			return command.Usagef("the configuration has a dynamic quorum; add --controller-listener with the first of controller.listener.names")
+		}
+		return e.run(cmd.Context(), cfg)
+	}
+	return cmd
+}
+
+func hasDynamicQuorum(cfg *config.Config) bool {
+	return slices.ContainsFunc(cfg.Notes(), func(n config.Note) bool {
+		return n.Name == "controller.quorum.bootstrap.servers" && n.Outcome != config.Ignored
+	})
+}
+
+func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
+	dirs := kafkadata.Dirs{Data: cfg.DataDir, Metadata: cfg.MetadataLogDir}
+	lock, err := kafkadata.Lock(e.fs, dirs)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	node, err := export.Open(e.fs, dirs, func() (*export.Metadata, error) { return readMetadata(e.fs, dirs.Data) })
+	if err != nil {
+		return err
+	}
+	snapshot, err := e.snapshot(node)
+	if err != nil {
+		return err
+	}
+	findings, err := node.Check(snapshot)
+	if err != nil {
+		return err
+	}
+	findings = append(findings, export.StaticSettings(cfg)...)
+	blocked := export.Blocked(findings)
+	if err := cmp.Or(printFindings(e.Globals, findings, exportResult{blocked == nil, findings}, e.format), blocked); err != nil {
+		return err
+	}
+	if e.writeTo != "" {
+		if err := snapshot.Save(e.fs, e.writeTo); err != nil {
+			return fmt.Errorf("write the snapshot: %w", err)
+		}
+		fmt.Fprintf(e.Err, "wrote %s, which contains credentials; pass it to any other nodes with --snapshot\n", e.writeTo)
+	}
+	if e.dryRun {
+		_, err := fmt.Fprintf(e.Err, "node %d can be exported; its directory was not changed\n", node.ID)
+		return err
+	}
+	if !e.yes {
+		if err := e.Confirm(ctx, fmt.Sprintf("Node %d cannot rejoin the Chronik cluster afterward. Convert %s?", node.ID, dirs.Data)); err != nil {
+			return err
+		}
+	}
+	// An interrupted run may also have left files of root.
+	err = errors.Join(node.Convert(ctx, snapshot), vfs.KeepOwner(dirs.Data, time.Time{}))
+	if err == nil && dirs.Separate() {
+		err = vfs.KeepOwner(dirs.Metadata, time.Time{})
+	}
+	if err == nil {
+		_, err = fmt.Fprintf(e.Err, "exported; when all nodes are, start Kafka 4.4 here with node.id=%d and log.dirs=%s\n", node.ID, dirs.Data)
+	}
+	return err
+}
+
+func (e *exporter) snapshot(node *export.Node) (*export.Snapshot, error) {
+	existing, err := export.LoadSnapshot(e.fs, cmp.Or(e.readFrom, e.writeTo))
+	if e.writeTo == "" || node.Metadata == nil { // a repeated run uses the file of the first
+		return existing, err
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s exists and is not a readable snapshot, so it was not overwritten; choose another name", e.writeTo)
+	}
+	if existing != nil && !node.Position.Covers(existing.Source) {
+		return nil, fmt.Errorf("%s has newer metadata than this node, or another cluster's; pass it with --snapshot, or choose another name", e.writeTo)
+	}
+	return export.Translate(node.Metadata, e.listener)
+}
+
+func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
+	log, err := cluster.OpenSurvivor(cluster.SurvivorOptions{FS: fsys, DataDir: dataDir, Path: filepath.Join(dataDir, "__raft_metadata-0")})
+	if err != nil {
+		return nil, err
+	}
+	return &export.Metadata{Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, Voters: log.Voters}, log.Close()
+}

@@ -1,0 +1,189 @@
+package export
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+const (
+	manifestName  = "kafka-export.json"
+	metaName      = "meta.properties"
+	metadataTopic = "__cluster_metadata"
+
+	restartRemedy = "start Chronik on all nodes, wait until 'chronik-server cluster status' is healthy, and shut it down cleanly"
+)
+
+var (
+	// ownFile matches what only Chronik uses in a data directory.
+	ownFile = regexp.MustCompile(`^(__raft_metadata-0.*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
+		`shared\.wal.*|(purge|import)-offset-checkpoint|remote-cache)(\.tmp)?$`)
+	// retiredLog matches the directories that both brokers set aside.
+	retiredLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-(delete|stray)$`)
+)
+
+// Node is a stopped node. Its exported fields are the manifest.
+type Node struct {
+	ID          int32
+	Directory   kraft.UUID
+	BrokerEpoch int64 // at the shutdown
+	Position    Position
+	Logs        []storage.ClosedLog
+	// Metadata is nil if an earlier export has started to convert the directory.
+	Metadata *Metadata `json:"-"`
+
+	fs   vfs.FS
+	dirs kafkadata.Dirs // both are set, and equal if they are the same directory
+}
+
+// Open reads the directories of a node, and changes nothing. The caller holds kafkadata.Lock. readMetadata reads the
+// node's metadata log.
+func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, error)) (*Node, error) {
+	if !dirs.Separate() {
+		dirs.Metadata = dirs.Data
+	}
+	n := &Node{fs: fsys, dirs: dirs}
+	meta, err := datadir.LoadMeta(fsys, dirs.Data)
+	if errors.Is(err, datadir.ErrExporting) {
+		return n, n.loadManifest()
+	}
+	if datadir.IsKafka(fsys, dirs.Data) {
+		// Kafka adds a segment to the snapshot when it starts.
+		if files, _ := fsys.ReadDir(n.metadataLog()); len(files) != 1 || n.loadManifest() != nil {
+			return nil, fmt.Errorf("%s already belongs to Apache Kafka, so there is nothing to export", dirs.Data)
+		}
+		return n, nil
+	}
+	if errors.Is(err, datadir.ErrNoMeta) {
+		return nil, fmt.Errorf("%s is not the data directory of a node; pass the node's --config or --data-dir", dirs.Data)
+	}
+	if err := cmp.Or(datadir.CheckNotKafka(fsys, dirs.Data), err); err != nil {
+		return nil, err
+	}
+	epoch, clean, err := datadir.LoadCleanShutdown(fsys, dirs.Data)
+	if err != nil || !clean {
+		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s", meta.NodeID, restartRemedy))
+	}
+	if n.Logs, err = storage.ReadClosedLogs(fsys, dirs.Data); err == nil {
+		n.Metadata, err = readMetadata()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, restartRemedy)
+	}
+	if n.Metadata.Image.ClusterID() != meta.ClusterID || n.Metadata.Image.Seeding().Remaining > 0 {
+		return nil, fmt.Errorf("node %d has not completed its import or fork; %s", meta.NodeID, restartRemedy)
+	}
+	n.ID, n.Directory, n.BrokerEpoch, n.Position = meta.NodeID, meta.DirectoryID, epoch, n.Metadata.position()
+	return n, nil
+}
+
+func (n *Node) path(name string) string { return filepath.Join(n.dirs.Data, name) }
+
+func (n *Node) metadataLog() string { return filepath.Join(n.dirs.Metadata, metadataTopic+"-0") }
+
+func (n *Node) loadManifest() error {
+	p, err := vfs.ReadFile(n.fs, n.path(manifestName))
+	if err == nil {
+		err = json.Unmarshal(p, n)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot resume the export without %s: %w; restore the directory from a backup", n.path(manifestName), err)
+	}
+	return nil
+}
+
+// Check returns the findings of the snapshot and of this node. It only reads.
+func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
+	var r report
+	switch own, subject := n.Position, fmt.Sprint("node ", n.ID); {
+	case s.Source.ClusterID != own.ClusterID:
+		r.block(subject, fmt.Sprintf("it belongs to cluster %s, and the snapshot to cluster %s", own.ClusterID, s.Source.ClusterID),
+			"use the snapshot of its own cluster")
+	case own.Generation < s.Source.Generation:
+		r.block(subject, "it was left out of a quorum recovery", "start Kafka on this node with a newly formatted directory")
+	case !s.Source.Covers(own):
+		remedy := "run the export with --write-snapshot on this node, and then with that file on all others"
+		if n.Metadata == nil {
+			remedy = "use the snapshot that this node was exported with"
+		}
+		r.block(subject, fmt.Sprintf("the snapshot is stale: it ends at %v, and this node's metadata log at %v", s.Source, own), remedy)
+	default:
+		n.checkLogs(&r, s.Image)
+	}
+	err := errors.Join(n.checkDataDir(&r), n.checkMetadataDir(&r))
+	return slices.Concat(s.Findings, r.findings()), err
+}
+
+// checkLogs verifies the replicas that Kafka will elect. It would create a missing log empty, and the followers would
+// then truncate theirs.
+func (n *Node) checkLogs(r *report, image *kraft.Image) {
+	present := map[storage.LogID]bool{}
+	for _, l := range n.Logs {
+		if present[l.ID] = true; l.Err != nil {
+			r.block("log "+l.ID.String(), l.Err.Error(), "start Chronik and repair it; see docs/operations/corruption.md")
+		}
+	}
+	broker := image.Brokers[n.ID]
+	outdated := n.BrokerEpoch < broker.BrokerEpoch || !slices.Contains(broker.LogDirs, n.Directory)
+	for _, name := range slices.Sorted(maps.Keys(image.TopicIDs)) {
+		partitions := image.Topics[image.TopicIDs[name]].Partitions
+		for index := range int32(len(partitions)) {
+			p := partitions[index]
+			id := storage.LogID{Topic: name, Partition: index, TopicID: p.TopicID}
+			switch {
+			case !slices.Contains(p.ISR, n.ID):
+			case outdated:
+				r.block("log "+id.String(), "this directory is not the one that the node last ran on", "use that directory, or "+restartRemedy)
+			case !present[id] && p.Directories != nil && p.Directories[slices.Index(p.Replicas, n.ID)] != kraft.UUID{}:
+				r.block("log "+id.String(), "it is missing", restartRemedy)
+			}
+		}
+	}
+	r.add(kafkadata.Kept, fmt.Sprint("node ", n.ID), fmt.Sprintf("%d logs", len(n.Logs)), "")
+}
+
+func (n *Node) checkDataDir(r *report) error {
+	logs := map[string]bool{}
+	for _, l := range n.Logs {
+		logs[l.ID.String()] = true
+	}
+	entries, err := n.fs.ReadDir(n.dirs.Data)
+	for _, e := range entries {
+		switch {
+		case !e.IsDir || logs[e.Name] || ownFile.MatchString(e.Name) || retiredLog.MatchString(e.Name):
+		case n.Metadata == nil && e.Name == metadataTopic+"-0": // of the earlier export
+		case e.Name == datadir.OriginalName:
+			r.add(kafkadata.Dropped, n.path(e.Name), "the files from before the import, as with 'kafka finish'", "")
+		default:
+			r.block(n.path(e.Name), "it is not a known log, and Kafka does not start beside other directories", "move it out of the data directory")
+		}
+	}
+	return err
+}
+
+// checkMetadataDir keeps a wrong metadata.log.dir from overwriting another node's metadata.
+func (n *Node) checkMetadataDir(r *report) error {
+	if !n.dirs.Separate() {
+		return nil
+	}
+	p, err := vfs.ReadFile(n.fs, filepath.Join(n.dirs.Metadata, metaName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && !regexp.MustCompile(`(?m)^directory\.id=`+n.Directory.String()+`$`).Match(p) {
+		r.block(n.dirs.Metadata, "it belongs to another node", "set metadata.log.dir to this node's directory, or to an empty one")
+	}
+	return err
+}

@@ -1,0 +1,187 @@
+package export
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// metadataVersion is the level of Kafka 4.4.0, which network ACLs and dead-letter topics need.
+const metadataVersion = 33
+
+// sharedFeatures have the same levels in Kafka. ELRVersion stays at 0: with it, Kafka would take each broker's first
+// registration for an unclean restart, empty the ISRs, and elect no leader.
+var sharedFeatures = []string{metadata.GroupVersion, metadata.StreamsVersion, metadata.TransactionVersion, metadata.ShareVersion}
+
+// Metadata is the content of a node's metadata log, including its uncommitted tail.
+type Metadata struct {
+	Image       *metadata.Image
+	Term, Index uint64 // of the last entry
+	Voters      []int32
+}
+
+func (m *Metadata) position() Position {
+	return Position{ClusterID: m.Image.ClusterID(), Generation: m.Image.Generation(), Term: m.Term, Index: m.Index}
+}
+
+type translation struct {
+	report
+	from *metadata.Image
+	to   *kraft.Image
+	err  error
+}
+
+// Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
+// listener, the voters become a dynamic quorum; otherwise Kafka's configuration must list its voters.
+func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
+	t := &translation{from: m.Image, to: kraft.NewImage()}
+	t.add(kafkadata.Kept, "cluster "+m.Image.ClusterID(), fmt.Sprintf("%d topics, %d partitions, %d ACLs, %d quotas and %d SCRAM credentials, at %v",
+		m.Image.TopicCount(), m.Image.PartitionCount(), m.Image.ACLs().Len(), len(m.Image.ClientQuotas()), len(m.Image.ScramCredentials()), m.position()), "")
+	t.apply(kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: metadataVersion})
+	for _, name := range sharedFeatures {
+		t.apply(kraft.FeatureLevel{Name: name, FeatureLevel: int16(m.Image.FeatureLevel(name))})
+	}
+	t.add(kafkadata.Changed, metadata.ELRVersion, "starts at 0", "raise it with kafka-features.sh when all replicas are in sync")
+	t.apply(kraft.ProducerIDs{NextProducerID: m.Image.NextProducerID()})
+	t.brokers()
+	if controllerListener != "" {
+		t.voters(m.Voters, controllerListener)
+	}
+	for _, topic := range slices.SortedFunc(m.Image.Topics(), func(a, b *metadata.Topic) int { return cmp.Compare(a.Name, b.Name) }) {
+		t.topic(topic)
+	}
+	for _, r := range m.Image.Resources() {
+		t.configs(r.Type, r.Name, r.Configs)
+	}
+	t.access()
+	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to}, t.err
+}
+
+func (t *translation) apply(data any) { t.err = cmp.Or(t.err, t.to.Apply(kraft.Record{Data: data})) }
+
+func (t *translation) brokers() {
+	for _, b := range t.from.DataBrokers() {
+		if b.Awaited() { // its directory still has Kafka's earlier metadata log, which could win an election
+			t.block(fmt.Sprint("node ", b.ID), "it has not arrived since the import", "import it, or remove it from the cluster")
+		}
+		r := kraft.RegisterBroker{
+			BrokerID: b.ID, IncarnationID: b.Incarnation, BrokerEpoch: b.Epoch, Fenced: true, Rack: nullable(b.Rack), LogDirs: uuids(b.Directories),
+		}
+		for _, l := range b.Listeners {
+			r.EndPoints = append(r.EndPoints, kraft.Listener{Name: l.Name, Host: l.Host, Port: uint16(l.Port), SecurityProtocol: l.SecurityProtocol})
+		}
+		t.apply(r)
+		if state := t.from.NodeState(b.ID); !state.AcceptsReplicas() && !b.Cordoned && !t.from.CordonedByConfig(b.ID) {
+			t.add(kafkadata.Dropped, fmt.Sprint("node ", b.ID), fmt.Sprintf("the state %q", state), "set cordoned.log.dirs in Kafka")
+		}
+	}
+}
+
+func (t *translation) voters(ids []int32, listener string) {
+	t.to.KRaftVersion = 1
+	for _, id := range ids {
+		b := cmp.Or(t.from.Broker(id), &metadata.Broker{})
+		host, portText, _ := net.SplitHostPort(b.RaftAddr)
+		port, err := strconv.ParseUint(portText, 10, 16)
+		if err != nil || len(b.Directories) == 0 {
+			t.block(fmt.Sprint("voter ", id), "it has no registered Raft address for a dynamic quorum",
+				"pass --controller-listener='', and set controller.quorum.voters in Kafka")
+			continue
+		}
+		t.to.Voters = append(t.to.Voters, kraft.Voter{
+			VoterID: id, VoterDirectoryID: b.Directories[0], KRaftVersionFeature: kraft.VersionRange{MaxSupportedVersion: 1},
+			Endpoints: []kraft.VoterEndpoint{{Name: listener, Host: host, Port: uint16(port)}},
+		})
+		t.add(kafkadata.Translated, fmt.Sprintf("%d@%s", id, b.RaftAddr), "voters of a dynamic quorum, on the listener "+listener, "")
+	}
+}
+
+func (t *translation) topic(topic *metadata.Topic) {
+	subject := "topic " + topic.Name
+	_, reserved := metadata.ReservedBy(topic.Name)
+	if reserved && !t.from.IsInternalTopic(topic.Name) || strings.ReplaceAll(topic.Name, ".", "_") == metadataTopic {
+		t.block(subject, "Kafka reserves the name", "copy its records to another topic, and delete it")
+	}
+	t.apply(kraft.Topic{Name: topic.Name, TopicID: topic.ID})
+	t.topicConfigs(topic)
+	for _, p := range topic.Partitions {
+		if !p.Tier().Empty() {
+			t.block(subject, "it has tiered records, which Kafka cannot read", "copy it to a topic without tiering and delete it, or discard "+
+				"the tiered records with remote.storage.enable=false and remote.log.delete.on.disable=true")
+		}
+		isr := completeReplicas(p)
+		if len(isr) == 0 {
+			t.block(fmt.Sprintf("partition %s-%d", topic.Name, p.Index), "no replica is known to be complete",
+				"start Chronik with all its replicas, or run 'chronik-server partition elect --unclean'")
+		}
+		t.apply(kraft.Partition{
+			PartitionID: p.Index, TopicID: topic.ID, Replicas: p.Replicas, Directories: uuids(p.Directories), ISR: isr,
+			AddingReplicas: p.Adding, RemovingReplicas: p.Removing,
+			Leader: metadata.NoLeader, LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1,
+		})
+	}
+}
+
+// completeReplicas returns the replicas that Kafka may elect without comparing logs. That is the last leader if it is
+// known, because no other replica is sure to have the records that were written with acks=1.
+func completeReplicas(p *metadata.Partition) []int32 {
+	switch {
+	case p.Leader != metadata.NoLeader:
+		return []int32{p.Leader}
+	case len(p.ISR) > 0:
+		return p.ISR
+	case len(p.LastKnownELR) > 0 && slices.Contains(p.ELR, p.LastKnownELR[0]):
+		return p.LastKnownELR[:1]
+	}
+	return p.ELR
+}
+
+func (t *translation) access() {
+	for b := range t.from.ACLs().All() {
+		e := kraft.AccessControlEntry{
+			ResourceType: int8(b.Resource), ResourceName: b.Name, PatternType: int8(b.Pattern),
+			Principal: b.Principal, Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
+		}
+		sum := sha256.Sum256(fmt.Appendf(nil, "%#v", e))
+		copy(e.ID[:], sum[:])
+		t.apply(e)
+	}
+	for _, q := range t.from.ClientQuotas() {
+		var entity []kraft.QuotaEntity
+		for kind, part := range map[string]metadata.QuotaName{"user": q.Entity.User, "client-id": q.Entity.ClientID, "ip": q.Entity.IP} {
+			if part.Set {
+				entity = append(entity, kraft.QuotaEntity{EntityType: kind, EntityName: nullable(part.Name)})
+			}
+		}
+		for key, value := range q.Values {
+			t.apply(kraft.ClientQuota{Entity: entity, Key: key, Value: value})
+		}
+	}
+	for _, c := range t.from.ScramCredentials() {
+		t.apply(kraft.UserScramCredential{
+			Name: c.User, Mechanism: int8(c.Mechanism), Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations,
+		})
+	}
+}
+
+func nullable(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+func uuids(ids []metadata.ID) (uuids []kraft.UUID) {
+	for _, id := range ids {
+		uuids = append(uuids, id)
+	}
+	return uuids
+}

@@ -1,0 +1,115 @@
+package storage
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+)
+
+// ClosedLog is what the checkpoints of a cleanly closed directory record about a log.
+type ClosedLog struct {
+	ID                                    LogID
+	Start, End, HighWatermark, CleanPoint int64
+	// Active is the base offset of the last segment. Newest is the entry that would complete its time index.
+	Active int64
+	Newest segment.TimeEntry
+	// Err is why the log cannot be served, or nil.
+	Err error `json:"-"`
+}
+
+// ReadClosedLogs lists the logs of a directory that was closed cleanly. It changes nothing.
+func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
+	points, err := loadCheckpoint(fsys, dir)
+	if points == nil {
+		return nil, err
+	}
+	offsets := func(name string) map[string]int64 {
+		p, _ := vfs.ReadFile(fsys, filepath.Join(dir, name))
+		offsets, _ := decodeOffsets(p) // both files have lower bounds, so their loss is harmless
+		return offsets
+	}
+	watermarks, cleanPoints := offsets(watermarksName), offsets(cleanPointsName)
+	for _, name := range slices.Sorted(maps.Keys(points.entries)) {
+		e := points.entries[name]
+		clamp := func(offset int64) int64 { return min(max(offset, e.start), e.point.offset) }
+		logs = append(logs, ClosedLog{
+			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
+			Active: e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
+			Err: e.checkClosed(fsys, filepath.Join(dir, name)),
+		})
+	}
+	return logs, nil
+}
+
+// checkClosed compares a log's files with its line, without reading records.
+func (e *checkpointEntry) checkClosed(fsys vfs.FS, logDir string) error {
+	files, err := listSegments(fsys, logDir)
+	if err := cmp.Or(err, checkComplete(fsys, logDir)); err != nil {
+		return err
+	}
+	first, last := e.point.offset, segmentFiles{base: e.point.base}
+	if len(files) > 0 {
+		first, last = files[0].base, files[len(files)-1]
+	}
+	switch {
+	case e.failed || e.corrupt:
+		return fmt.Errorf("the log is offline (%s)", e.state())
+	case first > e.start || last.base != e.point.base || last.size != e.point.pos:
+		return fmt.Errorf("its segments do not hold offsets %d to %d, as they did at shutdown", e.start, e.point.offset)
+	}
+	return nil
+}
+
+// Export durably gives the log's files the form that a clean shutdown of Apache Kafka leaves. It can be repeated.
+func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
+	logDir := filepath.Join(dir, l.ID.String())
+	path := func(base int64, suffix string) string { return filepath.Join(logDir, offsetName(base, suffix)) }
+	touch := func(name string) error {
+		if found, err := vfs.Exists(fsys, name); found || err != nil {
+			return err
+		}
+		return writeFile(fsys, name, bytes.NewReader(nil))
+	}
+	if err := touch(path(l.Active, logSuffix)); err != nil {
+		return err
+	}
+	if err := l.completeTimeIndex(fsys, path(l.Active, timeIndexSuffix)); err != nil {
+		return err
+	}
+	files, err := listSegments(fsys, logDir)
+	if err != nil {
+		return err
+	}
+	obsolete := []string{txnCheckpointName}
+	for _, s := range files {
+		// Kafka rebuilds both indexes if the offset index is missing, and otherwise trusts both.
+		if s.size > 0 && s.timeIndex <= 0 && s.index > 0 {
+			obsolete = append(obsolete, offsetName(s.base, indexSuffix))
+		} else if s.size <= record.HeaderSize || s.timeIndex > 0 {
+			err = errors.Join(err, touch(path(s.base, indexSuffix)))
+		}
+	}
+	return errors.Join(err, removeFiles(fsys, logDir, obsolete...))
+}
+
+// completeTimeIndex appends the active segment's largest timestamp, which Kafka takes from the last entry.
+func (l ClosedLog) completeTimeIndex(fsys vfs.FS, name string) error {
+	p, err := vfs.ReadFile(fsys, name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	entries := segment.DecodeTimeEntries(p)
+	if n := len(entries); l.End == l.Active || l.Newest.Timestamp < 0 || n > 0 && entries[n-1].Timestamp >= l.Newest.Timestamp {
+		return nil
+	}
+	return vfs.ReplaceFile(fsys, name, segment.EncodeTimeEntries(append(entries, l.Newest)))
+}
