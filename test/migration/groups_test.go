@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
-// The members of these groups never leave.
+// The members of these groups stay across a migration.
 const (
 	classicGroup  = "billing"
 	consumerGroup = "shipping"
@@ -45,8 +47,7 @@ func (w *workload) startClassicGroups() {
 	for _, group := range []string{classicGroup, pendingGroup, "manual", "deleted"} {
 		w.commit(group)
 	}
-	deleted, err := w.adm.DeleteGroup(w.ctx, w.prefix+"deleted")
-	check(w.t, errors.Join(err, deleted.Err))
+	w.deleteGroup(w.prefix + "deleted")
 
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{w.prefix + orders}}
 	join := kmsg.JoinGroupRequest{
@@ -159,4 +160,57 @@ func (w *workload) poll(k *kgo.Client, n int) (records []*kgo.Record) {
 		records = append(records, fetches.Records()...)
 	}
 	return records
+}
+
+// endGroups leaves the records of groups that changed their protocol, lost their members, or were deleted. Kafka
+// loads tombstones only in certain orders.
+func (w *workload) endGroups() {
+	group, topic := w.prefix+"upgraded", kgo.ConsumeTopics(w.prefix+orders)
+	var members []*kgo.Client
+	for _, protocol := range []kgo.Opt{kgo.Balancers(kgo.RangeBalancer()), kgo.ServerSideBalancer()} {
+		k := w.client(kgo.ConsumerGroup(group), topic, protocol, kgo.HeartbeatInterval(200*time.Millisecond))
+		members = append(members, k)
+		wait.For(w.t, "the member to join", func() error {
+			if _, epoch := k.GroupMetadata(); epoch <= 0 {
+				return fmt.Errorf("epoch %d", epoch)
+			}
+			return nil
+		})
+	}
+	for _, k := range members {
+		k.Close()
+	}
+	w.deleteGroup(group)
+}
+
+func (w *workload) deleteGroup(group string) {
+	wait.For(w.t, "the deletion of "+group, func() error {
+		deleted, err := w.adm.DeleteGroup(w.ctx, group)
+		return errors.Join(err, deleted.Err)
+	})
+}
+
+// leaveGroups removes the members that the other broker admitted. It then resets the share group, which the other
+// broker's state epoch must not prevent.
+func (w *workload) leaveGroups() {
+	streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	streams.Group, streams.MemberID, streams.MemberEpoch = w.prefix+streamsGroup, memberID, -1
+	for group, leave := range map[string]kmsg.Request{
+		streamsGroup:  streams,
+		consumerGroup: &kmsg.ConsumerGroupHeartbeatRequest{Group: w.prefix + consumerGroup, MemberID: memberID, MemberEpoch: -1},
+		shareGroup:    &kmsg.ShareGroupHeartbeatRequest{GroupID: w.prefix + shareGroup, MemberID: memberID, MemberEpoch: -1},
+	} {
+		_, err := w.coordinator(w.prefix+group).Request(w.ctx, leave)
+		check(w.t, err)
+	}
+	w.deleteGroup(w.prefix + streamsGroup)
+	w.deleteGroup(w.prefix + consumerGroup)
+
+	var offsets kadm.Offsets
+	offsets.AddOffset(w.prefix+jobs, 0, 1, -1)
+	altered, err := w.adm.AlterShareGroupOffsets(w.ctx, w.prefix+shareGroup, offsets)
+	check(w.t, err)
+	if got := w.observe()[fmt.Sprintf("group/%s/offset/%s/0", w.prefix+shareGroup, w.prefix+jobs)]; !strings.HasPrefix(got, "[1,") {
+		w.t.Errorf("the share group's start offset and lag are %s after a reset to 1: %+v", got, altered)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
@@ -35,7 +36,7 @@ func record(t *testing.T, r release) recording {
 	c.startKafka()
 	c.workload("").start()
 	rec.facts = c.observe()
-	c.awaitLogStarts("")
+	c.awaitLogStarts()
 
 	// The files of a paused process are those that a kill would leave, which saves a second run.
 	n := c.nodes[0]
@@ -52,11 +53,11 @@ func record(t *testing.T, r release) recording {
 }
 
 // awaitLogStarts waits until Kafka has checkpointed a workload's DeleteRecords, which it would forget in a crash.
-func (c *cluster) awaitLogStarts(prefix string) {
+func (c *cluster) awaitLogStarts() {
 	for _, n := range c.nodes {
 		wait.For(c.t, "the log start checkpoint", func() error {
 			text, err := os.ReadFile(filepath.Join(n.data(), "log-start-offset-checkpoint"))
-			if !strings.Contains(string(text), "\n"+prefix+trimmed+" 0 10") {
+			if !strings.Contains(string(text), "\n"+trimmed+" 0 10") {
 				return fmt.Errorf("content %q, error %v", text, err)
 			}
 			return nil
@@ -88,6 +89,45 @@ func TestImport(t *testing.T) {
 					c.workload("").finish()
 				})
 			}
+			t.Run("prepared", func(t *testing.T) { testPreparedTransaction(t, rec) })
+			t.Run("undo", func(t *testing.T) { testUndo(t, rec) })
 		})
 	}
+}
+
+// Kafka has decided to commit, and has written the marker of only one partition.
+func testPreparedTransaction(t *testing.T, rec recording) {
+	c := rec.restore(t, "killed")
+	dir := c.nodes[0].data()
+	for _, log := range []string{prepared + "-1", fmt.Sprint("__transaction_state-", coordinator.PartitionFor(prepared, 5))} {
+		name := filepath.Join(dir, log, "00000000000000000000.log")
+		info, err := os.Stat(name)
+		check(t, err)
+		check(t, os.Truncate(name, info.Size()-1)) // tears the marker and the CompleteCommit record
+	}
+	c.startImport()
+	c.workload("").awaitCommitted(prepared, "first", "second")
+}
+
+func testUndo(t *testing.T, rec recording) {
+	c := rec.restore(t, "clean")
+	n := c.nodes[0]
+	before := checksums(t, n.dir)
+	c.startImport()
+	c.workload("").finish()
+	c.workload("later-").start()
+	c.stop(syscall.SIGTERM)
+
+	imported := checksums(t, n.dir)
+	out, err := n.command(java(t, string(c.release), "kafka.Kafka", "server.properties")).CombinedOutput()
+	if changed := imported.differences(checksums(t, n.dir)); err == nil || len(changed) > 0 {
+		t.Fatalf("Kafka did not reject the imported directory, or changed %v:\n%s", changed, out)
+	}
+
+	c.offline(n, "undo", "--accept")
+	if changed := before.differences(checksums(t, n.dir)); len(changed) > 0 {
+		t.Errorf("undo did not restore %v", changed)
+	}
+	c.startKafka()
+	c.expect(rec.facts, "")
 }

@@ -36,10 +36,7 @@ func start(t *testing.T, name string, cmd *exec.Cmd) *process {
 	if cmd.Stderr = log; cmd.Stdout == nil {
 		cmd.Stdout = log
 	}
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-	}
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(t, cmd.Start())
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	go func() {
@@ -85,8 +82,8 @@ func copyTree(t *testing.T, from, to string) {
 // classPaths holds the profiles of java/pom.xml that have been resolved.
 var classPaths = map[string]string{}
 
-// java returns a command with the class path of a profile, and the sources in the directory of that name.
-func java(t *testing.T, profile string, args ...string) *exec.Cmd {
+// classPath returns the jars of a profile, and the compiled sources in the directory of that name.
+func classPath(t *testing.T, profile string) string {
 	t.Helper()
 	if classPaths[profile] == "" {
 		top, err := proctest.Top()
@@ -97,8 +94,12 @@ func java(t *testing.T, profile string, args ...string) *exec.Cmd {
 		classPaths[profile], err = jvm.Compile(jars, dir, []string{"-proc:none"}, "java/"+profile+"/*.java")
 		check(t, err)
 	}
+	return classPaths[profile]
+}
+
+func java(t *testing.T, profile string, args ...string) *exec.Cmd {
 	return exec.Command("java", slices.Concat(jvm.Flags, []string{
-		"-XX:-UsePerfData", "-Djava.io.tmpdir=" + t.TempDir(), "-cp", classPaths[profile],
+		"-XX:-UsePerfData", "-Djava.io.tmpdir=" + t.TempDir(), "-cp", classPath(t, profile),
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true",
 		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=error",
 	}, args)...)

@@ -23,6 +23,7 @@ const (
 	compacted = "compacted" // has gaps, also before its first batch
 	recreated = "recreated" // replaces a deleted topic
 	ledger    = "ledger"    // a committed, an aborted and an open transaction
+	prepared  = "prepared"  // has the last transaction, of the same name
 	jobs      = "jobs"      // the queue of the share group
 
 	password = "correct horse"
@@ -53,10 +54,12 @@ func (w *workload) start() {
 	w.grantAccess()
 	w.startClassicGroups()
 	w.startTransactions()
+	w.commitLastTransaction()
 	if w.release.hasNewGroups() {
 		w.startConsumerGroup()
 		w.startStreamsGroup()
 		w.startShareGroup()
+		w.endGroups()
 	}
 	wait.For(w.t, "compaction", func() error {
 		if records, err := w.read(w.prefix+compacted, kgo.ReadUncommitted()); err != nil || len(records) != 5 {
@@ -72,6 +75,7 @@ func (w *workload) finish() {
 	w.finishTransaction()
 	if w.release.hasNewGroups() {
 		w.finishShareGroup()
+		w.leaveGroups()
 	}
 	// A reused producer id would be acknowledged as a duplicate, at an old offset.
 	ends, err := w.adm.ListEndOffsets(w.ctx, w.prefix+orders)
@@ -161,7 +165,7 @@ func (w *workload) writeLogs() {
 	w.create(recreated, 1, "message.timestamp.type=LogAppendTime", "compression.type=gzip", "preallocate=true", "segment.bytes=1048576")
 	w.produce(recreated, 0, 0, "new")
 
-	if w.release < "4" {
+	if w.release < "4" && w.prefix == "" { // only Kafka 3 accepts these settings
 		w.create("legacy", 1, "segment.bytes=1024", "message.downconversion.enable=false", "message.timestamp.difference.max.ms=9000000000000")
 		w.produce("legacy", 0, 0, "a")
 	}
@@ -237,11 +241,8 @@ func (w *workload) finishTransaction() {
 	resp, err := end.RequestWith(w.ctx, w.k)
 	check(w.t, err)
 	check(w.t, kerr.ErrorForCode(resp.ErrorCode))
-	wait.For(w.t, "the transaction's record and offset", func() error {
-		records, err := w.read(w.prefix+ledger, kgo.ReadCommitted())
-		if got := values(records); err != nil || !slices.Equal(got, []string{"committed", "open"}) {
-			return fmt.Errorf("records %q, error %v", got, err)
-		}
+	w.awaitCommitted(ledger, "committed", "open")
+	wait.For(w.t, "the transaction's offset", func() error {
 		if offsets, err := w.adm.FetchOffsets(w.ctx, w.prefix+pendingGroup); err != nil || offsets[w.prefix+orders][0].At != 17 {
 			return fmt.Errorf("offsets %v, error %v", offsets, err)
 		}
@@ -249,11 +250,29 @@ func (w *workload) finishTransaction() {
 	})
 }
 
-func values(records []*kgo.Record) (values []string) {
-	for _, r := range records {
-		if !r.Attrs.IsControl() {
-			values = append(values, string(r.Value))
+func (w *workload) commitLastTransaction() {
+	w.create(prepared, 2)
+	k := w.client(kgo.TransactionalID(w.prefix+prepared), kgo.DefaultProduceTopic(w.prefix+prepared))
+	defer k.Close()
+	check(w.t, k.BeginTransaction())
+	check(w.t, k.ProduceSync(w.ctx, kgo.StringRecord("first"), &kgo.Record{Partition: 1, Value: []byte("second")}).FirstErr())
+	check(w.t, k.EndTransaction(w.ctx, kgo.TryCommit))
+}
+
+// awaitCommitted waits until a topic's committed values, sorted, are the given ones.
+func (w *workload) awaitCommitted(topic string, want ...string) {
+	w.t.Helper()
+	wait.For(w.t, "the records of "+topic, func() error {
+		records, err := w.read(w.prefix+topic, kgo.ReadCommitted())
+		var got []string
+		for _, r := range records {
+			if !r.Attrs.IsControl() {
+				got = append(got, string(r.Value))
+			}
 		}
-	}
-	return values
+		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+			return fmt.Errorf("records %q, error %v", got, err)
+		}
+		return nil
+	})
 }

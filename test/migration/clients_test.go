@@ -1,0 +1,113 @@
+//go:build migration && linux
+
+package migration
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// pipeline passes a sequence of numbers from franz-go through librdkafka, the Java clients and Streams back to
+// franz-go. A loss or duplicate at any stage breaks the sequence.
+type pipeline struct {
+	*cluster
+	relays   []*process
+	consumer *kgo.Client
+	produced atomic.Int64
+	consumed int64
+}
+
+func startPipeline(c *cluster) *pipeline {
+	for _, topic := range []string{"to-librdkafka", "to-java", "to-streams", "results"} {
+		c.workload("").create(topic, 1)
+	}
+	addr, protocol := c.nodes[0].addr, "classic"
+	opts := []kgo.Opt{kgo.ConsumerGroup("franz"), kgo.ConsumeTopics("results"), kgo.FetchIsolationLevel(kgo.ReadCommitted())}
+	if c.release.hasNewGroups() {
+		protocol, opts = "streams", append(opts, kgo.ServerSideBalancer())
+	}
+	// Without -E, kcat exits as soon as no broker is reachable.
+	consume := exec.Command("kcat", "-b", addr, "-E", "-u", "-q", "-X", "auto.offset.reset=earliest", "-G", "librdkafka", "to-librdkafka")
+	produce := exec.Command("kcat", "-b", addr, "-E", "-X", "enable.idempotence=true", "-P", "-t", "to-java")
+	pipe, err := consume.StdoutPipe()
+	check(c.t, err)
+	produce.Stdin = pipe
+	p := &pipeline{cluster: c, consumer: c.client(opts...), relays: []*process{
+		start(c.t, "kcat-consumer", consume), start(c.t, "kcat-producer", produce),
+		start(c.t, "java", java(c.t, "applications", "Relays", addr, protocol)),
+	}}
+
+	producer := c.client(kgo.DefaultProduceTopic("to-librdkafka"))
+	var running sync.WaitGroup
+	c.t.Cleanup(running.Wait)
+	running.Go(func() {
+		for tick := time.Tick(20 * time.Millisecond); c.ctx.Err() == nil; <-tick {
+			producer.Produce(c.ctx, kgo.StringRecord(fmt.Sprintf("%0200d", p.produced.Add(1))), nil) // long, to fill kcat's buffer
+		}
+	})
+	return p
+}
+
+// advance verifies the results up to a number that has not been produced yet.
+func (p *pipeline) advance() {
+	p.t.Helper()
+	target := p.produced.Load() + 100
+	wait.For(p.t, "the pipeline", func() error {
+		if slices.ContainsFunc(p.relays, (*process).exited) {
+			p.t.Fatal("a client has exited")
+		}
+		ctx, cancel := context.WithTimeout(p.ctx, time.Second)
+		defer cancel()
+		fetches := p.consumer.PollFetches(ctx)
+		for r := range fetches.RecordsAll() {
+			if p.consumed++; string(r.Value) != fmt.Sprintf("%0200d %[1]d", p.consumed) {
+				p.t.Fatalf("result %d is %s", p.consumed, r.Value)
+			}
+		}
+		if p.consumed < target {
+			return fmt.Errorf("%d of %d results, error %v", p.consumed, target, fetches.Err())
+		}
+		return nil
+	})
+	p.t.Logf("verified %d results", p.consumed)
+}
+
+func TestRunningClients(t *testing.T) {
+	for r, shutdown := range map[release]syscall.Signal{"3.3.2": syscall.SIGTERM, "3.9.1": syscall.SIGKILL, latest: syscall.SIGTERM} {
+		t.Run(string(r), func(t *testing.T) {
+			c := newCluster(t, r, 1)
+			c.format()
+			c.startKafka()
+			p := startPipeline(c)
+			p.advance()
+			p.advance() // the backlog of the start is gone, so every stage is active
+
+			w := c.workload("")
+			w.create(ledger, 2)
+			k := c.client(kgo.TransactionalID("spanning"), kgo.TransactionTimeout(time.Hour), kgo.DefaultProduceTopic(ledger))
+			check(t, k.BeginTransaction())
+			check(t, k.ProduceSync(c.ctx, kgo.StringRecord("on Kafka")).FirstErr())
+
+			c.stop(shutdown)
+			c.startImport()
+			p.advance()
+
+			check(t, k.ProduceSync(c.ctx, kgo.StringRecord("on Chronik"), &kgo.Record{Partition: 1, Value: []byte("other partition")}).FirstErr())
+			check(t, k.EndTransaction(c.ctx, kgo.TryCommit))
+			w.awaitCommitted(ledger, "on Chronik", "on Kafka", "other partition")
+			p.advance()
+			p.consumer.Close()
+		})
+	}
+}

@@ -1,0 +1,100 @@
+//go:build migration && linux
+
+package migration
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// export follows the manual: it checks all nodes, replacing a stale snapshot, and then converts them.
+func (c *cluster) export(flags ...string) (report string) {
+	c.t.Helper()
+	file := filepath.Join(c.t.TempDir(), "cluster.snapshot")
+	for i, n := range c.nodes {
+		before := checksums(c.t, n.dir)
+		out, _ := n.command(chronik(c.t, "--config", "server.properties", "kafka", "export", "--dry-run", "--snapshot", file)).CombinedOutput()
+		if i == 0 || strings.Contains(string(out), "the snapshot is stale") {
+			c.offline(n, append([]string{"export", "--dry-run", "--write-snapshot", file}, flags...)...)
+		}
+		if changed := before.differences(checksums(c.t, n.dir)); len(changed) > 0 {
+			c.t.Errorf("a dry run changed %v", changed)
+		}
+	}
+	for _, n := range c.nodes {
+		report = c.offline(n, "export", "--yes", "--snapshot", file)
+	}
+	c.t.Log(report)
+	return report
+}
+
+func checksums(t *testing.T, dir string) facts {
+	sums := facts{}
+	check(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		sums[path] = fmt.Sprint(sha256.Sum256(content))
+		return err
+	}))
+	return sums
+}
+
+// A cluster that never ran Kafka becomes a dynamic quorum with a separate metadata directory.
+func TestExport(t *testing.T) {
+	c := newCluster(t, latest, 1)
+	file := filepath.Join(c.nodes[0].dir, "server.properties")
+	text, err := os.ReadFile(file)
+	check(t, err)
+	edited := strings.Replace(string(text), "controller.quorum.voters=1@", "metadata.log.dir=metadata\ncontroller.quorum.bootstrap.servers=", 1)
+	check(t, os.WriteFile(file, []byte(edited), 0o644))
+
+	c.startChronik()
+	c.workload("").start()
+	want := c.observe()
+	c.stop(syscall.SIGTERM)
+	report := c.export("--controller-listener", "CONTROLLER")
+	c.startKafka()
+	c.expect(want, report)
+	c.workload("").finish()
+
+	want = c.observe()
+	c.stop(syscall.SIGTERM)
+	report = c.offline(c.nodes[0], "check")
+	c.startImport()
+	c.expect(want, report)
+}
+
+// Each stage finishes the work of the previous one, and starts its own on new topics.
+func TestRoundTrip(t *testing.T) {
+	c := newCluster(t, latest, 3)
+	toChronik := func() string {
+		report := c.offline(c.nodes[0], "check")
+		c.startImport()
+		return report
+	}
+	toKafka := func() string {
+		report := c.export()
+		c.startKafka()
+		return report
+	}
+	c.format()
+	c.startKafka()
+	prefix := ""
+	c.workload(prefix).start()
+	for stage, migrate := range []func() string{toChronik, toKafka, toChronik} {
+		want := c.observe()
+		c.stop(syscall.SIGTERM)
+		c.expect(want, migrate())
+		c.workload(prefix).finish()
+		prefix = fmt.Sprintf("stage%d-", stage+2)
+		c.workload(prefix).start()
+	}
+}
