@@ -4,7 +4,7 @@ GO       ?= go
 # invariant: costly checks. synctests: kgo's mutexes are channels, so that its groups run in fake time.
 TAGS     := invariant,synctests
 # The tags of tests that only their own targets run.
-OPTIONAL := chaos,deploy,eos,power,upgrade
+OPTIONAL := chaos,deploy,eos,migration,power,upgrade
 BIN      := bin/chronik-server
 # VERSION=... overrides the release number in cmd/chronik-server/main.go.
 LDFLAGS  := -s -w $(if $(VERSION),-X main.version=$(VERSION))
@@ -92,6 +92,10 @@ java: ## 1 min | JDK, Maven | download the dependencies in test/clients/java/pom
 
 eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags eos -v ./test/eos
+
+.PHONY: migration
+migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -v ./test/migration
 
 suites: java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama
 	cd test/suites && $(GO) test -count=1 -timeout 40m -v ./...

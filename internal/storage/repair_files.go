@@ -66,7 +66,9 @@ func listSegments(fsys vfs.FS, path string) ([]segmentFiles, error) {
 	var files []segmentFiles
 	for name, size := range sizes {
 		if base, ok := parseOffsetName(name, logSuffix); ok {
-			files = append(files, segmentFiles{base: base, size: size, index: sizes[offsetName(base, indexSuffix)]})
+			files = append(files, segmentFiles{
+				base: base, size: size, index: sizes[offsetName(base, indexSuffix)], timeIndex: sizes[offsetName(base, timeIndexSuffix)],
+			})
 		}
 	}
 	slices.SortFunc(files, func(a, b segmentFiles) int { return a.compareBase(b.base) })

@@ -37,7 +37,7 @@ var all = slices.Concat(
 	shareDeliveryMutants,
 	metadataMutants,
 	kraftMutants,
-	kafkaLogMutants,
+	kafkaLogMutants, kafkaExportMutants,
 	raftMutants,
 	readMutants,
 	replayMutants,

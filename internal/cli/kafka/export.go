@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/raftstore"
 )
 
 type exportResult struct {
@@ -143,8 +144,13 @@ func (e *exporter) snapshot(node *export.Node) (*export.Snapshot, error) {
 	return export.Translate(node.Metadata, e.listener)
 }
 
+// readMetadata works on a copy in memory, because opening the store would write to it.
 func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
-	log, err := cluster.OpenSurvivor(cluster.SurvivorOptions{FS: fsys, DataDir: dataDir, Path: filepath.Join(dataDir, "__raft_metadata-0")})
+	dir, store := filepath.Join(dataDir, "__raft_metadata-0"), raftstore.NewMemory()
+	if err := store.Load(filepath.Join(dir, "raft.db")); err != nil {
+		return nil, fmt.Errorf("read the metadata log: %w", err)
+	}
+	log, err := cluster.OpenSurvivor(cluster.SurvivorOptions{FS: fsys, DataDir: dataDir, Path: dir, OpenStores: store.Open})
 	if err != nil {
 		return nil, err
 	}

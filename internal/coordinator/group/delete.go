@@ -33,7 +33,11 @@ func (m *Machine) delete(id string, res *coordinator.Result) error {
 			records = append(records, offsetTombstone(id, tp))
 		}
 	}
-	records = append(records, g.tombstones()...)
+	own := g.tombstones()
+	if len(own) == 0 && len(records) > 0 { // after an export, Kafka would otherwise list the group again
+		own = append(own, groupTombstone(id))
+	}
+	records = append(records, own...)
 	if res.Records = m.fitting(records); len(res.Records) < len(records) {
 		return ErrDeletionUnfinished
 	}
