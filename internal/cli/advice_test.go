@@ -36,6 +36,7 @@ group describe billing
 group describe workers
 group reset billing --topic orders --to-earliest --execute
 group reset workers --topic orders --to-earliest --execute
+! kafka finish --yes
 node list
 ! node cordon 1
 node uncordon 1

@@ -15,24 +15,32 @@ const anonymous = "User:ANONYMOUS"
 
 // checkAdministrators refuses to serve clients of whom none could change ACLs: nobody could mend that from outside.
 func (n *Node) checkAdministrators() error {
-	img := n.cluster.Image()
-	clients := n.whoComes(img)
-	if !clients.has(acl.Everyone) {
+	cfg, img := n.live.Config(), n.cluster.Image()
+	if !whoComes(cfg, img).has(acl.Everyone) {
 		n.log.Warn("no client can authenticate: no user has a password for this node's SASL mechanisms", "advice",
 			"enable PLAIN and define a user with plain.sasl.jaas.config on this node, then create users; a new cluster can use initial.users instead")
 	}
-	if n.rights.Authorizer(img.ACLs()).Somebody(acl.Alter, acl.Cluster, acl.ClusterName, clients.has) {
+	if e := lacksAdministrator(cfg, img); e != nil {
+		return e
+	}
+	return nil
+}
+
+// lacksAdministrator returns an error if no client of a node could change ACLs.
+func lacksAdministrator(cfg *config.Config, img *metadata.Image) *config.Error {
+	clients, rights := whoComes(cfg, img), cfg.Rights()
+	if rights.Authorizer(img.ACLs()).Somebody(acl.Alter, acl.Cluster, acl.ClusterName, clients.has) {
 		return nil
 	}
-	e := &config.Error{Name: "super.users", Value: n.cfg.SuperUsers}
+	e := &config.Error{Name: "super.users", Value: cfg.SuperUsers}
 	switch {
 	case !clients.named:
 		e.Why = "no user could change ACLs: clients do not authenticate on this node, so all of them are " + anonymous
-		e.Hint = "add a SASL_SSL listener, or make that principal a super user: " + strings.TrimPrefix(n.cfg.SuperUsers+";"+anonymous, ";")
-	case len(n.rights.SuperUsers) == 0:
+		e.Hint = "add a SASL_SSL listener, or make that principal a super user: " + strings.TrimPrefix(cfg.SuperUsers+";"+anonymous, ";")
+	case len(rights.SuperUsers) == 0:
 		e.Why, e.Hint = "no user could change ACLs", "specify an administrator, such as User:admin"
 	default:
-		user := strings.TrimPrefix(n.rights.SuperUsers[0], "User:")
+		user := strings.TrimPrefix(rights.SuperUsers[0], "User:")
 		e.Why = "no user could change ACLs: none of these users has a password"
 		e.Hint = "enable the PLAIN mechanism and set a password on this node: " +
 			"plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_" + user + "=\"...\";"
@@ -59,10 +67,10 @@ func (c *clients) has(principal string) bool {
 	return typed && (c.any || slices.Contains(c.users, user))
 }
 
-func (n *Node) whoComes(img *metadata.Image) *clients {
+func whoComes(cfg *config.Config, img *metadata.Image) *clients {
 	c := &clients{}
-	for _, l := range n.cfg.Listeners() {
-		setting := func(property string) string { return n.live.Config().ForListener(l.Name, property).Text }
+	for _, l := range cfg.Listeners() {
+		setting := func(property string) string { return cfg.ForListener(l.Name, property).Text }
 		if !l.Protocol.SASL() {
 			auth := setting("ssl.client.auth")
 			shown := l.Protocol.TLS() && (auth == "required" || auth == "requested")

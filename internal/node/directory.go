@@ -32,6 +32,7 @@ type dataDirectory struct {
 	previousEpoch int64                // the broker epoch of that stop, -1 without one
 	registered    datadir.Registration // at the start
 	bootID        string
+	kafkaClean    bool // Kafka shut down cleanly, and this node has never registered since the import
 }
 
 // mistake is an error in how the node is called, which a restart does not mend.
@@ -109,7 +110,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 // kept reports whether the logs are as the broker left them: it has stopped in order, and the directory knows its last registration. Whether that is the
 // last one in truth is for the controller to say, which takes an older directory out of all in-sync sets.
 func (d *dataDirectory) kept() bool {
-	return d.previousEpoch > 0 && d.previousEpoch == d.registered.Epoch
+	return d.kafkaClean || d.previousEpoch > 0 && d.previousEpoch == d.registered.Epoch
 }
 
 // removeCleanMarker removes the clean-shutdown marker. It must be called before anything else is written, so that the

@@ -344,7 +344,7 @@ func created(directory metadata.ID) bool { return directory != metadata.ID{} }
 // enqueueNew has the controller told of the directory of a log, if it does not know it. An earlier failure of the partition has to be over: otherwise the
 // image with the new directory would have that failure reported again, of a log that is well.
 func (m *Manager) enqueueNew(p *Partition, w *want) {
-	if w.directory != (metadata.ID{}) && w.directory != metadata.LostDirectory {
+	if w.directory != (metadata.ID{}) && w.directory != metadata.LostDirectory && w.directory != metadata.ImportedDirectory {
 		return
 	}
 	m.mu.Lock()

@@ -37,6 +37,7 @@ var all = slices.Concat(
 	shareDeliveryMutants,
 	metadataMutants,
 	kraftMutants,
+	kafkaMetadataMutants,
 	kafkaLogMutants, kafkaExportMutants,
 	raftMutants,
 	readMutants,

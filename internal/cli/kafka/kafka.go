@@ -18,6 +18,7 @@ func Command(g *command.Globals) *cobra.Command {
 	return command.WithSubcommands(cmd,
 		checkCommand(g),
 		undoCommand(g),
+		finishCommand(g),
 		exportCommand(g),
 	)
 }

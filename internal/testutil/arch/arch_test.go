@@ -38,7 +38,7 @@ var levels = map[string]int{
 	"internal/cluster/voters": 3, "internal/controller/balancer": 3, "internal/controller/loop": 3, "internal/replica": 3, "internal/coordinator/group": 3,
 	"internal/coordinator/txn": 3, "internal/coordinator/txnrpc": 3, "internal/coordinator/sharerpc": 3, "internal/coordinator/sharestate": 3, "internal/share/deadletter": 4,
 
-	"internal/config/kafkaconf": 2, "internal/config/kafkaenv": 3, "internal/kafkadata/kraft": 2, "internal/kafkadata": 3, "internal/kafkadata/export": 4,
+	"internal/config/kafkaconf": 2, "internal/config/kafkaenv": 3, "internal/kafkadata/kraft": 2, "internal/kafkadata/translate": 4, "internal/kafkadata": 3, "internal/kafkadata/export": 4,
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/replication/repair": 4, "internal/coordinator/binding": 4,
 

@@ -1,0 +1,80 @@
+package translate
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func (t *translator) acls() {
+	for _, id := range slices.SortedFunc(maps.Keys(t.from.ACLs), func(a, b kraft.UUID) int { return bytes.Compare(a[:], b[:]) }) {
+		from := t.from.ACLs[id]
+		binding := metadata.ACLOf(&clusterv1.Acl{
+			ResourceType: int32(from.ResourceType), PatternType: int32(from.PatternType), Name: from.ResourceName,
+			Principal: from.Principal, Host: from.Host, Operation: int32(from.Operation), Permission: int32(from.PermissionType),
+		})
+		subject := "ACL " + binding.String()
+		if err := binding.Check(); err != nil {
+			t.block(subject, err.Error(), "delete it in Kafka with kafka-acls --remove")
+			continue
+		}
+		t.emit(subject, metadata.ACLRecord(binding))
+	}
+	t.keep("ACLs", len(t.from.ACLs))
+}
+
+func (t *translator) quotas() {
+	for _, key := range sortedKeys(t.from.Quotas) {
+		from := t.from.Quotas[key]
+		entity, subject, err := quotaEntity(from.Entity)
+		if err = cmp.Or(err, config.CheckQuota(from.Key, from.Value, entity.IP.Set)); err != nil {
+			t.block(subject, err.Error(), deleteSetting)
+			continue
+		}
+		t.emit(subject, metadata.ClientQuotaRecord(entity, map[string]*float64{from.Key: &from.Value}))
+	}
+	t.keep("client quotas", len(t.from.Quotas))
+}
+
+func quotaEntity(parts []kraft.QuotaEntity) (entity metadata.QuotaEntity, subject string, err error) {
+	fields := map[string]*metadata.QuotaName{"user": &entity.User, "client-id": &entity.ClientID, "ip": &entity.IP}
+	var names []string
+	for _, part := range parts {
+		name, label := metadata.QuotaName{Set: true}, "(default)"
+		if part.EntityName != nil {
+			name.Name, label = *part.EntityName, fmt.Sprintf("%q", *part.EntityName)
+		}
+		names = append(names, part.EntityType+" "+label)
+		switch field := fields[part.EntityType]; {
+		case field == nil:
+			err = fmt.Errorf("the entity type %q is unknown", part.EntityType)
+		case part.EntityName != nil && name.Name == "":
+			err = fmt.Errorf("an empty %s would become the default for all clients", part.EntityType)
+		default:
+			*field = name
+		}
+	}
+	return entity, "quota of " + strings.Join(names, ", "), err
+}
+
+func (t *translator) users() {
+	byName := func(a, b kraft.UserScramCredential) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Mechanism, b.Mechanism))
+	}
+	for _, from := range slices.SortedFunc(maps.Values(t.from.Credentials), byName) {
+		credential := metadata.ScramCredential{
+			User: from.Name, Mechanism: metadata.ScramMechanism(from.Mechanism),
+			Salt: from.Salt, StoredKey: from.StoredKey, ServerKey: from.ServerKey, Iterations: from.Iterations,
+		}
+		t.emit("user "+from.Name, credential.Record())
+	}
+	t.keep("SCRAM credentials", len(t.from.Credentials))
+}

@@ -1,0 +1,89 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+const deleteSetting = "delete it in Kafka with kafka-configs --alter --delete-config"
+
+// successors has the properties that take the value of a removed one, unless they are set.
+var successors = map[string][]string{
+	"message.timestamp.difference.max.ms":     {"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"},
+	"log.message.timestamp.difference.max.ms": {"log.message.timestamp.before.max.ms", "log.message.timestamp.after.max.ms"},
+	"internal.segment.bytes":                  {"segment.bytes"},
+}
+
+// resources translates the dynamic configuration of everything but topics.
+func (t *translator) resources() {
+	byName := func(a, b kraft.Resource) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name)) }
+	for _, of := range slices.SortedFunc(maps.Keys(t.from.Configs), byName) {
+		kind := config.Kind(of.Type)
+		if kind == config.KindTopic {
+			continue
+		}
+		subject := fmt.Sprint(kind, " ", cmp.Or(of.Name, "defaults"))
+		r := metadata.Resource{Type: metadata.ResourceType(kind), Name: of.Name, Configs: t.settings(subject, of)}
+		if len(r.Configs) > 0 {
+			t.emit(subject, r.Record())
+			t.add(kafkadata.Kept, subject, "%s", strings.Join(sortedKeys(r.Configs), ", "))
+		}
+	}
+}
+
+// settings returns the valid equivalent of a resource's dynamic configuration.
+func (t *translator) settings(subject string, of kraft.Resource) map[string]string {
+	from, settings := t.from.Configs[of], map[string]string{}
+	for _, name := range sortedKeys(from) {
+		targets := []string{name}
+		if unset := slices.DeleteFunc(slices.Clone(successors[name]), func(s string) bool { return from[s] != "" }); len(unset) > 0 {
+			targets = unset
+		}
+		for _, target := range targets {
+			value := kafkaconf.RaiseToMinimum(target, from[name])
+			if !t.accepts(subject, of, target, value) {
+				continue
+			}
+			settings[config.Kind(of.Type).Lookup(target).Name] = value
+			if target != name || value != from[name] {
+				t.add(kafkadata.Translated, subject, "%s=%s becomes %s=%s", name, from[name], target, value)
+			}
+		}
+	}
+	return settings
+}
+
+// accepts reports whether a setting can be stored. Otherwise it adds a finding, which blocks the import if losing
+// the setting would change what the cluster does.
+func (t *translator) accepts(subject string, of kraft.Resource, name, value string) bool {
+	kind := config.Kind(of.Type)
+	p, invalid := kind.Lookup(name), kind.Check(name, value)
+	static := p != nil && kind == config.KindBroker && p.ChangeableAt(of.Name == "") != nil
+	switch {
+	case p == nil || p.Own: // Kafka stores broker properties that it does not know, and they had no effect
+		t.add(kafkadata.Dropped, subject, "%s is not a property of Kafka 4.4 that Chronik knows", name)
+	case name == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(value), "true"):
+		t.block(subject, "it uses Kafka's tiered storage, whose remote segments Chronik cannot read",
+			"copy its records to an untiered topic and delete it, or migrate by mirroring")
+	case p.NoEffect != "" && (static || invalid != nil):
+		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
+	case static:
+		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, and "+deleteSetting)
+	case invalid != nil:
+		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
+	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):
+		t.block(subject, name+" must be the same on all brokers", "set it on the topics or as the cluster-wide default, and "+deleteSetting)
+	default:
+		return true
+	}
+	return false
+}

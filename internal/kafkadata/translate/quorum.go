@@ -1,0 +1,96 @@
+package translate
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+)
+
+// Quorum is Kafka's controller quorum, as one node last knew it.
+type Quorum struct {
+	Voters []int32 // sorted
+	// Dynamic means that the configuration names no initial voters, so Kafka's voters take that role.
+	Dynamic bool
+	// Peers are the other initial voters.
+	Peers []config.Peer
+}
+
+// ReadQuorum returns the voters of a dynamic quorum from the log, and those of a static one from the content of
+// Kafka's quorum-state file. The configuration may omit lost controllers, so it is only the last resort.
+func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum, kafkadata.Findings) {
+	var r report
+	q := Quorum{Peers: cfg.Peers, Dynamic: len(log.Image.Voters) > 0 && len(cfg.Peers) == 0 && cfg.Mode() == config.RaftCluster}
+	listener := raftListener(log.Image.Voters, cfg)
+	for _, v := range log.Image.Voters {
+		q.Voters = append(q.Voters, v.VoterID)
+		if q.Dynamic && v.VoterID != cfg.NodeID && len(v.Endpoints) > 0 {
+			at := v.Endpoints[max(0, slices.IndexFunc(v.Endpoints, func(e kraft.VoterEndpoint) bool { return e.Name == listener }))]
+			q.Peers = append(q.Peers, config.Peer{ID: v.VoterID, Host: at.Host, Port: int32(at.Port)})
+		}
+	}
+	var initial []int32
+	for _, p := range q.Peers {
+		initial = append(initial, p.ID)
+	}
+	if cfg.HasRole(config.RoleController) {
+		initial = append(initial, cfg.NodeID)
+	}
+	if q.Voters == nil {
+		q.Voters = r.staticVoters(quorumState, initial)
+	}
+	slices.Sort(q.Voters)
+	if slices.Contains(q.Voters, cfg.NodeID) || cfg.Mode() == config.Standalone {
+		r.checkInitialVoter(log, q.Voters, initial)
+	}
+	return q, r.findings
+}
+
+// raftListener returns Kafka's name of the listener that has become this node's Raft port.
+func raftListener(voters []kraft.Voter, cfg *config.Config) string {
+	for _, v := range voters {
+		for _, e := range v.Endpoints {
+			if v.VoterID == cfg.NodeID && int32(e.Port) == cfg.RaftPort() {
+				return e.Name
+			}
+		}
+	}
+	return ""
+}
+
+func (r *report) staticVoters(quorumState []byte, configured []int32) (voters []int32) {
+	var state struct {
+		CurrentVoters []struct {
+			VoterID int32 `json:"voterId"`
+		} `json:"currentVoters"`
+	}
+	if err := json.Unmarshal(quorumState, &state); err != nil && len(quorumState) > 0 {
+		r.block("quorum-state", "the file is corrupt: "+err.Error(), "check that controller.quorum.voters lists all of Kafka's controllers, and delete the file")
+	}
+	for _, v := range state.CurrentVoters {
+		voters = append(voters, v.VoterID)
+	}
+	if voters == nil {
+		return slices.Clone(configured)
+	}
+	return voters
+}
+
+// checkInitialVoter requires a majority of Kafka's logs, because a minority may lack committed records.
+func (r *report) checkInitialVoter(log *kraft.Log, voters, initial []int32) {
+	const subject = "controller quorum"
+	present := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool { return !slices.Contains(initial, id) })
+	switch {
+	case 2*len(present) <= len(voters):
+		r.block(subject, fmt.Sprintf("Kafka's voters are %v, but only %v would take part, which is no majority", voters, present),
+			"start the node with Kafka's configuration, or list the controllers in controller.quorum.voters")
+	case log.End.Offset == 0:
+		r.block(subject, "this controller's metadata log is empty",
+			"run Kafka until this controller has caught up, or use an empty directory if Kafka has never run")
+	default:
+		r.add(kafkadata.Kept, subject, "voters %v; the import starts when all of them are running", present)
+	}
+}

@@ -1,0 +1,57 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Settings reports how a node's own configuration applies to an image from Metadata, and which defaults change.
+func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
+	var r report
+	for _, n := range cfg.Notes() {
+		switch n.Outcome {
+		case config.Translated:
+			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "applied"))
+		case config.Ignored:
+			r.add(kafkadata.Dropped, n.Name, "%s", n.Detail)
+		}
+	}
+	// A running node skips a dynamic value that conflicts, although it may be all that prevents retention.
+	effective, err := cfg.With(config.Dynamic{
+		ClusterDefault: image.Config(metadata.ResourceBroker, ""), Broker: image.Config(metadata.ResourceBroker, fmt.Sprint(cfg.NodeID)),
+	})
+	if err != nil {
+		r.block("dynamic broker configuration", err.Error(), "correct it in Kafka with kafka-configs --alter")
+		effective = cfg
+	}
+	r.changedDefaults(effective, image)
+	return r.findings
+}
+
+func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
+	changes := map[string]string{}
+	for _, v := range cfg.Values() {
+		if p := v.Property; p.Kafka != "" && p.Kafka != v.Text {
+			changes[p.Name] = cmp.Or(v.Text, "derived from the number of brokers") + "; Kafka's default is " + p.Kafka
+		}
+	}
+	delete(changes, "node.id")
+	delete(changes, "listeners")
+	changes["min.insync.replicas"] = "2 for topics with three or more replicas, otherwise 1; Kafka's default is 1"
+	changes["write.caching"] = "false: records are flushed before they are acknowledged; Kafka does not flush"
+	changes["produce.validation"] = "header: only the header and CRC of a batch are validated; Kafka validates each record"
+	for _, f := range image.KafkaOrigin().GetFeatures() {
+		if f.GetName() == metadata.MetadataVersion && f.GetLevel() < level40 {
+			changes["log.message.timestamp.after.max.ms"] = fmt.Sprint(cfg.LogTimestampAfterMax, ", as in Kafka 4; Kafka 3 accepts any future timestamp")
+		}
+	}
+	for _, name := range sortedKeys(changes) {
+		if !cfg.Given(name) {
+			r.add(kafkadata.Changed, name, "%s", changes[name])
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/problem"
+)
+
+// originalsCheck is the interval at which Kafka's files are measured, or their removal is retried.
+const originalsCheck = time.Minute
+
+// kafkaOriginals reports the space of Kafka's original files, and removes them when the import is finished.
+type kafkaOriginals struct {
+	node int32
+	dir  *dataDirectory
+	log  *slog.Logger
+
+	finished atomic.Bool
+	wake     chan struct{}          // one token: finished was set
+	warning  atomic.Pointer[string] // nil without originals
+}
+
+func (n *Node) newKafkaOriginals() *kafkaOriginals {
+	return &kafkaOriginals{node: n.cfg.NodeID, dir: n.dir, log: n.log, wake: make(chan struct{}, 1)}
+}
+
+// OnImage implements metadata.Subscriber.
+func (k *kafkaOriginals) OnImage(img *metadata.Image, _ *metadata.Delta) {
+	if img.KafkaOrigin().GetFinished() && !k.finished.Swap(true) {
+		k.wake <- struct{}{}
+	}
+}
+
+// Run returns when ctx ends.
+func (k *kafkaOriginals) Run(ctx context.Context) error {
+	for {
+		var again <-chan time.Time
+		if warning := k.check(); warning != "" {
+			k.warning.Store(&warning)
+			again = time.After(originalsCheck)
+		} else {
+			k.warning.Store(nil)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-k.wake:
+		case <-again:
+		}
+	}
+}
+
+// check removes the originals if that is due, and describes those that remain.
+func (k *kafkaOriginals) check() string {
+	_, err := kafkadata.LoadOrigin(k.dir.fs, k.dir.path)
+	present := !errors.Is(err, fs.ErrNotExist)
+	if k.finished.Load() {
+		if err := kafkadata.Finish(k.dir.fs, k.dir.path); err != nil {
+			return fmt.Sprintf("node %d cannot remove Kafka's original files, and retries every minute: %v", k.node, err)
+		}
+		if present {
+			k.log.Info("removed Kafka's original files", "data_dir", k.dir.path)
+		}
+		return ""
+	}
+	if !present {
+		return ""
+	}
+	space, err := kafkadata.OriginalSpace(k.dir.fs, k.dir.path)
+	if err != nil {
+		return fmt.Sprintf("node %d cannot measure Kafka's original files: %v", k.node, err)
+	}
+	return fmt.Sprintf("node %d keeps %s of Kafka's original files, which retention cannot free, and needs %s of them only for an undo; "+
+		"remove them with 'chronik-server kafka finish'", k.node, ops.FormatBytes(space.Total), ops.FormatBytes(space.Held))
+}
+
+// Problems implements problem.Source.
+func (k *kafkaOriginals) Problems() []problem.Problem {
+	if warning := k.warning.Load(); warning != nil {
+		return []problem.Problem{{Kind: problem.DiskSpace, Warning: true, Message: *warning}}
+	}
+	return nil
+}
