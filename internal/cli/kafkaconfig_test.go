@@ -108,7 +108,7 @@ func TestKafkaDataIsLeftUntouched(t *testing.T) {
 		s := &secured{t: t, dir: t.TempDir()}
 		path := s.write(file.name, []byte(file.content))
 		code, log := withNode(t, nil, []string{"--kafka-port", "0", "--data-dir", s.dir}, func(string) {})
-		if code != command.ExitConfig || !strings.Contains(log, "docs/KAFKA.md") {
+		if code != command.ExitConfig || !strings.Contains(log, "kafka.import=true") {
 			t.Errorf("%s: exit code %d:\n%s", file.name, code, log)
 		}
 		if _, _, errs := s.run("", nil, "config", "validate", "--data-dir", s.dir); !strings.Contains(errs, "Kafka's data") {

@@ -59,7 +59,7 @@ func check(g *command.Globals, cmd *cobra.Command) (findings kafkadata.Findings,
 		return nil, err
 	}
 	if err == nil {
-		plan, err := kafkadata.Check(cmd.Context(), vfs.OS{}, kafkadata.Options{Dirs: kafkadata.Dirs{Data: cfg.DataDir}, NodeID: cfg.NodeID})
+		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, cfg)
 		if err != nil {
 			return nil, err
 		}

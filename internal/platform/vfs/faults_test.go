@@ -45,6 +45,7 @@ func TestEveryCallCanFail(t *testing.T) {
 		{vfs.OpRename, func() error { return f.Rename("dir/sub", "dir/sub2") }},
 		{vfs.OpRemove, func() error { return f.Remove("dir/sub2") }},
 		{vfs.OpRemove, func() error { return f.RemoveAll("dir/sub2") }},
+		{vfs.OpLink, func() error { return f.Link("dir/file", "dir/link") }},
 		{vfs.OpReadDir, func() error { _, err := f.ReadDir("dir"); return err }},
 		{vfs.OpStat, func() error { _, err := f.Stat("dir/file"); return err }},
 		{vfs.OpSyncDir, func() error { return f.SyncDir("dir") }},
@@ -72,10 +73,10 @@ func TestEveryCallCanFail(t *testing.T) {
 		}
 		other.Heal()
 	}
-	if bits.OnesCount32(uint32(vfs.OpAny)) != 18 || all != vfs.OpAny {
+	if bits.OnesCount32(uint32(vfs.OpAny)) != 19 || all != vfs.OpAny {
 		t.Errorf("kinds %b, tried %b", vfs.OpAny, all)
 	}
-	if got := names(t, f, "dir"); fmt.Sprint(got) != "[file lock new]" {
+	if got := names(t, f, "dir"); fmt.Sprint(got) != "[file link lock new]" {
 		t.Errorf("what failed was done all the same: %v", got)
 	}
 	file = must(f.Open("dir/file"))(t)
