@@ -268,7 +268,7 @@ func TestSettings(t *testing.T) {
 }
 
 func threeBrokers() *metadata.Image {
-	var records []*metadata.Record
+	records := []*metadata.Record{metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers)}
 	for id := range int32(3) {
 		records = append(records, metadata.BrokerRecord(&metadata.Broker{
 			ID: id + 1, Incarnation: metadata.ID{1}, Directories: []metadata.ID{{1, byte(id)}}, Listeners: []metadata.Listener{{Host: "h", Port: 1 + id}},
@@ -286,8 +286,7 @@ func TestOnlyCompleteReplicasAreInTheISR(t *testing.T) {
 	}{
 		{metadata.Partition{Leader: 2, ISR: []int32{1, 2}}, []int32{2}},
 		{metadata.Partition{Leader: none, ISR: []int32{3}, ELR: []int32{1}}, []int32{3}},
-		{metadata.Partition{Leader: none, ELR: []int32{1, 2}, LastKnownELR: []int32{2}}, []int32{2}},
-		{metadata.Partition{Leader: none, ELR: []int32{1}, LastKnownELR: []int32{2}}, []int32{1}},
+		{metadata.Partition{Leader: none, ELR: []int32{1, 2}}, []int32{1, 2}},
 		{metadata.Partition{Leader: none, LastKnownELR: []int32{2}}, nil},
 	} {
 		id, p := metadata.ID{1}, c.partition

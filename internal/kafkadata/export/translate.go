@@ -138,8 +138,6 @@ func completeReplicas(p *metadata.Partition) []int32 {
 		return []int32{p.Leader}
 	case len(p.ISR) > 0:
 		return p.ISR
-	case len(p.LastKnownELR) > 0 && slices.Contains(p.ELR, p.LastKnownELR[0]):
-		return p.LastKnownELR[:1]
 	}
 	return p.ELR
 }

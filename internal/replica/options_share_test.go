@@ -1,0 +1,19 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/compaction"
+)
+
+func TestOnlyTheShareStateHasDeltas(t *testing.T) {
+	m := &Manager{}
+	m.img.Store(metadata.Empty())
+	for topic, want := range map[string]compaction.Deltas{metadata.ShareGroupStateTopic: compaction.ShareUpdates, metadata.OffsetsTopic: {}} {
+		if got := m.logOptions(topic, &config.Topic{}).Deltas; got != want {
+			t.Errorf("%s has deltas %q, want %q", topic, got, want)
+		}
+	}
+}
