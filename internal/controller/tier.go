@@ -8,6 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
+// adoptionLeap skips the leader epochs that the previous owner of a store may have used after its last upload.
+const adoptionLeap = 1000
+
 // checkTiering rejects settings that enable tiered storage in a cluster that cannot provide it.
 func (d *decision) checkTiering(before, after map[string]string) *metadata.Error {
 	if metadata.Tiered(before) || !metadata.Tiered(after) {
@@ -49,7 +52,7 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	}
 	old, next := p.Tier(), metadata.TierPointerOf(c.GetPointer())
 	switch {
-	case next.Check() != nil || next.Version <= c.GetVersion() || c.GetStoredEpoch() == math.MaxInt32:
+	case next.Check() != nil || next.Version <= c.GetVersion() || next.LastEpoch > math.MaxInt32-adoptionLeap:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "invalid tier pointer %+v", next)
 	case !old.Empty() && old.Manifest == next.Manifest && old.Version == next.Version: // a retry
 		return d.ok(), nil
@@ -57,17 +60,17 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the tier pointer has version %d, not %d", old.Version, c.GetVersion())
 	case next.Adoption != d.img.StoreOwner().Adoption:
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the object store was adopted during the upload")
-	case next.End < old.End:
+	case next.End < old.End && !next.Empty():
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the tiered end offset cannot fall from %d to %d", old.End, next.End)
 	}
 	if next.Start = max(next.Start, old.Start); next.Empty() {
 		next = next.Cleared(next.Start)
 	}
 	d.emit(metadata.TierRecord(topic, p.Index, next))
-	if next.Adoption != old.Adoption && next.End > old.End {
+	if next.Adoption != old.Adoption && next.End > old.End && !next.Empty() {
 		// The leader compares its log with the pointer when a leadership starts.
 		n := *p
-		n.LeaderEpoch = max(p.LeaderEpoch, c.GetStoredEpoch()) + 1
+		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + adoptionLeap
 		n.PartitionEpoch++
 		d.emit(changeRecord(topic, p, n))
 	}
@@ -114,7 +117,7 @@ func (d *decision) registerStore(c *clusterv1.RegisterStore) (*clusterv1.Answer,
 // renewStoreOwner replaces the owner token. The sender becomes the sweeper unless an active broker has that role.
 func (d *decision) renewStoreOwner(c *clusterv1.RenewStoreOwner) (*clusterv1.Answer, *metadata.Error) {
 	owner := d.img.StoreOwner()
-	if b := d.img.Broker(owner.Sweeper); owner.Sequence == 0 || b == nil || !b.Active() || b.ControllerOnly() {
+	if owner.Sequence == 0 || !d.img.CanSweep(owner.Sweeper) {
 		owner.Sweeper = c.GetBrokerId()
 	}
 	follows := c.GetSequence() == owner.Sequence+1

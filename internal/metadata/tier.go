@@ -32,12 +32,16 @@ type TierPointer struct {
 	// Start is the log start offset of all replicas, and End the offset after the last record in the store. Start may
 	// be inside an object, and rises without a new manifest. Both return to 0 when tiering is disabled.
 	Start, End int64
+	// UploadedEnd is the End of the last manifest, even if all its records have expired since.
+	UploadedEnd int64
 	// LastEpoch is the leader epoch of the record before End.
 	LastEpoch int32
 	// Bytes is the size of the batches in the objects that end above Start. It may lag behind a rise of Start.
 	Bytes int64
 	// MaxTimestamp is the greatest timestamp in the manifest, or -1.
 	MaxTimestamp int64
+	// RetainFrom is the time from which retention.ms counts for the newest records.
+	RetainFrom int64
 	// Adoption is the last StoreOwner.Adoption that the partition has completed.
 	Adoption int64
 }
@@ -47,15 +51,15 @@ func (p TierPointer) Empty() bool { return p.Start >= p.End }
 
 // Cleared returns the next version of the pointer, without records and with the log start at an offset.
 func (p TierPointer) Cleared(start int64) TierPointer {
-	return TierPointer{Version: p.Version + 1, Start: start, End: start, Adoption: p.Adoption}
+	return TierPointer{Version: p.Version + 1, Start: start, End: start, UploadedEnd: min(p.UploadedEnd, start), Adoption: p.Adoption}
 }
 
 // Message returns the pointer in the form of commands and records.
 func (p TierPointer) Message() *clusterv1.TierPointer {
 	n := p.Manifest
 	return &clusterv1.TierPointer{
-		Version: p.Version, Start: p.Start, End: p.End, LastEpoch: p.LastEpoch,
-		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, Adoption: p.Adoption,
+		Version: p.Version, Start: p.Start, End: p.End, UploadedEnd: p.UploadedEnd, LastEpoch: p.LastEpoch,
+		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, RetainFrom: p.RetainFrom, Adoption: p.Adoption,
 		Manifest: &clusterv1.ObjectName{Cluster: n.Cluster, Version: n.Version, Epoch: n.Epoch, Nonce: n.Nonce},
 	}
 }
@@ -64,8 +68,8 @@ func (p TierPointer) Message() *clusterv1.TierPointer {
 func TierPointerOf(m *clusterv1.TierPointer) TierPointer {
 	n := m.GetManifest()
 	return TierPointer{
-		Version: m.GetVersion(), Start: m.GetStart(), End: m.GetEnd(), LastEpoch: m.GetLastEpoch(),
-		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), Adoption: m.GetAdoption(),
+		Version: m.GetVersion(), Start: m.GetStart(), End: m.GetEnd(), UploadedEnd: m.GetUploadedEnd(), LastEpoch: m.GetLastEpoch(),
+		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), RetainFrom: m.GetRetainFrom(), Adoption: m.GetAdoption(),
 		Manifest: ObjectName{Cluster: n.GetCluster(), Version: n.GetVersion(), Epoch: n.GetEpoch(), Nonce: n.GetNonce()},
 	}
 }
@@ -109,6 +113,12 @@ type StoreOwner struct {
 
 // StoreOwner returns the current claim.
 func (i *Image) StoreOwner() StoreOwner { return i.storeOwner }
+
+// CanSweep reports whether a node is eligible as the sweeper.
+func (i *Image) CanSweep(node int32) bool {
+	b := i.Broker(node)
+	return b != nil && b.Active() && !b.ControllerOnly()
+}
 
 // HasTiering reports whether the cluster has reached level 1 of TieredVersion.
 func (i *Image) HasTiering() bool { return i.FeatureLevel(TieredVersion) >= 1 }
@@ -193,7 +203,7 @@ func (c *hashInput) tier(field byte, p *TierPointer) {
 	c.bytes([]byte(p.Manifest.Cluster))
 	for _, n := range [...]int64{
 		p.Version, p.Manifest.Version, int64(p.Manifest.Epoch), int64(p.Manifest.Nonce),
-		p.Start, p.End, int64(p.LastEpoch), p.Bytes, p.MaxTimestamp, p.Adoption,
+		p.Start, p.End, p.UploadedEnd, int64(p.LastEpoch), p.Bytes, p.MaxTimestamp, p.RetainFrom, p.Adoption,
 	} {
 		c.raw(n)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -29,6 +30,10 @@ type Env struct {
 	Ready func(*Node)
 	// NoQuorum, if not nil, is called at most once, when the start has waited a while for a Raft leader.
 	NoQuorum func()
+	// ObjectStore, if not nil, replaces the store that remote.storage.url selects.
+	ObjectStore objectstore.Store
+
+	unwatchedFS vfs.FS // FS without the detection of disk stalls
 }
 
 func (e *Env) setDefaults() {

@@ -40,6 +40,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -56,6 +57,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/telemetry"
+	"github.com/chronik-stream/chronik/internal/tier"
 )
 
 // drainTimeout bounds how long a stop waits until the other brokers know of it, closeTimeout
@@ -102,6 +104,9 @@ type Node struct {
 	exporter *exporter.Exporter
 	listener *listener.Listener
 
+	store objectstore.Store // nil without tiered storage
+	tier  *tier.Manager     // likewise
+
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
 	shares      *fetch.Manager
@@ -129,7 +134,7 @@ type Node struct {
 func Run(ctx context.Context, cfg *config.Config, env Env) error {
 	env.setDefaults()
 	watch := vfs.NewWatch(env.FS, cfg.DataDir, cfg.DiskStallTimeout)
-	env.FS = watch
+	env.unwatchedFS, env.FS = env.FS, watch
 	// This goroutine must never wait for the disk, not even to write a log line, so that it can return when the disk hangs. Everything
 	// else runs on a second goroutine, and a third one watches the disk.
 	ended, hung := make(chan error, 1), make(chan error, 1)
@@ -160,6 +165,7 @@ func run(ctx context.Context, cfg *config.Config, env Env, watch *vfs.Watch) err
 		n.release()
 		return err
 	}
+	defer n.closeStore()
 	if err := n.build(ctx); err != nil {
 		n.release()
 		return err
@@ -207,6 +213,9 @@ func (n *Node) build(ctx context.Context) (err error) {
 	}
 	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
 	n.replicate()
+	if err := n.buildTier(); err != nil {
+		return err
+	}
 	if n.users, err = n.initialUsers(); err != nil {
 		return err
 	}
@@ -389,6 +398,9 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if err := n.cluster.AwaitReady(ctx); err != nil {
 		return err
 	}
+	if n.tier != nil {
+		n.parts.start("tiered storage", n.tier.Run)
+	}
 	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
 	n.setPhase("")
 	n.log.Info("ready", "node", n.cfg.NodeID, "kafka", n.advertised.Addr(), "admin", n.admin.Addr(), "cluster_id", n.cluster.ClusterID(),
@@ -446,6 +458,7 @@ func (n *Node) setPhase(s string) { n.phase.Store(&s) }
 
 // registration describes this node for its registration as a broker.
 func (n *Node) registration() cluster.Broker {
+	store, storeError := n.registeredStore()
 	return cluster.Broker{
 		Directories:   [][16]byte{n.dir.id},
 		Listeners:     n.registeredListeners(),
@@ -453,6 +466,8 @@ func (n *Node) registration() cluster.Broker {
 		Cordoned:      len(n.cfg.CordonedLogDirs) > 0,
 		PreviousEpoch: n.dir.previousEpoch,
 		BootID:        n.dir.bootID,
+		Store:         store,
+		StoreError:    storeError,
 
 		DirectoryEpochs: []int64{n.dir.registered.Epoch},
 		Interrupted:     n.dir.registered.Begun,

@@ -25,7 +25,7 @@ func (n *Node) problems() (all []problem.Problem) {
 	} {
 		all = append(all, source.Problems()...)
 	}
-	return all
+	return append(all, n.tierProblems()...)
 }
 
 // problemChecks returns a health check for each kind of problem.

@@ -17,11 +17,12 @@ const (
 	Reassignments Kind = "reassignments" // a copy or a drain makes no progress
 	Transactions  Kind = "transactions"
 	Queues        Kind = "queues"
+	ObjectStore   Kind = "object-store"
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues}
+	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore}
 }
 
 // Problem is a condition that needs an operator's attention.

@@ -166,6 +166,11 @@ func (s SnapshotSegment) Indexes() ([]segment.OffsetEntry, []segment.TimeEntry, 
 	return x.offsets, x.times, nil
 }
 
+// Verify returns a verifier for the batches of one of the snapshot's segments. The caller closes it.
+func (snap *Snapshot) Verify(s SnapshotSegment) *segment.Verifier {
+	return s.Verify(segment.Expected{End: s.End, Sparse: snap.Gaps, EpochAt: s.file.source.log.certainEpochAt})
+}
+
 // Release closes the snapshot's files. No read may be in progress, and later reads return ErrClosed.
 func (snap *Snapshot) Release() {
 	for _, s := range snap.Segments {

@@ -29,6 +29,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -63,6 +64,8 @@ type Options struct {
 	RaftWrite time.Duration
 	// Properties are further ones of every node, by name. An empty value takes away one that nodes have otherwise.
 	Properties map[string]string
+	// Store is the object store of the nodes that have remote.storage.url.
+	Store objectstore.Store
 	// Racks are those of the nodes, in their order; nil: they have none.
 	Racks []string
 	// Rand decides what a crash leaves behind.
@@ -376,6 +379,8 @@ func (n *Node) Start() {
 		Registry: r.series,
 		Logger:   logger.With("at", n.Name),
 		Ready:    func(ready *node.Node) { r.node.Store(ready) },
+
+		ObjectStore: n.c.o.Store,
 	}
 	n.bound.Go(func() {
 		defer close(r.done)

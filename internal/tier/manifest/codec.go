@@ -33,7 +33,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Encode returns the stored form of the root.
 func (r *Root) Encode() []byte {
 	e := append(encoder(RootMagic), format)
-	e.ints(r.Start, int64(len(r.Pages)))
+	e.ints(r.Start, r.RetainFrom, r.BorrowedStart, r.BorrowedEnd, int64(len(r.Pages)))
 	for _, p := range r.Pages {
 		e.entry(p.Name, p.Extent)
 	}
@@ -47,6 +47,7 @@ func (r *Root) Encode() []byte {
 		e.ints(a.ProducerID, a.First)
 	}
 	e.bytes(r.Producers)
+	e.bytes([]byte(r.Original))
 	return e.sealed()
 }
 
@@ -60,12 +61,13 @@ func EncodePage(objects []Object) []byte {
 // DecodeRoot is the inverse of Root.Encode. The result does not refer to b.
 func DecodeRoot(b []byte) (*Root, error) {
 	d := newDecoder(b, RootMagic)
-	r := &Root{Start: d.int()}
+	r := &Root{Start: d.int(), RetainFrom: d.int(), BorrowedStart: d.int(), BorrowedEnd: d.int()}
 	r.Pages = list(d, func() Page { return Page{Name: d.name(), Extent: d.extent()} })
 	r.Tail = list(d, d.object)
 	r.Epochs = list(d, func() Epoch { return Epoch{Epoch: d.int32(), Start: d.int()} })
 	r.Aborted = list(d, func() record.AbortedTxn { return record.AbortedTxn{ProducerID: d.int(), First: d.int()} })
 	r.Producers = append(r.Producers, d.bytes()...)
+	r.Original = string(d.bytes())
 	for i := 1; i < len(r.Epochs); i++ {
 		d.require(r.Epochs[i].Epoch > r.Epochs[i-1].Epoch && r.Epochs[i].Start > r.Epochs[i-1].Start, "the leader epochs do not rise")
 	}

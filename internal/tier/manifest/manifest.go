@@ -51,6 +51,11 @@ type Root struct {
 	// Pages lists the older objects, and Tail the objects after them.
 	Pages []Page
 	Tail  []Object
+	// RetainFrom is at least that of every object.
+	RetainFrom int64
+	// BorrowedStart and BorrowedEnd bound the offsets that a fork has not yet copied from the cluster Original.
+	Original                   string
+	BorrowedStart, BorrowedEnd int64
 	// Epochs has the leader epochs of all records.
 	Epochs []Epoch
 	// Producers is the producer state at the end, in the format of a .snapshot file.
@@ -139,4 +144,40 @@ func (r *Root) Trim(start int64) {
 	for len(r.Epochs) > 1 && r.Epochs[1].Start <= r.Start {
 		r.Epochs = r.Epochs[1:]
 	}
+}
+
+// Borrows reports whether the manifest refers to records of another cluster that have not expired.
+func (r *Root) Borrows() bool { return max(r.BorrowedStart, r.Start) < r.BorrowedEnd }
+
+// Append adds at least one object at the end. epochs must cover the new objects, and may cover more.
+func (r *Root) Append(objects []Object, epochs []Epoch) {
+	start, end := objects[0].Start, objects[len(objects)-1].End
+	if len(r.Pages)+len(r.Tail) == 0 {
+		r.Start = max(r.Start, start)
+	}
+	r.Tail = append(r.Tail, objects...)
+	for _, o := range objects {
+		r.RetainFrom = max(r.RetainFrom, o.RetainFrom)
+	}
+	for i, e := range epochs {
+		ended := i+1 < len(epochs) && epochs[i+1].Start <= start
+		if !ended && e.Start < end && e.Epoch > r.LastEpoch() {
+			r.Epochs = append(r.Epochs, Epoch{Epoch: e.Epoch, Start: max(e.Start, start)})
+		}
+	}
+}
+
+// Cut drops the objects that end above an offset. The caller replaces Producers and Aborted.
+func (r *Root) Cut(end int64, load func(Page) ([]Object, error)) error {
+	if i := slices.IndexFunc(r.Pages, func(p Page) bool { return p.End > end }); i >= 0 {
+		objects, err := load(r.Pages[i])
+		if err != nil {
+			return err
+		}
+		r.Pages, r.Tail = r.Pages[:i], objects
+	}
+	r.Tail = slices.DeleteFunc(r.Tail, func(o Object) bool { return o.End > end })
+	r.Epochs = slices.DeleteFunc(r.Epochs, func(e Epoch) bool { return e.Start >= end })
+	r.BorrowedEnd = min(r.BorrowedEnd, end)
+	return nil
 }

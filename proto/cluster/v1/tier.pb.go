@@ -103,6 +103,8 @@ type TierPointer struct {
 	Bytes         int64                  `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	MaxTimestamp  int64                  `protobuf:"zigzag64,7,opt,name=max_timestamp,json=maxTimestamp,proto3" json:"max_timestamp,omitempty"`
 	Adoption      int64                  `protobuf:"varint,8,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	RetainFrom    int64                  `protobuf:"zigzag64,9,opt,name=retain_from,json=retainFrom,proto3" json:"retain_from,omitempty"`
+	UploadedEnd   int64                  `protobuf:"varint,10,opt,name=uploaded_end,json=uploadedEnd,proto3" json:"uploaded_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -193,6 +195,20 @@ func (x *TierPointer) GetAdoption() int64 {
 	return 0
 }
 
+func (x *TierPointer) GetRetainFrom() int64 {
+	if x != nil {
+		return x.RetainFrom
+	}
+	return 0
+}
+
+func (x *TierPointer) GetUploadedEnd() int64 {
+	if x != nil {
+		return x.UploadedEnd
+	}
+	return 0
+}
+
 // TierLeader identifies the leadership for which a command applies.
 type TierLeader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -267,10 +283,8 @@ type CommitTier struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Leader *TierLeader            `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	// The version to replace.
-	Version int64        `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	Pointer *TierPointer `protobuf:"bytes,3,opt,name=pointer,proto3" json:"pointer,omitempty"`
-	// Only in an adoption: the highest leader epoch in the store. The partition continues above it.
-	StoredEpoch   int32 `protobuf:"varint,4,opt,name=stored_epoch,json=storedEpoch,proto3" json:"stored_epoch,omitempty"`
+	Version       int64        `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Pointer       *TierPointer `protobuf:"bytes,3,opt,name=pointer,proto3" json:"pointer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,13 +338,6 @@ func (x *CommitTier) GetPointer() *TierPointer {
 		return x.Pointer
 	}
 	return nil
-}
-
-func (x *CommitTier) GetStoredEpoch() int32 {
-	if x != nil {
-		return x.StoredEpoch
-	}
-	return 0
 }
 
 // TrimTier raises the start of a pointer, and keeps its manifest.
@@ -588,7 +595,7 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x14\n" +
-	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\x81\x02\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\xc5\x02\n" +
 	"\vTierPointer\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x12:\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x1e.chronik.cluster.v1.ObjectNameR\bmanifest\x12\x14\n" +
@@ -598,19 +605,22 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"last_epoch\x18\x05 \x01(\x05R\tlastEpoch\x12\x14\n" +
 	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12#\n" +
 	"\rmax_timestamp\x18\a \x01(\x12R\fmaxTimestamp\x12\x1a\n" +
-	"\badoption\x18\b \x01(\x03R\badoption\"}\n" +
+	"\badoption\x18\b \x01(\x03R\badoption\x12\x1f\n" +
+	"\vretain_from\x18\t \x01(\x12R\n" +
+	"retainFrom\x12!\n" +
+	"\fuploaded_end\x18\n" +
+	" \x01(\x03R\vuploadedEnd\"}\n" +
 	"\n" +
 	"TierLeader\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x05R\x05index\x12!\n" +
-	"\fleader_epoch\x18\x04 \x01(\x05R\vleaderEpoch\"\xbc\x01\n" +
+	"\fleader_epoch\x18\x04 \x01(\x05R\vleaderEpoch\"\x99\x01\n" +
 	"\n" +
 	"CommitTier\x126\n" +
 	"\x06leader\x18\x01 \x01(\v2\x1e.chronik.cluster.v1.TierLeaderR\x06leader\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x129\n" +
-	"\apointer\x18\x03 \x01(\v2\x1f.chronik.cluster.v1.TierPointerR\apointer\x12!\n" +
-	"\fstored_epoch\x18\x04 \x01(\x05R\vstoredEpoch\"\x97\x01\n" +
+	"\apointer\x18\x03 \x01(\v2\x1f.chronik.cluster.v1.TierPointerR\apointer\"\x97\x01\n" +
 	"\bTrimTier\x126\n" +
 	"\x06leader\x18\x01 \x01(\v2\x1e.chronik.cluster.v1.TierLeaderR\x06leader\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x19\n" +

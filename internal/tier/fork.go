@@ -1,0 +1,140 @@
+package tier
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// A fork starts with the pointers of its original, which does not know of it and continues to delete objects. The
+// fork therefore copies them to its own prefix, the oldest first.
+
+// copyBorrowed copies the next objects of the original, and commits them.
+func (v *view) copyBorrowed(ctx context.Context) (worked bool, err error) {
+	if !v.borrows() {
+		return false, nil
+	}
+	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	if err != nil {
+		return false, err
+	}
+	if !root.Borrows() { // the rest has expired
+		v.summary.Store(nil)
+		return true, nil
+	}
+	from, objects := max(root.BorrowedStart, root.Start), root.Tail
+	page := slices.IndexFunc(root.Pages, func(p manifest.Page) bool { return p.End > from })
+	if page >= 0 {
+		if objects, err = v.m.pages(ctx, v.id)(root.Pages[page]); err != nil {
+			return false, err
+		}
+	}
+	var copied int64
+	for i, o := range objects {
+		if o.End <= from || o.Start >= root.BorrowedEnd || copied >= objectBytes {
+			continue
+		}
+		if objects[i].Name, err = v.copyObject(ctx, o); err != nil {
+			return false, err
+		}
+		root.BorrowedStart, copied = o.End, copied+o.Size
+	}
+	if page >= 0 {
+		if root.Pages[page], err = v.putPage(ctx, objects); err != nil {
+			return false, err
+		}
+	}
+	if err = v.commit(ctx, root); err == nil && !root.Borrows() {
+		v.m.o.Logger.Info("copied the tiered records of the original cluster", "topic", v.topic, "partition", v.id.Index)
+	}
+	return true, err
+}
+
+func (v *view) borrows() bool {
+	s := v.summary.Load()
+	return !v.pointer.Empty() && (v.pointer.Manifest.Cluster != v.cluster || s != nil && s.borrows)
+}
+
+func (v *view) copyObject(ctx context.Context, o manifest.Object) (metadata.ObjectName, error) {
+	name, store := v.newName(), v.m.o.Store
+	return name, v.m.putData(ctx, o.Size, func(ctx context.Context) error {
+		src := &download{open: func(off int64) (io.ReadCloser, error) {
+			return store.Get(ctx, v.id.Key(o.Name, manifest.KindData), off, o.Size-off)
+		}}
+		defer src.close()
+		if err := src.seek(0); err != nil {
+			return err
+		}
+		return store.Put(ctx, v.id.Key(name, manifest.KindData), io.NewSectionReader(src, 0, o.Size), o.Size)
+	})
+}
+
+// recoverFork handles a missing object. If the original of a fork has deleted it, the manifest is rebuilt.
+func (v *view) recoverFork(ctx context.Context, cause error) error {
+	original := v.pointer.Manifest.Cluster
+	if original == v.cluster {
+		root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+		if err != nil || !root.Borrows() {
+			return v.lost(cause)
+		}
+		original = root.Original
+	}
+	if v.pointer.Empty() {
+		return cause
+	}
+	inv, err := v.takeInventory(ctx, original)
+	if err != nil {
+		return err
+	}
+	root, err := v.salvage(ctx, inv)
+	if err != nil {
+		return err
+	}
+	if root != nil && root.Start == v.pointer.Start && v.pointer.Manifest.Cluster == v.cluster {
+		return v.lost(cause) // the object is not the oldest, so older records would have to be deleted too
+	}
+	return v.commitSalvaged(ctx, root)
+}
+
+// download is an io.ReaderAt on an object, which needs one request for each sequential pass.
+type download struct {
+	open func(off int64) (io.ReadCloser, error)
+
+	mu   sync.Mutex
+	body io.ReadCloser
+	off  int64
+}
+
+// ReadAt implements io.ReaderAt.
+func (d *download) ReadAt(p []byte, off int64) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.seek(off); err != nil {
+		return 0, err
+	}
+	n, err := io.ReadFull(d.body, p)
+	d.off += int64(n)
+	return n, err
+}
+
+func (d *download) seek(off int64) error {
+	if d.body != nil && d.off == off {
+		return nil
+	}
+	body, err := d.open(off)
+	if err == nil {
+		d.close()
+		d.body, d.off = body, off
+	}
+	return err
+}
+
+func (d *download) close() {
+	if d.body != nil {
+		d.body.Close()
+	}
+}

@@ -1,0 +1,160 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// leader is the state of a tiered partition during one leader epoch.
+type leader struct {
+	m     *Manager
+	id    manifest.Partition
+	topic string
+	epoch int32
+
+	ctx    context.Context // canceled after the leadership
+	cancel context.CancelFunc
+
+	scheduled atomic.Bool // a step is queued or running
+	summary   atomic.Pointer[summary]
+	usage     atomic.Pointer[Usage]
+	failure   failure
+
+	// uploaded has the objects of an unfinished upload, so that a retry continues after them. Only steps use it.
+	uploaded []manifest.Object
+}
+
+// view is what a leader knows at one moment. It is outdated after a commit.
+type view struct {
+	*leader
+	cluster  string
+	adoption int64 // that the next commit confirms
+	pointer  metadata.TierPointer
+	version  int64 // of the next commit, and of its objects
+
+	settings   *config.Topic
+	log        *storage.Log
+	lastStable int64
+}
+
+func (l *leader) view() (*view, error) {
+	img := l.m.o.Cluster.Image()
+	state := img.Partition(l.id.Topic, l.id.Index)
+	if state == nil || state.LeaderEpoch != l.epoch || !img.TopicByID(l.id.Topic).Tiered() {
+		return nil, interrupted(replica.ErrNotLeader)
+	}
+	p, err := l.m.o.Replicas.ByID(l.id.Topic, l.id.Index)
+	if err != nil {
+		return nil, interrupted(err)
+	}
+	v := &view{leader: l, cluster: img.ClusterID(), adoption: state.Tier().Adoption, pointer: state.Tier()}
+	if v.log, v.lastStable, err = p.LeaderLog(l.epoch); err != nil {
+		return nil, interrupted(err)
+	}
+	// The log learns of a high watermark after the partition, and its snapshots omit the markers above its own.
+	v.lastStable = min(v.lastStable, v.log.LastStable(v.log.RetentionBound()))
+	// The partition follows the image with a delay. Its earlier retention settings must not apply to the store.
+	if v.version, v.settings = v.pointer.Version+1, p.Config(); !v.settings.RemoteStorageEnable {
+		return nil, interrupted(replica.ErrOpening)
+	}
+	return v, nil
+}
+
+// runStep runs a step, and reports whether another one is due after a pause.
+func (l *leader) runStep() (pause time.Duration, more bool) {
+	if l.ctx.Err() != nil || !l.m.owned.Load() {
+		l.failure.record(nil)
+		return 0, false
+	}
+	more, err := l.step(l.ctx)
+	if l.ctx.Err() == nil && l.failure.record(err) {
+		l.m.o.Logger.Warn("cannot update the partition in the object store; retrying", "topic", l.topic, "partition", l.id.Index, "error", err)
+	}
+	if err != nil {
+		return l.failure.backoff(l.m.o.Settings()), true
+	}
+	return 0, more
+}
+
+// step performs a bounded amount of work, and reports whether there was any.
+func (l *leader) step(ctx context.Context) (worked bool, err error) {
+	for _, task := range []func(*view, context.Context) (bool, error){
+		(*view).adopt, (*view).refreshSummary, (*view).upload, (*view).copyBorrowed,
+	} {
+		v, err := l.view()
+		if err != nil {
+			return false, err
+		}
+		did, err := task(v, ctx)
+		if errors.Is(err, objectstore.ErrNotFound) {
+			return true, v.recoverFork(ctx, err)
+		}
+		if err != nil {
+			return false, err
+		}
+		worked = worked || did
+	}
+	return worked, nil
+}
+
+func (v *view) newName() metadata.ObjectName {
+	return metadata.ObjectName{Cluster: v.cluster, Version: v.version, Epoch: v.epoch, Nonce: rand.Uint64()}
+}
+
+func (v *view) putPage(ctx context.Context, objects []manifest.Object) (manifest.Page, error) {
+	page := manifest.NewPage(v.newName(), objects)
+	return page, v.m.put(ctx, v.id.Key(page.Name, manifest.KindPage), manifest.EncodePage(objects))
+}
+
+// commit writes a manifest, and makes it the current one.
+func (v *view) commit(ctx context.Context, root *manifest.Root) error {
+	for len(root.Tail) > manifest.PageObjects {
+		page, err := v.putPage(ctx, root.Tail[:manifest.PageObjects])
+		if err != nil {
+			return err
+		}
+		root.Pages, root.Tail = append(root.Pages, page), root.Tail[manifest.PageObjects:]
+	}
+	s, err := summarize(root, v.newName(), v.m.pages(ctx, v.id))
+	if err != nil {
+		return err
+	}
+	encoded := root.Encode()
+	if len(encoded) > manifest.MaxSize {
+		return fmt.Errorf("the producer state has %d bytes, too many for a manifest; lower producer.id.expiration.ms", len(root.Producers))
+	}
+	if err := v.m.put(ctx, v.id.Key(s.manifest, manifest.KindRoot), encoded); err != nil {
+		return err
+	}
+	all := root.Extent()
+	err = v.replacePointer(ctx, metadata.TierPointer{
+		Manifest: s.manifest, Start: root.Start, End: all.End, UploadedEnd: all.End, LastEpoch: root.LastEpoch(),
+		Bytes: s.bytes, MaxTimestamp: all.MaxTimestamp, RetainFrom: root.RetainFrom,
+	})
+	if err == nil {
+		v.summary.Store(s)
+	}
+	return err
+}
+
+func (v *view) replacePointer(ctx context.Context, next metadata.TierPointer) error {
+	if !v.m.owned.Load() {
+		return errOwnerChanged
+	}
+	next.Version, next.Adoption = v.version, v.adoption
+	return v.m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CommitTier{CommitTier: &clusterv1.CommitTier{
+		Leader: v.m.leadership(v.id, v.epoch), Version: v.pointer.Version, Pointer: next.Message(),
+	}}})
+}

@@ -1,0 +1,158 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Cluster provides the metadata and the controller.
+type Cluster interface {
+	Image() *metadata.Image
+	// Sync returns when Image has every change that was committed before the call.
+	Sync(ctx context.Context) error
+	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
+}
+
+// Options configure a Manager. All fields are required.
+type Options struct {
+	NodeID   int32
+	Store    objectstore.Store
+	Location string // of the store, without secrets
+	Cluster  Cluster
+	Replicas *replica.Manager
+	Settings func() config.Tiering // the current values
+
+	Clock      clock.Clock
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Manager is the write side of tiered storage on one broker.
+type Manager struct {
+	o       Options
+	metrics *metrics
+	quota   quota
+
+	leaders atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
+	owned   atomic.Bool                                    // the result of the last conclusive owner check
+
+	scheduleNow, checkNow      chan struct{} // capacity 1
+	ownerFailure, sweepFailure failure
+}
+
+// New returns a Manager. It sends no request before Run.
+func New(o Options) *Manager {
+	m := &Manager{o: o, scheduleNow: make(chan struct{}, 1), checkNow: make(chan struct{}, 1)}
+	m.leaders.Store(&map[manifest.Partition]*leader{})
+	m.metrics = newMetrics(m)
+	return m
+}
+
+// Run works until ctx is done. The broker must be registered.
+func (m *Manager) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	wg.Go(func() { m.runOwnerChecks(ctx) })
+	wg.Go(func() { m.runRetention(ctx) })
+	wg.Go(func() { m.runSweeps(ctx) })
+	m.schedule(ctx)
+	wg.Wait()
+	return nil
+}
+
+// OnImage implements metadata.Subscriber.
+func (m *Manager) OnImage(_ *metadata.Image, d *metadata.Delta) {
+	if d.Cluster || len(d.Brokers()) > 0 {
+		signal(m.checkNow)
+	}
+}
+
+// RaiseStart implements replica.Tier.
+func (m *Manager) RaiseStart(ctx context.Context, p *replica.Partition, leaderEpoch int32, offset int64) error {
+	return m.trim(ctx, &clusterv1.TrimTier{Leader: m.leadership(idOf(p), leaderEpoch), Start: offset})
+}
+
+// EndState implements replica.Tier.
+func (m *Manager) EndState(ctx context.Context, p *replica.Partition) (replica.TieredState, error) {
+	current := m.o.Cluster.Image().Partition(p.TopicID, p.Index)
+	if current == nil {
+		return replica.TieredState{}, replica.ErrNotLeader
+	}
+	root, err := m.loadManifest(ctx, idOf(p), current.Tier())
+	if err != nil {
+		return replica.TieredState{}, err
+	}
+	state := replica.TieredState{End: current.Tier().End, Producers: root.Producers, Aborted: root.Aborted}
+	for _, e := range root.Epochs {
+		state.Epochs = append(state.Epochs, storage.Epoch(e))
+	}
+	return state, nil
+}
+
+func idOf(p *replica.Partition) manifest.Partition {
+	return manifest.Partition{Topic: p.TopicID, Index: p.Index}
+}
+
+func (m *Manager) leadership(id manifest.Partition, epoch int32) *clusterv1.TierLeader {
+	return &clusterv1.TierLeader{BrokerId: m.o.NodeID, TopicId: id.Topic[:], Index: id.Index, LeaderEpoch: epoch}
+}
+
+func (m *Manager) trim(ctx context.Context, c *clusterv1.TrimTier) error {
+	return m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_TrimTier{TrimTier: c}})
+}
+
+// errInterrupted marks work that the state of the cluster has prevented, such as a new leader or a lost quorum. It
+// is retried, and is not a problem of tiered storage.
+var errInterrupted = errors.New("interrupted")
+
+func interrupted(cause error) error {
+	if cause == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errInterrupted, cause)
+}
+
+const submitTimeout = 30 * time.Second
+
+// submit returns nil when this node's image has the effect of a command.
+func (m *Manager) submit(ctx context.Context, cmd *clusterv1.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
+	defer cancel()
+	answer, err := m.o.Cluster.Submit(ctx, cmd)
+	if answer.GetCode() == int32(metadata.CodeInvalidRequest) {
+		return metadata.AnswerError(answer)
+	}
+	if err = cmp.Or(err, metadata.AnswerError(answer)); err == nil && m.o.Cluster.Image().Index() < answer.GetIndex() {
+		err = m.o.Cluster.Sync(ctx)
+	}
+	return interrupted(err)
+}
+
+// currentImage returns an image with all changes that were committed before the call.
+func (m *Manager) currentImage(ctx context.Context) (*metadata.Image, error) {
+	err := m.o.Cluster.Sync(ctx)
+	return m.o.Cluster.Image(), interrupted(err)
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

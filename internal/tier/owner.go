@@ -1,0 +1,225 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// A copy of a cluster that was not forked has the same prefix in the store, and so has a cluster that was reverted
+// to a backup. Its sweeper would delete the objects that its metadata lacks. Owner objects prevent that.
+//
+// The name of an owner object has the sequence number and token of a metadata.StoreOwner, and its content has the
+// addresses of the brokers. A token is committed before its object is written, and is renewed only after that.
+// So only another cluster can have written an object that is ahead of the metadata. Older objects are ignored,
+// which makes a write that completes late harmless.
+
+const (
+	minCheckInterval = time.Second
+	// checkTimeout is shorter than the request timeout, so that "cluster status" soon reports a hanging store.
+	checkTimeout = 15 * time.Second
+)
+
+var (
+	errForeign      = errors.New("another copy of this cluster owns it")
+	errCorruptOwner = errors.New("the owner object is corrupt")
+	errOwnerChanged = interrupted(errors.New("the owner of the object store has changed"))
+)
+
+// ownerObject is the content of an owner object, in JSON.
+type ownerObject struct {
+	Addresses []string `json:"addresses"`
+}
+
+func decodeOwner(content []byte) (o ownerObject, err error) {
+	if err := json.Unmarshal(content, &o); err != nil {
+		return o, fmt.Errorf("%w (%w); 'chronik-server cluster adopt-store' replaces it", errCorruptOwner, err)
+	}
+	return o, nil
+}
+
+func ownerPrefix(img *metadata.Image) string {
+	return manifest.ClusterPrefix(img.ClusterID()) + "owner/"
+}
+
+func ownerKey(img *metadata.Image) string {
+	o := img.StoreOwner()
+	return fmt.Sprintf("%s%020d-%016x", ownerPrefix(img), o.Sequence, o.Token)
+}
+
+// ownerSequence returns the sequence number in the key of an owner object, and 0 for other keys.
+func ownerSequence(img *metadata.Image, key string) int64 {
+	name, isOwner := strings.CutPrefix(key, ownerPrefix(img))
+	digits, token, _ := strings.Cut(name, "-")
+	sequence, err := strconv.ParseUint(digits, 10, 62)
+	if !isOwner || err != nil || len(token) != 16 {
+		return 0
+	}
+	return int64(sequence)
+}
+
+// newestOwner returns the key of the newest owner object, if any, or errForeign. img must be newer than keys.
+func newestOwner(img *metadata.Image, keys []string) (newest string, err error) {
+	for _, key := range keys {
+		switch sequence := ownerSequence(img, key); {
+		case sequence == 0:
+		case sequence >= img.StoreOwner().Sequence && key != ownerKey(img):
+			return "", fmt.Errorf("%w: its owner object has an unknown token", errForeign)
+		default:
+			newest = max(newest, key)
+		}
+	}
+	return newest, nil
+}
+
+func clientAddress(b *metadata.Broker) string {
+	return net.JoinHostPort(b.Host(), strconv.Itoa(int(b.Port())))
+}
+
+// addresses identifies the brokers. A standalone node has no Raft address.
+func addresses(img *metadata.Image) (list []string) {
+	for _, b := range img.DataBrokers() {
+		list = append(list, cmp.Or(b.RaftAddr, clientAddress(b)))
+	}
+	return list
+}
+
+func (m *Manager) runOwnerChecks(ctx context.Context) {
+	// A renewal after each start exposes the copies that were made while the cluster was stopped.
+	atStart := m.o.Cluster.Image().StoreOwner().Sequence
+	for {
+		pause := max(m.o.Settings().TaskInterval, minCheckInterval)
+		if m.o.Cluster.Image().HasTiering() {
+			err := m.claim(ctx, atStart)
+			if ctx.Err() == nil && m.ownerFailure.record(err) {
+				m.o.Logger.Error("cannot use the object store; retrying", "store", m.o.Location, "error", err)
+			}
+			if err != nil {
+				pause = m.ownerFailure.backoff(m.o.Settings())
+			} else if !m.owned.Swap(true) {
+				m.o.Logger.Info("object store is ready", "store", m.o.Location)
+				signal(m.scheduleNow)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.checkNow:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// claim returns nil if this cluster owns the store, with a token that is newer than a sequence number.
+func (m *Manager) claim(ctx context.Context, after int64) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	if err := m.registerStore(ctx); err != nil {
+		return err
+	}
+	for {
+		done, err := m.advanceClaim(ctx, after)
+		if errors.Is(err, errForeign) {
+			m.owned.Store(false)
+		}
+		if done || err != nil {
+			return err
+		}
+	}
+}
+
+// registerStore completes a registration from before "cluster upgrade", and checks that all brokers agree.
+func (m *Manager) registerStore(ctx context.Context) error {
+	if b := m.o.Cluster.Image().Broker(m.o.NodeID); b != nil && b.Store == "" {
+		c := &clusterv1.RegisterStore{BrokerId: b.ID, BrokerEpoch: b.Epoch, Store: m.o.Location}
+		if err := m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RegisterStore{RegisterStore: c}}); err != nil {
+			return err
+		}
+	}
+	if err := m.o.Cluster.Image().RequireTiering(); err != nil {
+		m.owned.Store(false)
+		return interrupted(err) // Disagreement reports it
+	}
+	return nil
+}
+
+// advanceClaim compares the store with the metadata, and makes at most one change to either.
+func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err error) {
+	keys, err := m.list(ctx, ownerPrefix(m.o.Cluster.Image()))
+	if err != nil {
+		return false, err
+	}
+	img, err := m.currentImage(ctx)
+	if err != nil {
+		return false, err
+	}
+	newest, err := newestOwner(img, keys)
+	if err != nil {
+		return false, err
+	}
+	owner, stored := img.StoreOwner(), ownerObject{}
+	unwritten := owner.Sequence > 0 && newest != ownerKey(img)
+	if adopting := unwritten && owner.Adoption == owner.Sequence; newest != "" && !adopting {
+		if stored, err = load(ctx, m, newest, decodeOwner); err != nil {
+			return false, err
+		}
+		// Only this broker's own address counts: in a copy, other registrations may still be those of the original.
+		// A broker that is new or has moved waits until a listed broker renews the token.
+		self := img.Broker(m.o.NodeID)
+		if self == nil || !slices.Contains(stored.Addresses, self.RaftAddr) && !slices.Contains(stored.Addresses, clientAddress(self)) {
+			return false, fmt.Errorf("%w: its owner object lists the addresses %s", errForeign, strings.Join(stored.Addresses, ", "))
+		}
+	}
+	switch {
+	case unwritten:
+		content, err := json.Marshal(ownerObject{addresses(img)})
+		if err != nil {
+			return false, err
+		}
+		return false, m.put(ctx, ownerKey(img), content)
+	case owner.Sequence <= after, !slices.Equal(stored.Addresses, addresses(img)), img.CanSweep(m.o.NodeID) && !img.CanSweep(owner.Sweeper):
+		c := &clusterv1.RenewStoreOwner{BrokerId: m.o.NodeID, Sequence: owner.Sequence + 1, Token: rand.Uint64()}
+		return false, m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RenewStoreOwner{RenewStoreOwner: c}})
+	}
+	return true, nil
+}
+
+// Adopt makes this cluster the owner of the store, and reports whether it was not the owner before. submit sends a
+// command to the controller on behalf of the operator. The leaders then resume in the background.
+func (m *Manager) Adopt(ctx context.Context, submit func(context.Context, *clusterv1.Command) (*clusterv1.Answer, error)) (adopted bool, err error) {
+	img := m.o.Cluster.Image()
+	if err := img.RequireTiering(); err != nil {
+		return false, err
+	}
+	if err := m.claim(ctx, 0); !errors.Is(err, errForeign) && !errors.Is(err, errCorruptOwner) {
+		return false, err
+	}
+	keys, err := m.list(ctx, ownerPrefix(img))
+	if err != nil {
+		return false, err
+	}
+	sequence := m.o.Cluster.Image().StoreOwner().Sequence
+	for _, key := range keys {
+		sequence = max(sequence, ownerSequence(img, key))
+	}
+	c := &clusterv1.AdoptStore{Sequence: sequence + 1, Token: rand.Uint64()}
+	if _, err := submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdoptStore{AdoptStore: c}}); err != nil {
+		return false, err
+	}
+	if err := m.claim(ctx, 0); !errors.Is(err, errInterrupted) { // another broker may be completing the claim
+		return true, err
+	}
+	return true, nil
+}

@@ -1,0 +1,168 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// The metadata of a restored cluster is older than the store. The cluster that continued has replaced the roots to
+// which the restored pointers refer, and has deleted expired objects. Its newer manifests still list the others.
+
+// inventory is what one cluster has stored for a partition.
+type inventory struct {
+	cluster string
+	names   map[metadata.ObjectName]bool
+	roots   []metadata.ObjectName // the newest first
+	version int64                 // the highest of all names
+}
+
+func (v *view) takeInventory(ctx context.Context, cluster string) (*inventory, error) {
+	keys, err := v.m.list(ctx, v.id.Prefix(cluster))
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(keys)
+	inv := &inventory{cluster: cluster, names: map[metadata.ObjectName]bool{}}
+	for _, key := range slices.Backward(keys) {
+		if _, name, kind, ok := manifest.ParseKey(cluster, key); ok {
+			inv.names[name], inv.version = true, max(inv.version, name.Version)
+			if kind == manifest.KindRoot {
+				inv.roots = append(inv.roots, name)
+			}
+		}
+	}
+	return inv, nil
+}
+
+func (inv *inventory) lacks(name metadata.ObjectName) bool {
+	return name.Cluster == inv.cluster && !inv.names[name]
+}
+
+// adopt completes "cluster adopt-store" for the partition. If the newest manifest reaches beyond the local log, it
+// replaces that log. Otherwise the log is the longer history, and uploads continue from the pointer.
+func (v *view) adopt(ctx context.Context) (worked bool, err error) {
+	if v.adoption = v.m.o.Cluster.Image().StoreOwner().Adoption; v.adoption == v.pointer.Adoption {
+		return false, nil
+	}
+	inv, err := v.takeInventory(ctx, v.cluster)
+	if err != nil {
+		return false, err
+	}
+	v.version = max(v.version, inv.version+1) // later manifests must sort after all existing ones
+	newest, err := v.newestManifest(ctx, inv)
+	if err != nil {
+		return false, err
+	}
+	if newest != nil && newest.Extent().End > v.log.End() {
+		v.m.o.Logger.Warn("adopting a manifest that is ahead of the log", "topic", v.topic, "partition", v.id.Index,
+			"log_end", v.log.End(), "tiered_end", newest.Extent().End)
+		return true, v.commit(ctx, newest)
+	}
+	if v.pointer.Empty() || v.pointer.Manifest.Cluster != v.cluster {
+		return true, v.replacePointer(ctx, v.pointer)
+	}
+	root, err := v.salvage(ctx, inv)
+	if err != nil {
+		return false, err
+	}
+	return true, v.commitSalvaged(ctx, root)
+}
+
+// newestManifest returns the newest manifest whose last object exists, without its deleted objects, or nil.
+func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
+	for _, name := range inv.roots {
+		root, err := v.m.loadRoot(ctx, v.id, name)
+		if err != nil {
+			return nil, err
+		}
+		if n := len(root.Tail); n > 0 && inv.lacks(root.Tail[n-1].Name) { // it was never committed, and is being swept
+			continue
+		}
+		return root, v.dropDeleted(ctx, root, inv)
+	}
+	return nil, nil
+}
+
+// dropDeleted raises the start of a manifest to its first object that exists.
+func (v *view) dropDeleted(ctx context.Context, root *manifest.Root, inv *inventory) error {
+	root.Trim(v.pointer.Start)
+	for len(root.Pages) > 0 && inv.lacks(root.Pages[0].Name) {
+		root.Trim(root.Pages[0].End)
+	}
+	start := root.Start
+	for o, err := range root.Objects(manifest.Above(start), v.m.pages(ctx, v.id)) {
+		if err != nil {
+			return err
+		}
+		if !inv.lacks(o.Name) {
+			break
+		}
+		start = o.End
+	}
+	root.Trim(start)
+	return nil
+}
+
+// salvage returns a manifest of the pointer's records that still exist, or nil if the local log has all of them.
+func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, error) {
+	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	switch {
+	case err == nil && len(inv.roots) > 0:
+		err = v.dropDeleted(ctx, root, inv)
+	case errors.Is(err, objectstore.ErrNotFound):
+		root, err = v.newestManifest(ctx, inv)
+	}
+	switch local := v.log.LocalStart(); {
+	case err != nil:
+		return nil, err
+	case local <= v.pointer.Start, root != nil && min(local, v.pointer.End) <= root.Start:
+		return nil, nil
+	case root == nil: // a wrong remote.storage.url looks the same, so the operator decides
+		return nil, v.lost(fmt.Errorf("the store has no manifest under %s", v.id.Prefix(inv.cluster)))
+	case root.Extent().End == v.pointer.End:
+		return root, nil
+	}
+	if err := root.Cut(v.pointer.End, v.m.pages(ctx, v.id)); err != nil {
+		return nil, err
+	}
+	if root.Extent().End != v.pointer.End {
+		return nil, v.lost(fmt.Errorf("the newest manifest under %s belongs to another history", v.id.Prefix(inv.cluster)))
+	}
+	if v.lastStable < v.pointer.End {
+		return nil, interrupted(errors.New("the last stable offset has not reached the tiered end"))
+	}
+	snap, err := v.log.Snapshot(v.pointer.End, v.pointer.End)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Release()
+	root.Producers, root.Aborted = snap.EndProducers, abortedFrom(snap, snap.End)
+	return root, nil
+}
+
+// commitSalvaged commits the result of salvage.
+func (v *view) commitSalvaged(ctx context.Context, root *manifest.Root) (err error) {
+	start := v.log.LocalStart()
+	if root == nil {
+		err = v.replacePointer(ctx, v.pointer.Cleared(start))
+	} else {
+		start, err = root.Start, v.commit(ctx, root)
+	}
+	if err == nil && start > v.pointer.Start {
+		v.m.o.Logger.Warn("the original cluster has deleted tiered records; raised the log start",
+			"topic", v.topic, "partition", v.id.Index, "old_start", v.pointer.Start, "start", start)
+	}
+	return err
+}
+
+// lost adds the remedies to an error about missing objects.
+func (v *view) lost(cause error) error {
+	return fmt.Errorf("%w; check remote.storage.url, restore the objects, or give up the records below offset %d "+
+		"with 'chronik-server topic truncate'", cause, v.pointer.End)
+}

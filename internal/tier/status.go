@@ -1,0 +1,135 @@
+package tier
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// failureGrace is how long an operation fails before it is a problem. Stores reject single requests routinely.
+const failureGrace = 5 * time.Second
+
+// failure tracks an operation that is retried.
+type failure struct {
+	mu       sync.Mutex
+	err      error // of the last attempt
+	since    time.Time
+	reported bool
+}
+
+// record notes the result of an attempt, and reports whether the failure has just become a problem.
+func (f *failure) record(err error) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if errors.Is(err, errInterrupted) {
+		err = nil
+	}
+	if f.err == nil || err == nil {
+		f.since, f.reported = time.Now(), false
+	}
+	f.err = err
+	before := f.reported
+	f.reported = time.Since(f.since) >= failureGrace
+	return f.reported && !before
+}
+
+// problem returns the error of an operation that has been failing for a while.
+func (f *failure) problem() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.since) < failureGrace {
+		return nil
+	}
+	return f.err
+}
+
+func (f *failure) backoff(s config.Tiering) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return clock.Backoff(time.Since(f.since), s.RetryBackoff, s.RetryBackoffMax)
+}
+
+// Problems implements problem.Source.
+func (m *Manager) Problems() (problems []problem.Problem) {
+	switch err := m.ownerFailure.problem(); {
+	case errors.Is(err, errForeign):
+		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
+			"uploads and deletions in the object store %s are stopped because %v; if this cluster was restored or moved and the "+
+				"other no longer runs, run 'chronik-server cluster adopt-store'; to run beside it, use 'chronik-server fork-cluster'",
+			m.o.Location, err)}}
+	case err != nil:
+		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
+			"node %d cannot use the object store %s, so tiered topics grow on disk: %v", m.o.NodeID, m.o.Location, err)}}
+	}
+	for _, l := range *m.leaders.Load() {
+		p := problem.Problem{Kind: problem.ObjectStore, Topic: l.topic, Partition: l.id.Index}
+		if err := l.failure.problem(); err != nil {
+			p.Message, p.Detail = "with failing uploads to the object store "+m.o.Location, "("+err.Error()+")"
+		} else if v, err := l.view(); err == nil && v.borrows() {
+			p.Message, p.Warning = "still being copied from the objects of the original cluster; keep those until this warning clears", true
+		} else {
+			continue
+		}
+		problems = append(problems, p)
+	}
+	slices.SortFunc(problems, func(a, b problem.Problem) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	if err := m.sweepFailure.problem(); err != nil {
+		problems = append(problems, problem.Problem{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
+			"the last sweep of the object store %s left unreferenced objects: %v", m.o.Location, err)})
+	}
+	return problems
+}
+
+// Disagreement returns a problem if there are tiered topics, and not all brokers have the same store. It needs no
+// Manager, because no broker may have a store.
+func Disagreement(img *metadata.Image) []problem.Problem {
+	if err := img.RequireTiering(); err != nil && img.HasTiering() {
+		for t := range img.Topics() {
+			if t.Tiered() {
+				return []problem.Problem{{Kind: problem.ObjectStore, Message: "uploads are stopped: " + err.Message}}
+			}
+		}
+	}
+	return nil
+}
+
+// Usage is the size of a tiered partition on its leader. Uploaded segments that are still on disk count twice.
+type Usage struct {
+	LocalBytes, RemoteBytes int64
+	// LagBytes is the size of the records in sealed segments that the store lacks.
+	LagBytes int64
+	// LocalStart is the first offset on disk, and TieredEnd the offset after the last uploaded record.
+	LocalStart, TieredEnd int64
+}
+
+func usageOf(log *storage.Log, p metadata.TierPointer) Usage {
+	active := log.SegmentStart(log.End())
+	return Usage{
+		LocalBytes: log.Size(), RemoteBytes: p.Bytes, LagBytes: max(log.BytesFrom(p.End)-log.BytesFrom(active), 0),
+		LocalStart: log.LocalStart(), TieredEnd: p.End,
+	}
+}
+
+// Usage returns the usage of a partition, if it is tiered and this broker leads it. It may read from the disk.
+func (m *Manager) Usage(t *metadata.Topic, state *metadata.Partition) (Usage, bool) {
+	p, err := m.o.Replicas.ByID(t.ID, state.Index)
+	if err != nil || !t.Tiered() {
+		return Usage{}, false
+	}
+	log, _, err := p.LeaderLog(state.LeaderEpoch)
+	if err != nil {
+		return Usage{}, false
+	}
+	return usageOf(log, state.Tier()), true
+}

@@ -1,0 +1,150 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// request runs one store request with a deadline, and counts it.
+func (m *Manager) request(ctx context.Context, operation string, do func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, m.o.Settings().RequestTimeout)
+	defer cancel()
+	return m.counted(ctx, operation, do(limited))
+}
+
+func (m *Manager) counted(ctx context.Context, operation string, err error) error {
+	m.metrics.requests.WithLabelValues(operation).Inc()
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		m.metrics.failures.WithLabelValues(operation).Inc()
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("the store did not respond in time: %w", err)
+	}
+	return err
+}
+
+func (m *Manager) put(ctx context.Context, key string, content []byte) error {
+	return m.request(ctx, opPut, func(ctx context.Context) error { return objectstore.PutBytes(ctx, m.o.Store, key, content) })
+}
+
+// putData writes a data object within the copy quota. The context of write has the request's deadline.
+func (m *Manager) putData(ctx context.Context, size int64, write func(context.Context) error) error {
+	if err := m.quota.take(ctx, size, func() int64 { return m.o.Settings().CopyBytesPerSecond }); err != nil {
+		return err
+	}
+	if !m.owned.Load() {
+		return errOwnerChanged
+	}
+	if err := m.request(ctx, opPut, write); err != nil {
+		return err
+	}
+	m.metrics.uploadedBytes.Add(float64(size))
+	return nil
+}
+
+// list returns the keys under a prefix. The request timeout applies to each key, because a listing has any number of pages.
+func (m *Manager) list(ctx context.Context, prefix string) (keys []string, err error) {
+	limited, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timeout := m.o.Settings().RequestTimeout
+	stalled := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("list %s: %w", prefix, context.DeadlineExceeded)) })
+	defer stalled.Stop()
+	for info, err := range m.o.Store.List(limited, prefix) {
+		if err != nil {
+			if ctx.Err() == nil {
+				err = cmp.Or(context.Cause(limited), err)
+			}
+			return nil, m.counted(ctx, opList, err)
+		}
+		stalled.Reset(timeout)
+		keys = append(keys, info.Key)
+	}
+	return keys, m.counted(ctx, opList, nil)
+}
+
+// load reads and decodes a whole object.
+func load[T any](ctx context.Context, m *Manager, key string, decode func([]byte) (T, error)) (value T, err error) {
+	err = m.request(ctx, opGet, func(ctx context.Context) error {
+		content, err := objectstore.ReadAll(ctx, m.o.Store, key, manifest.MaxSize)
+		if err != nil {
+			return err
+		}
+		if value, err = decode(content); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+		return nil
+	})
+	return value, err
+}
+
+// loadManifest returns the root of a pointer, without what has expired. It is empty if the pointer is.
+func (m *Manager) loadManifest(ctx context.Context, id manifest.Partition, p metadata.TierPointer) (*manifest.Root, error) {
+	if p.Empty() {
+		return &manifest.Root{Start: p.Start}, nil
+	}
+	root, err := m.loadRoot(ctx, id, p.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	if end := root.Extent().End; end != p.End {
+		return nil, fmt.Errorf("%s: %w: it ends at offset %d instead of %d", id.Key(p.Manifest, manifest.KindRoot), manifest.ErrCorrupt, end, p.End)
+	}
+	root.Trim(p.Start)
+	return root, nil
+}
+
+func (m *Manager) loadRoot(ctx context.Context, id manifest.Partition, name metadata.ObjectName) (*manifest.Root, error) {
+	root, err := load(ctx, m, id.Key(name, manifest.KindRoot), manifest.DecodeRoot)
+	if err == nil && name.Cluster != m.o.Cluster.Image().ClusterID() {
+		root.Original, root.BorrowedStart, root.BorrowedEnd = name.Cluster, root.Start, root.Extent().End
+	}
+	return root, err
+}
+
+// pages returns a function that loads the pages of a partition.
+func (m *Manager) pages(ctx context.Context, id manifest.Partition) func(manifest.Page) ([]manifest.Object, error) {
+	return func(p manifest.Page) ([]manifest.Object, error) {
+		return load(ctx, m, id.Key(p.Name, manifest.KindPage), manifest.DecodePage)
+	}
+}
+
+// quota paces uploads. An upload starts when the earlier ones are paid for, so that an object of any size passes.
+type quota struct {
+	mu   sync.Mutex
+	debt float64 // in bytes
+	at   time.Time
+}
+
+func (q *quota) take(ctx context.Context, size int64, rate func() int64) error {
+	for {
+		pause := q.tryTake(float64(size), float64(rate()))
+		if pause == 0 {
+			return nil
+		}
+		if err := clock.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// tryTake returns 0, or the pause before the next try. That is at most a second, because the rate may change.
+func (q *quota) tryTake(size, rate float64) time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := time.Now()
+	q.debt, q.at = max(q.debt-now.Sub(q.at).Seconds()*rate, 0), now
+	pause := time.Duration(min(q.debt/rate, 1) * float64(time.Second))
+	if pause == 0 {
+		q.debt += size
+	}
+	return pause
+}

@@ -1,0 +1,144 @@
+package tier
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+const sweepWorkers = 8
+
+// sweeper deletes the objects that two consecutive sweeps find unreferenced. The interval between the two lets
+// readers with older metadata finish.
+type sweeper struct {
+	m       *Manager
+	garbage map[string]bool // the keys that the previous sweep found
+}
+
+func (m *Manager) runSweeps(ctx context.Context) {
+	s := &sweeper{m: m}
+	for clock.Sleep(ctx, m.o.Settings().SweepInterval) == nil {
+		if !m.owned.Load() || m.o.Cluster.Image().StoreOwner().Sweeper != m.o.NodeID {
+			s.garbage = nil
+			m.sweepFailure.record(nil)
+			continue
+		}
+		if err := s.sweep(ctx); ctx.Err() == nil && m.sweepFailure.record(err) {
+			m.o.Logger.Warn("cannot delete all unreferenced objects", "store", m.o.Location, "error", err)
+		}
+	}
+}
+
+func (s *sweeper) sweep(ctx context.Context) error {
+	m := s.m
+	if err := m.claim(ctx, m.o.Cluster.Image().StoreOwner().Sequence); err != nil {
+		return interrupted(err) // the owner check reports it
+	}
+	// The order matters: the image must know the topic of every listed object that is still in use.
+	keys, err := m.list(ctx, manifest.ClusterPrefix(m.o.Cluster.Image().ClusterID()))
+	if err != nil {
+		return err
+	}
+	img, err := m.currentImage(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := newestOwner(img, keys); err != nil {
+		return interrupted(err)
+	}
+	found, unreadable := m.findGarbage(ctx, img, keys)
+	var confirmed []string
+	garbage := map[string]bool{}
+	for _, key := range found {
+		if garbage[key] = true; s.garbage[key] {
+			confirmed = append(confirmed, key)
+		}
+	}
+	s.garbage = garbage
+	if err := m.deleteAll(ctx, img, confirmed); err != nil {
+		return err
+	}
+	for _, key := range confirmed {
+		delete(garbage, key)
+	}
+	return unreadable
+}
+
+// findGarbage returns the keys that img does not refer to, and that no later image can refer to. It ignores keys
+// that it does not understand. A partition with an unreadable manifest keeps all its objects, and causes an error.
+func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []string) (garbage []string, err error) {
+	settled := map[manifest.Partition][]string{}
+	for _, key := range keys {
+		id, name, _, ok := manifest.ParseKey(img.ClusterID(), key)
+		switch p := img.Partition(id.Topic, id.Index); {
+		case !ok:
+			if sequence := ownerSequence(img, key); 0 < sequence && sequence < img.StoreOwner().Sequence {
+				garbage = append(garbage, key)
+			}
+		case p == nil:
+			garbage = append(garbage, key)
+		case p.Tier().Adoption != img.StoreOwner().Adoption && img.TopicByID(id.Topic).Tiered():
+			// The leader may still adopt any manifest.
+		case name.Version <= p.Tier().Version || name.Epoch < p.LeaderEpoch:
+			settled[id] = append(settled[id], key)
+		}
+	}
+	var mu sync.Mutex
+	var workers errgroup.Group
+	workers.SetLimit(sweepWorkers)
+	for id, keys := range settled {
+		workers.Go(func() error {
+			used, err := m.referenced(ctx, id, img.Partition(id.Topic, id.Index).Tier())
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			garbage = append(garbage, slices.DeleteFunc(keys, func(key string) bool { return used[key] })...)
+			return nil
+		})
+	}
+	err = workers.Wait()
+	return garbage, err
+}
+
+// referenced returns the keys of all objects that a pointer needs.
+func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metadata.TierPointer) (map[string]bool, error) {
+	root, err := m.loadManifest(ctx, id, p)
+	if err != nil {
+		return nil, err
+	}
+	used := map[string]bool{id.Key(p.Manifest, manifest.KindRoot): true}
+	for _, page := range root.Pages {
+		used[id.Key(page.Name, manifest.KindPage)] = true
+	}
+	for o, err := range root.Objects(manifest.Above(p.Start), m.pages(ctx, id)) {
+		if err != nil {
+			return nil, err
+		}
+		used[id.Key(o.Name, manifest.KindData)] = true
+	}
+	return used, nil
+}
+
+// deleteAll deletes objects for as long as the store has the owner that it had in img. An object that cannot be
+// deleted, for example because of a legal hold, does not protect the others.
+func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []string) error {
+	var workers errgroup.Group
+	workers.SetLimit(sweepWorkers)
+	for _, key := range keys {
+		workers.Go(func() error {
+			if ctx.Err() != nil || !m.owned.Load() || m.o.Cluster.Image().StoreOwner().Adoption != img.StoreOwner().Adoption {
+				return errOwnerChanged
+			}
+			return m.request(ctx, opDelete, func(ctx context.Context) error { return m.o.Store.Delete(ctx, key) })
+		})
+	}
+	return workers.Wait()
+}
