@@ -33,6 +33,8 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 		}),
 		metadata.NodeStateRecord(1, metadata.NodeDraining),
 		metadata.NodeStateRecord(7, metadata.NodeRemoved),
+		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
+		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
 		metadata.Balancer{AutoByDefault: true, Rebalancing: true}.Record(),
 		metadata.PartitionRecord(metadata.ID{4}, &metadata.Partition{
 			Leader: metadata.NoLeader, Replicas: []int32{3, 1}, Directories: make([]metadata.ID, 2),

@@ -90,7 +90,10 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	for _, f := range plan.Findings {
 		n.log.Info("import finding", "outcome", f.Outcome, "subject", f.Subject, "detail", f.Detail)
 	}
-	return plan.Import(ctx)
+	if err = plan.Import(ctx); errors.Is(err, context.Canceled) {
+		return errors.New("the import was interrupted; start the node again to resume it")
+	}
+	return err
 }
 
 // offerKafkaData adds what the cluster needs to know of a converted directory, until the node has registered once.

@@ -8,10 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -222,6 +225,36 @@ func TestBrokersProvideTheMinISR(t *testing.T) {
 		r.start(1, 2, 3, r.a)
 		if got := r.Node(r.a).Node().Image().Config(metadata.ResourceBroker, "")["min.insync.replicas"]; got != "3" {
 			r.t.Errorf("min.insync.replicas=%q", got)
+		}
+	})
+}
+
+// The certificates name only hosts, and no configuration lists the brokers.
+func TestBrokersJoinOverTLS(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		want, ca := r.healthy(), certstest.New(r.t, "ca")
+		for _, n := range r.Nodes {
+			own := ca.Server(n.Name)
+			r.write(n.ID, "/keys/node.pem", string(own.Key)+string(own.Cert))
+			r.write(n.ID, "/keys/ca.pem", string(ca.PEM))
+			n.Properties["listener.security.protocol.map"] = "RAFT:SSL"
+			n.Properties["listener.name.raft.ssl.keystore.location"], n.Properties["ssl.truststore.location"] = "/keys/node.pem", "/keys/ca.pem"
+		}
+		r.start(4, 1, 2, 3, 5, 6)
+		r.expect(want)
+	})
+}
+
+// Java's hash of "g" is 103. Modulo the default of 50 partitions, it would select partition 3.
+func TestCoordinatorsKeepTheirPartitionCount(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		r.writeMetadata(1, append(r.log, topic(metadata.OffsetsTopic, inSync(1), inSync(3), inSync(1), inSync(1), inSync(1), inSync(1))...), r.Nodes...)
+		r.writeLog(metadata.OffsetsTopic, 1, "", 3)
+		r.start(1, 2, 3)
+		k := r.client()
+		defer k.Close()
+		if got := kadm.NewClient(k).FindGroupCoordinators(r.t.Context(), "g")["g"]; got.Err != nil || got.NodeID != 3 {
+			r.t.Errorf("coordinator %+v", got)
 		}
 	})
 }

@@ -70,7 +70,7 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 	static := p != nil && kind == config.KindBroker && p.ChangeableAt(of.Name == "") != nil
 	switch {
 	case p == nil || p.Own: // Kafka stores broker properties that it does not know, and they had no effect
-		t.add(kafkadata.Dropped, subject, "%s is not a property of Kafka 4.4 that Chronik knows", name)
+		t.add(kafkadata.Dropped, subject, "%s is unknown, or was removed in Kafka 4", name)
 	case name == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(value), "true"):
 		t.block(subject, "it uses Kafka's tiered storage, whose remote segments Chronik cannot read",
 			"copy its records to an untiered topic and delete it, or migrate by mirroring")

@@ -15,7 +15,7 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 	for _, n := range cfg.Notes() {
 		switch n.Outcome {
 		case config.Translated:
-			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "applied"))
+			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "replaced by Chronik's properties"))
 		case config.Ignored:
 			r.add(kafkadata.Dropped, n.Name, "%s", n.Detail)
 		}
