@@ -286,7 +286,8 @@ func TestOnlyCompleteReplicasAreInTheISR(t *testing.T) {
 	}{
 		{metadata.Partition{Leader: 2, ISR: []int32{1, 2}}, []int32{2}},
 		{metadata.Partition{Leader: none, ISR: []int32{3}, ELR: []int32{1}}, []int32{3}},
-		{metadata.Partition{Leader: none, ELR: []int32{1, 2}}, []int32{1, 2}},
+		{metadata.Partition{Leader: none, ELR: []int32{1}}, []int32{1}},
+		{metadata.Partition{Leader: none, ISR: []int32{1, 2}}, nil},
 		{metadata.Partition{Leader: none, LastKnownELR: []int32{2}}, nil},
 	} {
 		id, p := metadata.ID{1}, c.partition

@@ -130,16 +130,19 @@ func (t *translation) topic(topic *metadata.Topic) {
 	}
 }
 
-// completeReplicas returns the replicas that Kafka may elect without comparing logs. That is the last leader if it is
-// known, because no other replica is sure to have the records that were written with acks=1.
+// completeReplicas returns the ISR for Kafka, which elects a member without comparing logs. That is only the last
+// leader, because no other replica is sure to have the records that were written with acks=1. It is empty if the
+// controller had yet to choose among several replicas.
 func completeReplicas(p *metadata.Partition) []int32 {
 	switch {
 	case p.Leader != metadata.NoLeader:
 		return []int32{p.Leader}
-	case len(p.ISR) > 0:
+	case len(p.ISR) == 1:
 		return p.ISR
+	case len(p.ISR) == 0 && len(p.ELR) == 1:
+		return p.ELR
 	}
-	return p.ELR
+	return nil
 }
 
 func (t *translation) access() {
