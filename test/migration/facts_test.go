@@ -64,15 +64,22 @@ func (c *cluster) expect(want facts, report string) {
 	c.t.Helper()
 	got := c.observe()
 	for _, name := range want.differences(got) {
-		kind, property := name[:strings.Index(name, "/")], name[strings.LastIndex(name, "/")+1:]
-		switch {
-		case kind == "default" && (got[name] == "" || want[name] == ""): // only one of the brokers has the property
-		case (kind == "default" || kind == "config") && strings.Contains(report, property):
+		switch path := strings.Split(name, "/"); {
+		case path[0] == "default" && (got[name] == "" || want[name] == ""): // only one of the brokers has the property
+		case path[0] == "default" && reports(report, "changed", path[1]), path[0] == "config" && reports(report, path[2], path[3]):
+			c.t.Logf("as reported, %s is %s, was %s", name, got[name], want[name])
 		default:
 			c.t.Errorf("%s is %s, was %s", name, got[name], want[name])
 		}
 	}
 	c.t.Logf("compared %d facts", len(want))
+}
+
+// reports returns whether a line of a report has both texts, and is not about something that was kept.
+func reports(report, a, b string) bool {
+	return slices.ContainsFunc(strings.Split(report, "\n"), func(line string) bool {
+		return !strings.HasPrefix(line, "kept") && strings.Contains(line, a) && strings.Contains(line, b)
+	})
 }
 
 func (o *observer) ok(errs ...error) bool {

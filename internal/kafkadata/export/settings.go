@@ -27,9 +27,6 @@ func (t *translation) topicConfigs(topic *metadata.Topic) {
 		configs["cleanup.policy"], configs["retention.ms"], configs["retention.bytes"] = "delete", "-1", "-1"
 		t.add(kafkadata.Translated, subject, "cleanup.policy=delete, with retention.ms=-1 and retention.bytes=-1", "")
 	}
-	if t.from.IsInternalTopic(topic.Name) {
-		delete(configs, "write.caching") // Chronik has set it, so there is nothing to report
-	}
 	unset := configs[minISR] == "" && t.from.Config(metadata.ResourceBroker, "")[minISR] == ""
 	if unset && slices.ContainsFunc(topic.Partitions, func(p *metadata.Partition) bool { return t.from.MinISR(topic, p) > 1 }) {
 		t.add(kafkadata.Changed, subject, "the default of "+minISR+" falls from 2 to 1", "set "+minISR+"=2 in server.properties")
