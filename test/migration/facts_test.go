@@ -145,6 +145,9 @@ func (o *observer) offsets(topic string) {
 		"start": o.adm.ListStartOffsets, "end": o.adm.ListEndOffsets, "stable": o.adm.ListCommittedOffsets,
 	}
 	for _, after := range []time.Duration{0, 61 * time.Second, 182 * time.Second, 6 * time.Minute, time.Hour} {
+		if strings.HasSuffix(topic, trimmed) && after < 3*time.Minute {
+			continue // Kafka finds no offset for a deleted record's time until it has removed the segment
+		}
 		queries[after.String()] = func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 			return o.adm.ListOffsetsAfterMilli(ctx, origin.Add(after).UnixMilli(), topics...)
 		}

@@ -93,7 +93,11 @@ func (s *streamsGroup) dump(b *strings.Builder) {
 
 func (s *streamsGroup) start(now coordinator.Now) coordinator.Result {
 	if s.topology != nil || s.Len() == 0 {
-		return s.roster.start(now)
+		res := s.roster.start(now)
+		if len(res.Records) == 0 && !now.Stalled {
+			res.Records = s.adoptHash()
+		}
+		return res
 	}
 	// The members send the topology again when they rejoin.
 	s.m.o.Logger.Warn("repairing streams group without a topology", "group", s.id, "members", s.Len())

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"maps"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
@@ -29,7 +30,7 @@ func (c *topicGroup) needsPlan(now coordinator.Now) bool {
 
 // startPlan starts a planJob, whose result goes to store.
 func (c *topicGroup) startPlan(assignor consumer.Assignor, store func(coordinator.Now, *planJob) coordinator.Result, res *coordinator.Result) {
-	view, due, hash := c.m.o.View(), c.Epoch > c.TargetEpoch, c.hash
+	view, due, hash := importedView{c.m.o.View(), maps.Clone(c.matches)}, c.Epoch > c.TargetEpoch, c.hash
 	job := &planJob{inputs: c.inputs(view), epoch: c.Epoch, members: c.Snapshot()}
 	c.compute(func(ctx context.Context) coordinator.Step {
 		var err error

@@ -54,7 +54,7 @@ func (c *topicGroup) count(memberID string, n int) {
 // wanted leaves out the topics that a member has lost since its target was computed, through a change of its
 // subscription, a deletion or an ACL.
 func (c *topicGroup) wanted(mb *consumer.Member) consumer.Set {
-	view, matches := c.m.o.View(), c.matches[mb.Profile.Spec.Pattern]
+	view, matches := importedView{c.m.o.View(), c.matches}, c.matches[mb.Profile.Spec.Pattern]
 	wanted := maps.Clone(mb.Target)
 	maps.DeleteFunc(wanted, func(id consumer.TopicID, _ []int32) bool {
 		t, exists := view.TopicByID(id)
