@@ -6,7 +6,7 @@
 //  1. The ports are bound, so that a port conflict is detected before anything else starts. From here on the
 //     admin port responds. Connections to the Kafka port wait a few seconds, and are closed if the node is
 //     still not ready.
-//  2. The data directory is locked and its identity is read.
+//  2. The data directory is locked and its identity is read. With kafka.import, a Kafka directory is converted first.
 //  3. Concurrently, the logs are recovered, and the Raft node bootstraps or rejoins its cluster and catches up.
 //  4. The broker registers in the fenced state. The partitions are reconciled with the image that contains the
 //     registration.
@@ -117,6 +117,7 @@ type Node struct {
 	reconfigurer *reconfigurer
 	users        []*metadata.ScramCredential // initial.users
 	unclean      *uncleanElections
+	originals    *kafkaOriginals
 
 	incarnation [16]byte // drawn at the start
 
@@ -185,6 +186,9 @@ func (n *Node) bind(ctx context.Context) (err error) {
 		return bindError("admin", n.cfg.AdminAddr, "--admin-addr", "--admin-addr", err)
 	}
 	n.advertise(ctx)
+	if err := n.convertKafka(ctx); err != nil {
+		return err
+	}
 	if n.dir, err = claimDirectory(n.env.FS, n.cfg.DataDir, n.cfg.NodeID); err != nil {
 		return err
 	}
@@ -193,7 +197,11 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	}
 	n.disk.reserve = datadir.OpenReserve(n.env.FS, n.dir.path, n.loggers.Logger("storage"))
 	n.notes = n.newRegistrationNotes()
-	if n.cluster, err = cluster.New(n.clusterOptions()); err != nil {
+	options := n.clusterOptions()
+	if err := n.offerKafkaData(&options); err != nil {
+		return err
+	}
+	if n.cluster, err = cluster.New(options); err != nil {
 		return err
 	}
 	if err := n.cluster.Listen(ctx); err != nil {
@@ -254,6 +262,8 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.groups)
 	n.cluster.Subscribe(n.txns)
 	n.cluster.Subscribe(n.unclean)
+	n.originals = n.newKafkaOriginals()
+	n.cluster.Subscribe(n.originals)
 	n.cluster.Subscribe(&addressWatch{log: n.log})
 	return nil
 }
@@ -393,6 +403,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		return err
 	}
 	n.parts.start("reconfigure", n.reconfigurer.Run)
+	n.parts.start("Kafka originals", n.originals.Run)
 	n.cluster.Serve()
 	n.setPhase("the controller unfences the broker")
 	if err := n.cluster.AwaitReady(ctx); err != nil {

@@ -15,6 +15,7 @@ import (
 func (n *Node) problems() (all []problem.Problem) {
 	for _, source := range []problem.Source{
 		n.disk,
+		n.originals,
 		n.cluster,
 		n.replicas,
 		n.repairer,
