@@ -185,6 +185,10 @@ bench-groups: build java ## 4 min | JDK, Maven | measure a consumer group of 500
 bench-import: build java ## 4 min | JDK, Maven | measure the import of 5 GiB beside a restart of Apache Kafka; BENCH_DIR keeps the data
 	cd test/bench && $(GO) run ./kafkaimport -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
+.PHONY: bench-tiered
+bench-tiered: build java ## 4 min | JDK, Maven | measure cold reads beside Apache Kafka, and produce with a hanging object store
+	cd test/bench && $(GO) run ./tiered -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
+
 .PHONY: bench-share
 bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
 	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md

@@ -26,6 +26,7 @@ const (
 	javaStreams        = "streams"       // Kafka Streams of the same release
 	javaShare          = "share"         // the client alone, of the same release
 	javaMirror         = "mirror"        // MirrorMaker 2
+	javaTiered         = "tiered"        // the LocalTieredStorage plugin
 	javaClientPrevious = "clients-4.3.1" // the client alone, of the previous release
 )
 
@@ -83,7 +84,7 @@ func classPath(t *testing.T, profile string) string {
 
 // TestClassPaths resolves what java/pom.xml names: from the network at first, offline from then on.
 func TestClassPaths(t *testing.T) {
-	for _, profile := range []string{javaKafka, javaStreams, javaShare, javaMirror, javaClientPrevious} {
+	for _, profile := range []string{javaKafka, javaStreams, javaShare, javaMirror, javaTiered, javaClientPrevious} {
 		t.Run(profile, func(t *testing.T) {
 			for _, jar := range strings.Split(classPath(t, profile), string(os.PathListSeparator)) {
 				if _, err := os.Stat(jar); err != nil {

@@ -62,8 +62,16 @@ func (p franzProducer) end(ctx context.Context, commit bool) error {
 	return p.k.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }
 
-func (f *franz) readCommitted(ctx context.Context, topic string, n int) (values []string, err error) {
-	k, err := f.open(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+func (f *franz) readCommitted(ctx context.Context, topic string, n int) ([]string, error) {
+	return f.read(ctx, topic, "read_committed", n)
+}
+
+func (f *franz) read(ctx context.Context, topic, isolation string, n int) (values []string, err error) {
+	level := kgo.ReadUncommitted()
+	if isolation == "read_committed" {
+		level = kgo.ReadCommitted()
+	}
+	k, err := f.open(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level))
 	if err != nil {
 		return nil, err
 	}

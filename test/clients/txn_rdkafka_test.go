@@ -58,9 +58,13 @@ func (p rdkafkaProducer) end(ctx context.Context, commit bool) error {
 	return p.AbortTransaction(ctx)
 }
 
-func (r *rdkafkaClient) readCommitted(ctx context.Context, topic string, n int) (values []string, err error) {
+func (r *rdkafkaClient) readCommitted(ctx context.Context, topic string, n int) ([]string, error) {
+	return r.read(ctx, topic, "read_committed", n)
+}
+
+func (r *rdkafkaClient) read(ctx context.Context, topic, isolation string, n int) (values []string, err error) {
 	c, err := rdkafka.NewConsumer(r.with(rdkafka.ConfigMap{
-		"group.id": topic + "-reader", "isolation.level": "read_committed", "auto.offset.reset": "earliest",
+		"group.id": topic + "-reader", "isolation.level": isolation, "enable.auto.commit": false, "auto.offset.reset": "earliest",
 	}))
 	if err != nil {
 		return nil, err

@@ -197,7 +197,12 @@ func (p *txnProgram) transactional(ctx context.Context, _ *testing.T, id string,
 }
 
 func (p *txnProgram) readCommitted(ctx context.Context, topic string, n int) ([]string, error) {
-	return p.call(ctx, "read", topic, fmt.Sprint(n))
+	return p.read(ctx, topic, "read_committed", n)
+}
+
+// read works only for Java: the kafkajs program ignores the isolation level.
+func (p *txnProgram) read(ctx context.Context, topic, isolation string, n int) ([]string, error) {
+	return p.call(ctx, "read", topic, fmt.Sprint(n), isolation)
 }
 
 type remoteProducer struct {

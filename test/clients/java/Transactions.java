@@ -44,7 +44,7 @@ public class Transactions extends Checks {
             case "commit" -> producers.get(words[1]).commitTransaction();
             case "abort" -> producers.get(words[1]).abortTransaction();
             case "read" -> {
-                return read(words[1], Integer.parseInt(words[2]));
+                return read(words[1], Integer.parseInt(words[2]), words[3]);
             }
             default -> throw new IllegalArgumentException("unknown command " + words[0]);
         }
@@ -61,10 +61,10 @@ public class Transactions extends Checks {
         }
     }
 
-    private List<String> read(String topic, int count) {
+    private List<String> read(String topic, int count, String isolation) {
         List<String> values = new ArrayList<>();
         try (KafkaConsumer<String, String> consumer = new KafkaConsumer<>(
-                properties("group.id", topic + "-reader", "isolation.level", "read_committed", "auto.offset.reset", "earliest"))) {
+                properties("group.id", topic + "-" + isolation, "isolation.level", isolation, "auto.offset.reset", "earliest"))) {
             consumer.subscribe(List.of(topic));
             while (values.size() < count) {
                 consumer.poll(Duration.ofSeconds(1)).forEach(record -> values.add(record.value()));

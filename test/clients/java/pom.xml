@@ -41,6 +41,23 @@
         </dependency>
       </dependencies>
     </profile>
+    <!-- The LocalTieredStorage plugin, for make bench-tiered. -->
+    <profile>
+      <id>tiered</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka-storage</artifactId>
+          <version>4.4.0</version>
+          <classifier>test-fixtures</classifier>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka-clients</artifactId>
+          <version>4.4.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
     <profile>
       <id>streams</id>
       <dependencies>
