@@ -41,6 +41,7 @@ var all = slices.Concat(
 	kafkaLogMutants, kafkaExportMutants,
 	raftMutants,
 	readMutants,
+	remoteReadMutants,
 	replayMutants,
 	replicaMutants,
 	rpcMutants,

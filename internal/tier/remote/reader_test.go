@@ -253,3 +253,20 @@ func TestBatchTimestampSkipsAbortedRecordsAndOutlivesItsCaller(t *testing.T) {
 		}
 	})
 }
+
+func TestCommittedReadsListAbortedTransactions(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		txn, marker := record.AbortedTxn{ProducerID: 7, First: 1}, record.NewMarker(7, 0, record.Marker{}, 0)
+		marker.SetBaseOffset(4)
+		l := r.log(9, r.object(0, run(0, 2, 1), txn), r.object(2, run(2, 4, 1), txn), r.object(4, []record.Batch{marker, batch(5, 1, 0)}, txn))
+		r.readAll(l, 0)
+		for offset := range l.Pointer.End {
+			q := at(offset)
+			q.Committed = true
+			s, aborted, err := r.Read(l, q)
+			if s.Release(); err != nil || slices.Contains(aborted, txn) != (1 <= offset && offset <= 4) {
+				r.t.Errorf("offset %d: %v, %v", offset, aborted, err)
+			}
+		}
+	})
+}
