@@ -58,6 +58,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/telemetry"
 	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/tier/remote"
 )
 
 // drainTimeout bounds how long a stop waits until the other brokers know of it, closeTimeout
@@ -104,8 +105,9 @@ type Node struct {
 	exporter *exporter.Exporter
 	listener *listener.Listener
 
-	store objectstore.Store // nil without tiered storage
-	tier  *tier.Manager     // likewise
+	store  objectstore.Store // nil without tiered storage
+	tier   *tier.Manager     // likewise
+	remote *remote.Reader    // likewise
 
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
@@ -373,6 +375,9 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.replicas.Open(n.storage)
 	n.parts.start("storage", n.storage.Run)
 	n.parts.start("replication", n.fetchers.Run)
+	if n.remote != nil {
+		n.parts.start("remote reads", n.remote.Run)
+	}
 	n.parts.start("replicas", n.replicas.Run)
 	n.parts.start("repair", n.repairer.Run)
 	n.parts.start("share state", n.shareState.Run)

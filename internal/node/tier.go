@@ -31,7 +31,7 @@ func (n *Node) buildTier() error {
 	})
 	n.replicas.SetTier(n.tier)
 	n.cluster.Subscribe(n.tier)
-	return nil
+	return n.buildRemoteReads()
 }
 
 // closeStore releases the connections of a store that the node has opened.
@@ -57,6 +57,7 @@ func (n *Node) tierProblems() []problem.Problem {
 	problems := tier.Disagreement(n.cluster.Image())
 	if n.tier != nil {
 		problems = append(problems, n.tier.Problems()...)
+		problems = append(problems, n.remote.Problems()...)
 	}
 	return problems
 }

@@ -120,11 +120,11 @@ func TestRemoteRecordsOnLeaderAndFollower(t *testing.T) {
 		q.store.Inject(storetest.Rule{Ops: storetest.Get, Mode: storetest.Slow, Delay: 50 * time.Millisecond})
 		time.Sleep(time.Second) // the followers' retention
 		for _, node := range []int{1, 2} {
-			before := q.store.Count(storetest.Get)
+			before := q.store.Bytes(storetest.Get)
 			for offset := range int64(len(q.times)) {
 				q.wantBatch(node, offset, offset)
 			}
-			if q.store.Count(storetest.Get) == before {
+			if q.store.Bytes(storetest.Get)-before < coldEnd*300_000 {
 				q.t.Errorf("node %d did not read from the store", node)
 			}
 		}
