@@ -170,7 +170,7 @@ func (l *Log) ReadVerified(from, below int64, maxBytes int, minOne bool) (Slice,
 // a response begins with one, so it begins behind them, unless they are the last: a consumer that reads up to the end has to get there.
 func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
-	if err == nil && (l.Sparse() || l.cleaning.empty.Load()) {
+	if err == nil && (l.compacted() || l.cleaning.empty.Load()) {
 		s = l.readOn(s, below, maxBytes, minOne)
 	}
 	l.countSlice(&s, below)
