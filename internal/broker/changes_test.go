@@ -18,6 +18,7 @@ var auditExamples = []*clusterv1.Command{
 	{Kind: &clusterv1.Command_AlterScramCredentials{AlterScramCredentials: &clusterv1.AlterScramCredentials{Removals: []*clusterv1.AlterScramCredentials_Removal{{User: "x"}}}}},
 	{Kind: &clusterv1.Command_CreateAcls{CreateAcls: &clusterv1.CreateAcls{Acls: []*clusterv1.Acl{{Name: "x"}}}}},
 	{Kind: &clusterv1.Command_DeleteAcls{DeleteAcls: &clusterv1.DeleteAcls{Filters: []*clusterv1.DeleteAcls_Filter{{}}}}},
+	{Kind: &clusterv1.Command_FinishImport{FinishImport: &clusterv1.FinishImport{}}},
 	{Kind: &clusterv1.Command_UpdateFeatures{UpdateFeatures: &clusterv1.UpdateFeatures{Updates: []*clusterv1.UpdateFeatures_Update{{Name: "x"}}}}},
 	{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: &clusterv1.AlterPartitionReassignments{
 		Topics: []*clusterv1.AlterPartitionReassignments_Topic{{Name: "x", Partitions: []*clusterv1.AlterPartitionReassignments_Partition{{}}}},

@@ -25,6 +25,18 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithMembership(tb)
+	recs = append(recs,
+		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
+		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
+	)
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+// sampleWithMembership has everything that release 0.3.0 writes.
+func sampleWithMembership(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithoutMembership(tb)
 	recs = append(recs,
 		metadata.FeatureRecord(metadata.MembershipVersion, 1),
@@ -33,8 +45,6 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 		}),
 		metadata.NodeStateRecord(1, metadata.NodeDraining),
 		metadata.NodeStateRecord(7, metadata.NodeRemoved),
-		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
-		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
 		metadata.Balancer{AutoByDefault: true, Rebalancing: true}.Record(),
 		metadata.PartitionRecord(metadata.ID{4}, &metadata.Partition{
 			Leader: metadata.NoLeader, Replicas: []int32{3, 1}, Directories: make([]metadata.ID, 2),
@@ -437,7 +447,7 @@ func TestSizes(t *testing.T) {
 // of topics only; those with number 2 have neither client quotas nor feature levels; those with number 3 are of the level before replication; in
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
-	img, recs := sample(t)
+	img, recs := sampleWithMembership(t)
 	testGolden(t, "8", img, recs)
 	img, recs = sampleWithoutMembership(t)
 	testGolden(t, "7", img, recs)

@@ -74,7 +74,7 @@ func other(fd protoreflect.FieldDescriptor, v protoreflect.Value) protoreflect.V
 		return protoreflect.ValueOfInt32(int32(v.Int()) + 1)
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(v.Int() + 1)
-	case protoreflect.Uint64Kind:
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
 		return protoreflect.ValueOfUint64(v.Uint() + 1)
 	case protoreflect.DoubleKind:
 		return protoreflect.ValueOfFloat64(v.Float() + 1)
