@@ -56,6 +56,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"
 	"github.com/chronik-stream/chronik/internal/telemetry"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -141,6 +142,8 @@ type Options struct {
 
 	// Unclean describes the elections in which records may have been lost; nil: none is known.
 	Unclean func() []string
+	// Tier is nil without an object store.
+	Tier *tier.Manager
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

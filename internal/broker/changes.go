@@ -89,6 +89,8 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 				add(p.GetCode(), acl.Alter, acl.Cluster, fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), "move partition", "replicas", to)
 			}
 		}
+	case *clusterv1.Command_AdoptStore:
+		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "adopt object store")
 	case *clusterv1.Command_FinishImport:
 		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "finish Kafka import")
 	case *clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:

@@ -22,6 +22,8 @@ type envelopeOperation struct {
 // envelopeOperations has a row for each field of adminv1.Request.
 var envelopeOperations = map[string]envelopeOperation{
 	"list_problems": {acl.Describe, (*Broker).listProblems},
+	"describe_tier": {acl.Describe, (*Broker).describeTier},
+	"adopt_store":   {acl.Alter, (*Broker).adoptStore},
 	"finish_import": {acl.Alter, (*Broker).finishImport},
 }
 

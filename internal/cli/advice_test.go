@@ -13,6 +13,7 @@ acl list
 acl test bob read --topic orders
 acl delete --allow bob --yes
 cluster balance --dry-run
+! cluster adopt-store --yes
 cluster disk
 cluster status
 ! cluster unregister 7 --yes

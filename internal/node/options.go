@@ -267,6 +267,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Unclean:    n.unclean.texts,
 		Problems:   n.problems,
 		ProblemsOf: n.cluster.ProblemsOf,
+		Tier:       n.tier,
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,

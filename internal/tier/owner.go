@@ -218,6 +218,7 @@ func (m *Manager) Adopt(ctx context.Context, submit func(context.Context, *clust
 	if _, err := submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdoptStore{AdoptStore: c}}); err != nil {
 		return false, err
 	}
+	defer signal(m.checkNow)
 	if err := m.claim(ctx, 0); !errors.Is(err, errInterrupted) { // another broker may be completing the claim
 		return true, err
 	}

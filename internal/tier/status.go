@@ -74,7 +74,11 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 		p := problem.Problem{Kind: problem.ObjectStore, Topic: l.topic, Partition: l.id.Index}
 		if err := l.failure.problem(); err != nil {
 			p.Message, p.Detail = "with failing uploads to the object store "+m.o.Location, "("+err.Error()+")"
-		} else if v, err := l.view(); err == nil && v.borrows() {
+		} else if v, err := l.view(); err != nil {
+			continue
+		} else if v.pointer.Adoption != m.o.Cluster.Image().StoreOwner().Adoption {
+			p.Message = "not yet compared with the adopted object store"
+		} else if v.borrows() {
 			p.Message, p.Warning = "still being copied from the objects of the original cluster; keep those until this warning clears", true
 		} else {
 			continue

@@ -75,7 +75,7 @@ func dueSegments(local []span, t *config.Topic, now int64) []span {
 		full := size >= objectBytes || size > 0 && i >= commitSegments
 		size += s.bytes
 		aged := lagMillis >= 0 && (now-s.retainFrom >= lagMillis || s.retainFrom > now)
-		if due := aged || lagBytes >= 0 && s.bytesAfter >= lagBytes || lagMillis < 0 && lagBytes < 0; full || !due {
+		if due := aged || lagBytes >= 0 && s.bytesAfter >= lagBytes; full || !due {
 			return local[:i]
 		}
 	}

@@ -16,7 +16,8 @@ import (
 func ClusterCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Inspect, balance and upgrade a cluster, and unregister nodes"}
 	c := &client{command.NewClient(g, cmd)}
-	return command.WithSubcommands(cmd, c.clusterStatus(), c.clusterAPIVersions(), c.clusterDisk(), c.clusterBalance(), c.clusterUpgrade(), c.clusterUnregister())
+	return command.WithSubcommands(cmd, c.clusterStatus(), c.clusterAPIVersions(), c.clusterDisk(), c.clusterBalance(), c.clusterUpgrade(), c.clusterUnregister(),
+		c.clusterAdoptStore())
 }
 
 func (c *client) clusterStatus() *cobra.Command {

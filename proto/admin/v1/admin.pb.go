@@ -33,6 +33,8 @@ type Request struct {
 	// Types that are valid to be assigned to Operation:
 	//
 	//	*Request_ListProblems
+	//	*Request_DescribeTier
+	//	*Request_AdoptStore
 	//	*Request_FinishImport
 	Operation     isRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -85,6 +87,24 @@ func (x *Request) GetListProblems() *ListProblemsRequest {
 	return nil
 }
 
+func (x *Request) GetDescribeTier() *DescribeTierRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DescribeTier); ok {
+			return x.DescribeTier
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAdoptStore() *AdoptStoreRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_AdoptStore); ok {
+			return x.AdoptStore
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetFinishImport() *FinishImportRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_FinishImport); ok {
@@ -102,11 +122,23 @@ type Request_ListProblems struct {
 	ListProblems *ListProblemsRequest `protobuf:"bytes,1,opt,name=list_problems,json=listProblems,proto3,oneof"`
 }
 
+type Request_DescribeTier struct {
+	DescribeTier *DescribeTierRequest `protobuf:"bytes,2,opt,name=describe_tier,json=describeTier,proto3,oneof"`
+}
+
+type Request_AdoptStore struct {
+	AdoptStore *AdoptStoreRequest `protobuf:"bytes,3,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
+}
+
 type Request_FinishImport struct {
 	FinishImport *FinishImportRequest `protobuf:"bytes,20,opt,name=finish_import,json=finishImport,proto3,oneof"`
 }
 
 func (*Request_ListProblems) isRequest_Operation() {}
+
+func (*Request_DescribeTier) isRequest_Operation() {}
+
+func (*Request_AdoptStore) isRequest_Operation() {}
 
 func (*Request_FinishImport) isRequest_Operation() {}
 
@@ -118,6 +150,8 @@ type Response struct {
 	// Types that are valid to be assigned to Result:
 	//
 	//	*Response_ListProblems
+	//	*Response_DescribeTier
+	//	*Response_AdoptStore
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -183,6 +217,24 @@ func (x *Response) GetListProblems() *ListProblemsResponse {
 	return nil
 }
 
+func (x *Response) GetDescribeTier() *DescribeTierResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_DescribeTier); ok {
+			return x.DescribeTier
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetAdoptStore() *AdoptStoreResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_AdoptStore); ok {
+			return x.AdoptStore
+		}
+	}
+	return nil
+}
+
 type isResponse_Result interface {
 	isResponse_Result()
 }
@@ -191,7 +243,19 @@ type Response_ListProblems struct {
 	ListProblems *ListProblemsResponse `protobuf:"bytes,3,opt,name=list_problems,json=listProblems,proto3,oneof"`
 }
 
+type Response_DescribeTier struct {
+	DescribeTier *DescribeTierResponse `protobuf:"bytes,4,opt,name=describe_tier,json=describeTier,proto3,oneof"`
+}
+
+type Response_AdoptStore struct {
+	AdoptStore *AdoptStoreResponse `protobuf:"bytes,5,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
+}
+
 func (*Response_ListProblems) isResponse_Result() {}
+
+func (*Response_DescribeTier) isResponse_Result() {}
+
+func (*Response_AdoptStore) isResponse_Result() {}
 
 // ListProblemsRequest requests the problems that a node detects.
 type ListProblemsRequest struct {
@@ -414,20 +478,298 @@ func (x *Problem) GetDetail() []byte {
 	return nil
 }
 
+// DescribeTierRequest requests the usage of the tiered partitions that the receiving node leads.
+type DescribeTierRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topics        []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeTierRequest) Reset() {
+	*x = DescribeTierRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeTierRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeTierRequest) ProtoMessage() {}
+
+func (x *DescribeTierRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeTierRequest.ProtoReflect.Descriptor instead.
+func (*DescribeTierRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DescribeTierRequest) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type DescribeTierResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partitions    []*TierUsage           `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeTierResponse) Reset() {
+	*x = DescribeTierResponse{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeTierResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeTierResponse) ProtoMessage() {}
+
+func (x *DescribeTierResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeTierResponse.ProtoReflect.Descriptor instead.
+func (*DescribeTierResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DescribeTierResponse) GetPartitions() []*TierUsage {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+// TierUsage has the fields of tier.Usage.
+type TierUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	LocalBytes    int64                  `protobuf:"varint,3,opt,name=local_bytes,json=localBytes,proto3" json:"local_bytes,omitempty"`
+	RemoteBytes   int64                  `protobuf:"varint,4,opt,name=remote_bytes,json=remoteBytes,proto3" json:"remote_bytes,omitempty"`
+	LagBytes      int64                  `protobuf:"varint,5,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
+	LocalStart    int64                  `protobuf:"varint,6,opt,name=local_start,json=localStart,proto3" json:"local_start,omitempty"`
+	TieredEnd     int64                  `protobuf:"varint,7,opt,name=tiered_end,json=tieredEnd,proto3" json:"tiered_end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TierUsage) Reset() {
+	*x = TierUsage{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TierUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TierUsage) ProtoMessage() {}
+
+func (x *TierUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TierUsage.ProtoReflect.Descriptor instead.
+func (*TierUsage) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *TierUsage) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TierUsage) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *TierUsage) GetLocalBytes() int64 {
+	if x != nil {
+		return x.LocalBytes
+	}
+	return 0
+}
+
+func (x *TierUsage) GetRemoteBytes() int64 {
+	if x != nil {
+		return x.RemoteBytes
+	}
+	return 0
+}
+
+func (x *TierUsage) GetLagBytes() int64 {
+	if x != nil {
+		return x.LagBytes
+	}
+	return 0
+}
+
+func (x *TierUsage) GetLocalStart() int64 {
+	if x != nil {
+		return x.LocalStart
+	}
+	return 0
+}
+
+func (x *TierUsage) GetTieredEnd() int64 {
+	if x != nil {
+		return x.TieredEnd
+	}
+	return 0
+}
+
+// AdoptStoreRequest makes the cluster the owner of its object store.
+type AdoptStoreRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeoutMs     int32                  `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptStoreRequest) Reset() {
+	*x = AdoptStoreRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptStoreRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptStoreRequest) ProtoMessage() {}
+
+func (x *AdoptStoreRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptStoreRequest.ProtoReflect.Descriptor instead.
+func (*AdoptStoreRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *AdoptStoreRequest) GetTimeoutMs() int32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+type AdoptStoreResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the cluster already was the owner.
+	Adopted       bool `protobuf:"varint,1,opt,name=adopted,proto3" json:"adopted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptStoreResponse) Reset() {
+	*x = AdoptStoreResponse{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptStoreResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptStoreResponse) ProtoMessage() {}
+
+func (x *AdoptStoreResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptStoreResponse.ProtoReflect.Descriptor instead.
+func (*AdoptStoreResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AdoptStoreResponse) GetAdopted() bool {
+	if x != nil {
+		return x.Adopted
+	}
+	return false
+}
+
 var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\"\xb2\x01\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\"\xc8\x02\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
+	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
+	"\vadopt_store\x18\x03 \x01(\v2#.chronik.admin.v1.AdoptStoreRequestH\x00R\n" +
+	"adoptStore\x12L\n" +
 	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImportB\v\n" +
-	"\toperation\"\xa7\x01\n" +
+	"\toperation\"\xbf\x02\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
 	"\rerror_message\x18\x02 \x01(\tR\ferrorMessage\x12M\n" +
-	"\rlist_problems\x18\x03 \x01(\v2&.chronik.admin.v1.ListProblemsResponseH\x00R\flistProblemsB\b\n" +
+	"\rlist_problems\x18\x03 \x01(\v2&.chronik.admin.v1.ListProblemsResponseH\x00R\flistProblems\x12M\n" +
+	"\rdescribe_tier\x18\x04 \x01(\v2&.chronik.admin.v1.DescribeTierResponseH\x00R\fdescribeTier\x12G\n" +
+	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
+	"adoptStoreB\b\n" +
 	"\x06result\"?\n" +
 	"\x13ListProblemsRequest\x12\x1c\n" +
 	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
@@ -443,7 +785,29 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\tpartition\x18\x04 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05group\x18\x05 \x01(\fR\x05group\x12\x18\n" +
 	"\amessage\x18\x06 \x01(\fR\amessage\x12\x16\n" +
-	"\x06detail\x18\a \x01(\fR\x06detail2f\n" +
+	"\x06detail\x18\a \x01(\fR\x06detail\"-\n" +
+	"\x13DescribeTierRequest\x12\x16\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\"S\n" +
+	"\x14DescribeTierResponse\x12;\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2\x1b.chronik.admin.v1.TierUsageR\n" +
+	"partitions\"\xe0\x01\n" +
+	"\tTierUsage\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1f\n" +
+	"\vlocal_bytes\x18\x03 \x01(\x03R\n" +
+	"localBytes\x12!\n" +
+	"\fremote_bytes\x18\x04 \x01(\x03R\vremoteBytes\x12\x1b\n" +
+	"\tlag_bytes\x18\x05 \x01(\x03R\blagBytes\x12\x1f\n" +
+	"\vlocal_start\x18\x06 \x01(\x03R\n" +
+	"localStart\x12\x1d\n" +
+	"\n" +
+	"tiered_end\x18\a \x01(\x03R\ttieredEnd\"2\n" +
+	"\x11AdoptStoreRequest\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\".\n" +
+	"\x12AdoptStoreResponse\x12\x18\n" +
+	"\aadopted\x18\x01 \x01(\bR\aadopted2f\n" +
 	"\x05Relay\x12]\n" +
 	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
@@ -459,7 +823,7 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*Request)(nil),              // 0: chronik.admin.v1.Request
 	(*Response)(nil),             // 1: chronik.admin.v1.Response
@@ -467,19 +831,29 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*ListProblemsResponse)(nil), // 3: chronik.admin.v1.ListProblemsResponse
 	(*FinishImportRequest)(nil),  // 4: chronik.admin.v1.FinishImportRequest
 	(*Problem)(nil),              // 5: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),  // 6: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil), // 7: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),            // 8: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),    // 9: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),   // 10: chronik.admin.v1.AdoptStoreResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
-	2, // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
-	4, // 1: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
-	3, // 2: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	5, // 3: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	2, // 4: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3, // 5: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
+	6,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
+	9,  // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
+	4,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
+	3,  // 4: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 5: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	10, // 6: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	5,  // 7: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 8: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 9: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 10: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	10, // [10:11] is the sub-list for method output_type
+	9,  // [9:10] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -489,10 +863,14 @@ func file_chronik_admin_v1_admin_proto_init() {
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_ListProblems)(nil),
+		(*Request_DescribeTier)(nil),
+		(*Request_AdoptStore)(nil),
 		(*Request_FinishImport)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
+		(*Response_DescribeTier)(nil),
+		(*Response_AdoptStore)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
@@ -501,7 +879,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
