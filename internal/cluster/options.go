@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -138,6 +139,8 @@ type Options struct {
 
 	// AutoBalance is the static cluster.balance.auto; nil if it is not set.
 	AutoBalance *bool
+	// TopicDefaults returns the settings of a topic that has none of its own; nil means config.DefaultTopic.
+	TopicDefaults func() config.Topic
 	// CopyRate returns the current replica.copy.rate. Default: 0.
 	CopyRate func() int64
 	// DiskUsage reports this node's volume and logs to the balancer. Default: neither is known.

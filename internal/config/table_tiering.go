@@ -60,8 +60,8 @@ func storeProperties() []Property {
 		},
 		{
 			Name: "remote.storage.encryption.key.id", Type: String, Unset: true, Own: true,
-			Doc: "The key for server-side encryption: an AWS KMS key, which implies sse-kms, a Cloud KMS key name, or an Azure " +
-				"encryption scope.",
+			Doc: "The key for server-side encryption: an AWS KMS key, which implies sse-kms, or an Azure encryption scope. " +
+				"GCS uses the bucket's default key.",
 			field: func(s *Settings) any { return &s.Tiering.Options.EncryptionKey },
 		},
 		{

@@ -92,7 +92,7 @@ var storeSchemes = []struct{ name, schemes string }{
 	{"secret.key", "s3 gs azure"},
 	{"token", "s3 azure"},
 	{"encryption.type", "s3"},
-	{"encryption.key.id", "s3 gs azure"},
+	{"encryption.key.id", "s3 azure"},
 }
 
 func (c *Config) checkStore() *Error {

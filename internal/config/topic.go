@@ -65,6 +65,15 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	return t
 }
 
+// DefaultTopic returns the settings of a topic on a broker without any configuration.
+func DefaultTopic() Topic {
+	defaults := map[string]string{}
+	for _, p := range table().topics {
+		defaults[p.Name] = p.Default
+	}
+	return Topic{}.with(defaults)
+}
+
 func (t Topic) with(overrides map[string]string) Topic {
 	for name, text := range overrides {
 		p := TopicProperty(name)

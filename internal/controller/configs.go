@@ -64,7 +64,7 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	if err != nil {
 		return nil, err
 	}
-	if err := d.checkTiering(before, after); err != nil {
+	if err := d.checkTiering(r.GetName(), before, after); err != nil {
 		return nil, err
 	}
 	return withReloads(changedSettings(kind, r.GetName(), before, after), kind, r, before), nil

@@ -6,6 +6,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
@@ -25,6 +26,8 @@ type Env struct {
 	MinInsyncReplicas int32
 	// AutoBalance is the controller's static cluster.balance.auto; nil if it is not set.
 	AutoBalance *bool
+	// TopicDefaults returns the settings of a topic that has none of its own; nil means config.DefaultTopic.
+	TopicDefaults func() config.Topic
 	// LogEnds returns how far the logs of a partition's replicas reach, by broker, for an election in which nobody is known to have kept all records. It
 	// returns false while replicas have yet to report, and there is no such election then. Nil: the first available replica is elected.
 	LogEnds func(Inquiry) (map[int32]LogEnd, bool)

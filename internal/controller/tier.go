@@ -5,15 +5,29 @@ import (
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // adoptionLeap skips the leader epochs that the previous owner of a store may have used after its last upload.
 const adoptionLeap = 1000
 
-// checkTiering rejects settings that enable tiered storage in a cluster that cannot provide it.
-func (d *decision) checkTiering(before, after map[string]string) *metadata.Error {
-	if metadata.Tiered(before) || !metadata.Tiered(after) {
+// checkTiering rejects settings that break a rule of tiered storage, or enable it in a cluster that cannot provide it.
+func (d *decision) checkTiering(topic string, before, after map[string]string) *metadata.Error {
+	if !metadata.Tiered(before) && !metadata.Tiered(after) {
+		return nil
+	}
+	if d.img.IsInternalTopic(topic) {
+		return metadata.Errorf(metadata.CodeInvalidConfig, "the internal topic %s cannot be tiered; remove remote.storage.enable", topic)
+	}
+	defaults := d.env.TopicDefaults
+	if defaults == nil {
+		defaults = config.DefaultTopic
+	}
+	if err := config.CheckTiering(defaults(), before, after); err != nil {
+		return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)
+	}
+	if metadata.Tiered(before) {
 		return nil
 	}
 	return d.img.RequireTiering()

@@ -93,7 +93,7 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 	if err != nil {
 		return err
 	}
-	if err := d.checkTiering(nil, configs); err != nil {
+	if err := d.checkTiering(t.GetName(), nil, configs); err != nil {
 		return err
 	}
 	replicas, err := d.newReplicas(t)

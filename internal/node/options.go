@@ -85,6 +85,7 @@ func (n *Node) clusterOptions() cluster.Options {
 	if c.ShareTopicReplicationFactor != 0 {
 		o.FixedReplication = append(o.FixedReplication, metadata.ShareGroupStateTopic)
 	}
+	o.TopicDefaults = func() config.Topic { return n.live.Topic(nil) }
 	if c.Given("cluster.balance.auto") {
 		o.AutoBalance = &c.AutoBalance
 	}

@@ -1,0 +1,2 @@
+// Package azure is the object store driver for Azure Blob Storage.
+package azure

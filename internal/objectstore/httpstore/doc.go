@@ -1,0 +1,2 @@
+// Package httpstore has what the drivers of HTTP object stores share: the transport, checksums and response checks.
+package httpstore

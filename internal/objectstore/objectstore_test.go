@@ -1,0 +1,118 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// The behavior that all stores share is tested in test/stores.
+
+func TestAnUploadSurvivesAPowerLoss(t *testing.T) {
+	disk := vfs.NewMem()
+	s, err := Open(Options{URL: "file:///mnt/tier", CreateDir: true}, disk)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := PutBytes(t.Context(), s, "a/b/c", []byte("content")); err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(50) {
+		after := NewDir(disk.CrashClone(rand.New(rand.NewPCG(seed, 0))), "/mnt/tier")
+		if got, err := ReadAll(t.Context(), after, "a/b/c", 100); err != nil || string(got) != "content" {
+			t.Fatalf("seed %d: got %q, %v", seed, got, err)
+		}
+	}
+}
+
+func TestAHungMountBlocksNoCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaults(vfs.NewMem())
+		s := NewDir(disk, "/")
+		hang := disk.Inject(vfs.Rule{Stall: true})
+		source := []byte("first")
+		for range maxFileCalls {
+			for _, request := range []func(context.Context) error{
+				func(ctx context.Context) error { return PutBytes(ctx, s, "a", source) },
+				func(ctx context.Context) error { return ReadAt(ctx, s, "a", source, 0) },
+				func(ctx context.Context) error { return s.Delete(ctx, "b") },
+			} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				if err := request(ctx); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("got %v", err)
+				}
+				cancel()
+			}
+		}
+		if n := hang.Waiting(); n != maxFileCalls {
+			t.Errorf("%d calls are blocked, want %d", n, maxFileCalls)
+		}
+		copy(source, "other")
+		hang.Heal()
+		synctest.Wait()
+		if files, err := disk.ReadDir("/"); err != nil || len(files) > 0 {
+			t.Errorf("abandoned uploads of a reused buffer left %v, %v", files, err)
+		}
+	})
+}
+
+func TestListRemovesOnlyAbandonedUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		if err := errors.Join(disk.MkdirAll("/a/b"), vfs.ReplaceFile(disk, "/a/b/"+uploadPrefix+"x", nil)); err != nil {
+			t.Fatal(err)
+		}
+		for _, remains := range []bool{true, false} {
+			time.Sleep(abandonedAfter - time.Minute)
+			for info, err := range NewDir(disk, "/").List(t.Context(), "") {
+				t.Errorf("listed %v, %v", info, err)
+			}
+			if exists, _ := vfs.Exists(disk, "/a"); exists != remains {
+				t.Errorf("the directory exists: %t, want %t", exists, remains)
+			}
+		}
+	})
+}
+
+func TestErrorsAreShortLinesWithoutSecrets(t *testing.T) {
+	c := &checked{location: "s3://b", secrets: []string{"top/secret", ""}}
+	err := c.wrap("get", "k", fmt.Errorf("%w\ntop/secret top%%2Fsecret %s", ErrDenied, strings.Repeat("x", 1e5)))
+	if text := err.Error(); !errors.Is(err, ErrDenied) || len(text) > 2*maxCause || !strings.HasPrefix(text, "get s3://b/k: the store denied access *** *** x") {
+		t.Errorf("got %.200s", text)
+	}
+}
+
+var urls = map[string]string{ // to the canonical form, or "" if invalid
+	"s3://bucket": "s3://bucket", "S3://bucket/a/b/": "s3://bucket/a/b", "gs://b/": "gs://b", "azure://c/p": "azure://c/p",
+	"file:///mnt//a b/": "file:///mnt/a%20b", "file:/mnt": "file:///mnt", "file:///C:/tier": "file:///C:/tier",
+	"": "", "/mnt": "", "file://mnt/tier": "", "file:///": "", "s3://": "", "s3://host:9000/b": "", "s3://b/../a": "",
+	"s3://id:key@b": "", "azure://c?sig=x": "", "https://b": "",
+}
+
+func TestParseURL(t *testing.T) {
+	for text, want := range urls {
+		if got := (Options{URL: text}).Location(); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func FuzzParseURL(f *testing.F) {
+	for text := range urls {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if u, err := ParseURL(text); err == nil {
+			if again, err := ParseURL(u.String()); again != u {
+				t.Errorf("%#v became %#v, %v", u, again, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,97 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+)
+
+const (
+	retrieveTimeout = 10 * time.Second
+	retryInterval   = 10 * time.Second // after a failed renewal of credentials that are still valid
+	rereadInterval  = time.Minute      // for credentials that do not expire, so that a changed file takes effect
+)
+
+// identity caches the credentials of a source. Requests call refresh first, and the client only reads the cache,
+// because it would retrieve credentials under a mutex and without a deadline.
+type identity struct {
+	source   source
+	client   *http.Client
+	renewals singleflight.Group
+	current  atomic.Pointer[lease]
+}
+
+type lease struct {
+	credentials.Value
+	renewAt time.Time
+}
+
+func newIdentity(s source, transport http.RoundTripper) *identity {
+	id := &identity{source: s, client: &http.Client{Transport: transport, Timeout: retrieveTimeout}}
+	id.current.Store(new(lease))
+	return id
+}
+
+// refresh returns nil if the cache has valid credentials. It waits for a renewal only if they have expired.
+func (id *identity) refresh(ctx context.Context) error {
+	current := id.current.Load()
+	if time.Now().Before(current.renewAt) {
+		return nil
+	}
+	renewed := id.renewals.DoChan("", func() (any, error) { return nil, id.renew() })
+	if time.Until(current.Expiration) > retryInterval {
+		return nil
+	}
+	var err error
+	select {
+	case result := <-renewed:
+		err = result.Err
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("cannot get credentials from %s: %w; fix that, or set remote.storage.access.key.id and remote.storage.secret.key", id.source.name, err)
+	}
+	return nil
+}
+
+func (id *identity) renew() error {
+	value, err := id.source.retrieve(&credentials.CredContext{Client: id.client})
+	if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
+		err = errors.New("the access key ID or its secret is missing")
+	}
+	now := time.Now()
+	switch previous := id.current.Load(); {
+	case err == nil && value.Expiration.IsZero():
+		id.current.Store(&lease{value, now.Add(rereadInterval)})
+	case err == nil:
+		id.current.Store(&lease{value, now.Add(value.Expiration.Sub(now) / 2)})
+	case previous.Expiration.Sub(now) > retryInterval:
+		id.current.Store(&lease{previous.Value, now.Add(retryInterval)})
+	}
+	return err
+}
+
+func (id *identity) redact(text string) string {
+	current := id.current.Load()
+	return objectstore.Redact(text, current.SecretAccessKey, current.SessionToken)
+}
+
+// Retrieve implements credentials.Provider.
+func (id *identity) Retrieve() (credentials.Value, error) { return id.current.Load().Value, nil }
+
+// RetrieveWithCredContext implements credentials.Provider.
+func (id *identity) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return id.Retrieve()
+}
+
+// IsExpired implements credentials.Provider. It disables the client's cache.
+func (*identity) IsExpired() bool { return true }

@@ -1,0 +1,220 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+const secret = "hunter2hunter2"
+
+var staticKey = objectstore.Options{AccessKeyID: "STATIC", SecretKey: secret}
+
+// serveIdentities mocks the services that issue credentials. The key IDs name the service.
+func serveIdentities(mux *http.ServeMux) {
+	issue := func(id, header, want string) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get(header) != want {
+				w.WriteHeader(http.StatusUnauthorized)
+				return
+			}
+			fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":%q,"SecretAccessKey":%q,"Token":"session","Expiration":"2100-01-01T00:00:00Z"}`, id, secret)
+		}
+	}
+	const roles = "/latest/meta-data/iam/security-credentials/"
+	mux.HandleFunc("PUT /latest/api/token", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "v2") })
+	mux.HandleFunc(roles+"{$}", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "role") })
+	mux.Handle(roles+"role", issue("INSTANCE", "X-Aws-Ec2-Metadata-Token", "v2"))
+	mux.Handle("/pod", issue("POD", "Authorization", "jwt"))
+	mux.HandleFunc("POST /sts", func(w http.ResponseWriter, r *http.Request) {
+		const namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
+		if r.FormValue("WebIdentityToken") != "jwt" || r.FormValue("RoleArn") != "broker" {
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, `<ErrorResponse %s><Error><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>`, namespace)
+			return
+		}
+		fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse %s><AssumeRoleWithWebIdentityResult><Credentials>
+			<AccessKeyId>WEB</AccessKeyId><SecretAccessKey>%s</SecretAccessKey><SessionToken>session</SessionToken>
+			<Expiration>2100-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
+			namespace, secret)
+	})
+}
+
+// open returns a store on a mock, in an environment whose only AWS variables are the given ones. In their values,
+// MOCK stands for the mock's URL.
+func open(t *testing.T, o objectstore.Options, variables string, bucket http.HandlerFunc) objectstore.Store {
+	t.Helper()
+	mux := http.NewServeMux()
+	mux.Handle("/bucket/", bucket)
+	serveIdentities(mux)
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("USERPROFILE", t.TempDir())
+	for entry := range strings.FieldsSeq("EC2_METADATA_SERVICE_ENDPOINT=MOCK ENDPOINT_URL_STS=MOCK/sts " + variables) {
+		name, value, _ := strings.Cut(entry, "=")
+		t.Setenv("AWS_"+name, strings.ReplaceAll(value, "MOCK", server.URL))
+	}
+	o.Endpoint = server.URL
+	s, err := Open(objectstore.URL{Scheme: objectstore.SchemeS3, Bucket: "bucket"}, o, vfs.OS{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	storetest.Confine(s.(*store).transport, server.Listener.Addr())
+	return s
+}
+
+// The mock's instance metadata always works, so a source that fell through to it would not fail.
+func TestCredentialSources(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	for name, content := range map[string]string{
+		"token":     "jwt",
+		"profile":   "\ufeff[default]\r\naws_access_key_id=PROFILE\r\naws_secret_access_key=" + secret + "\r\n[empty]\r\n",
+		"malformed": "[default]\naws_secret_access_key " + secret,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ name, variables, key, failure string }{
+		{"variables", "ACCESS_KEY_ID=ENV SECRET_ACCESS_KEY=" + secret, "ENV", ""},
+		{"half of the variables", "ACCESS_KEY_ID=ENV", "", "AWS_SECRET_ACCESS_KEY"},
+		{"web identity", "WEB_IDENTITY_TOKEN_FILE=token ROLE_ARN=broker", "WEB", ""},
+		{"denied role", "WEB_IDENTITY_TOKEN_FILE=token ROLE_ARN=admin", "", "Not authorized"},
+		{"missing token", "WEB_IDENTITY_TOKEN_FILE=absent ROLE_ARN=broker", "", "open absent"},
+		{"profile", "SHARED_CREDENTIALS_FILE=profile", "PROFILE", ""},
+		{"profile without keys", "SHARED_CREDENTIALS_FILE=profile PROFILE=empty", "", "profile empty"},
+		{"malformed profile", "SHARED_CREDENTIALS_FILE=malformed", "", "delimiter"},
+		{"pod identity", "CONTAINER_CREDENTIALS_FULL_URI=MOCK/pod CONTAINER_AUTHORIZATION_TOKEN_FILE=token", "POD", ""},
+		{"denied pod", "CONTAINER_CREDENTIALS_FULL_URI=MOCK/pod", "", "401"},
+		{"instance", "", "INSTANCE", ""},
+		{"instance metadata disabled", "EC2_METADATA_DISABLED=True", "", "AWS_EC2_METADATA_DISABLED"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := open(t, objectstore.Options{}, c.variables, func(_ http.ResponseWriter, r *http.Request) {
+				if got := r.Header.Get("Authorization"); c.key == "" || !strings.Contains(got, "Credential="+c.key+"/") {
+					t.Errorf("the store received a request with the authorization %q", got)
+				}
+			})
+			err := objectstore.PutBytes(t.Context(), s, "a", []byte("x"))
+			if text := fmt.Sprint(err); (err == nil) != (c.failure == "") || !strings.Contains(text, c.failure) || strings.Contains(text, secret) {
+				t.Errorf("got %v, want %q and no secret", err, c.failure)
+			}
+		})
+	}
+}
+
+func TestCredentialsOutlastAnOutageOfTheirSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		var down atomic.Bool
+		id := newIdentity(source{"a test", func(*credentials.CredContext) (credentials.Value, error) {
+			if calls.Add(1); down.Load() {
+				return credentials.Value{}, errors.New("down")
+			}
+			return credentials.Value{AccessKeyID: "id", SecretAccessKey: secret, Expiration: time.Now().Add(time.Hour)}, nil
+		}}, nil)
+		for i, step := range []struct {
+			after       time.Duration
+			down, fails bool
+			calls       int32
+		}{
+			{calls: 1},
+			{after: 29 * time.Minute, calls: 1},
+			{after: 2 * time.Minute, down: true, calls: 2},
+			{after: time.Second, down: true, calls: 2},
+			{after: 30 * time.Minute, down: true, fails: true, calls: 3},
+			{calls: 4},
+		} {
+			time.Sleep(step.after)
+			down.Store(step.down)
+			err := id.refresh(t.Context())
+			synctest.Wait()
+			if (err != nil) != step.fails || calls.Load() != step.calls {
+				t.Errorf("step %d: got %v after %d calls, want %+v", i, err, calls.Load(), step)
+			}
+		}
+	})
+}
+
+func TestUploadHeaders(t *testing.T) {
+	o := staticKey
+	o.EncryptionKey = "alias/kafka"
+	s := open(t, o, "REGION=eu-west-3 ACCESS_KEY_ID=ENV", func(_ http.ResponseWriter, r *http.Request) {
+		for _, want := range [][2]string{
+			{"Content-Md5", "kAFQmDzST7DWlj99KOF/cg=="},
+			{"X-Amz-Server-Side-Encryption", "aws:kms"},
+			{"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", "alias/kafka"},
+			{"Authorization", "=STATIC/"},
+			{"Authorization", "/eu-west-3/s3/"},
+			{"Authorization", "content-md5;"},
+		} {
+			if got := r.Header.Get(want[0]); !strings.Contains(got, want[1]) {
+				t.Errorf("%s is %q, want %q", want[0], got, want[1])
+			}
+		}
+	})
+	if err := objectstore.PutBytes(t.Context(), s, "a", []byte("abc")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestErrorsNameTheRemedy(t *testing.T) {
+	for _, c := range []struct {
+		status     int
+		body, want string
+	}{
+		{400, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-3</Region></Error>", "remote.storage.region=eu-west-3"},
+		{403, "<Error><Code>RequestTimeTooSkewed</Code></Error>", "clock"},
+		{400, "<Error><Code>InvalidToken</Code><Message>bad " + secret + "</Message></Error>", "bad ***"},
+		{200, "the whole object", "ignored the requested range"},
+	} {
+		s := open(t, staticKey, "", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Last-Modified", http.TimeFormat)
+			w.WriteHeader(c.status)
+			io.WriteString(w, c.body)
+		})
+		if _, err := s.Get(t.Context(), "a", 2, 2); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
+	}
+}
+
+func TestAListingCanceledBetweenPagesFails(t *testing.T) {
+	s := open(t, staticKey, "", func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>n</NextContinuationToken>
+			<Contents><Key>a</Key></Contents></ListBucketResult>`)
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var last error
+	for _, last = range s.List(ctx, "") {
+		cancel()
+	}
+	if !errors.Is(last, context.Canceled) {
+		t.Errorf("the listing ended with %v", last)
+	}
+}
