@@ -14,6 +14,8 @@ const (
 	abandonedAfter = 30 * time.Second
 	// maxAge bounds how long bytes are served after their verification, so corruption of the cache heals itself.
 	maxAge = 5 * time.Minute
+	// trailShare is the inverse of the part of the cache that stays behind sequential readers, for others that follow.
+	trailShare = 16
 	// maxFiles bounds the open files.
 	maxFiles = 1024
 
@@ -93,13 +95,29 @@ func (c *Files) reserveLocked(f *File, upTo need) (victims []*File, ok bool) {
 		return nil, false
 	}
 	for _, victim := range victims {
-		c.forgetLocked(victim)
-		c.vacateLocked(victim)
+		c.evictLocked(victim)
 	}
+	victims = append(victims, c.trimTrailLocked(now)...)
 	c.resident[f] = struct{}{}
 	c.used += f.key.Size
 	c.downloads++
 	return victims, true
+}
+
+// trimTrailLocked evicts the older files that sequential readers have passed. A long scan then reuses a few pages,
+// instead of pushing the logs' tails out of the page cache and writing every byte to the disk.
+func (c *Files) trimTrailLocked(now time.Time) (victims []*File) {
+	var trail int64
+	for _, f := range slices.Backward(c.candidatesLocked(now, unneeded)) {
+		if !f.prefetched || !f.consumed {
+			continue
+		}
+		if trail += f.key.Size; trail > c.o.Capacity/trailShare {
+			c.evictLocked(f)
+			victims = append(victims, f)
+		}
+	}
+	return victims
 }
 
 // candidatesLocked returns the files up to a need, in the order of eviction.
@@ -114,6 +132,11 @@ func (c *Files) candidatesLocked(now time.Time, upTo need) []*File {
 		slices.SortFunc(files, func(a, b *File) int { return cmp.Or(a.usedAt.Compare(b.usedAt), cmp.Compare(a.key.Pos, b.key.Pos)) })
 	}
 	return slices.Concat(byNeed[:]...)
+}
+
+func (c *Files) evictLocked(f *File) {
+	c.forgetLocked(f)
+	c.vacateLocked(f)
 }
 
 func (c *Files) forgetLocked(f *File) {
@@ -141,8 +164,7 @@ func (c *Files) evictAll(match func(*File) bool) {
 	c.mu.Lock()
 	for f := range c.resident {
 		if match(f) {
-			c.forgetLocked(f)
-			c.vacateLocked(f)
+			c.evictLocked(f)
 			victims = append(victims, f)
 		}
 	}

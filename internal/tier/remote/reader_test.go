@@ -150,6 +150,9 @@ func TestReadAheadHidesLatency(t *testing.T) {
 		if took := r.readAll(l, 0); took > (4+blocks/aheadBlocks)*latency {
 			r.t.Errorf("%d blocks took %v", blocks, took)
 		}
+		if n := r.diskBytes() / r.blockBytes; n > blocks/3 {
+			r.t.Errorf("the scan has left %d blocks in the cache", n)
+		}
 	})
 }
 
