@@ -535,12 +535,13 @@ func (l *Log) makeFile(s *logSegment) error {
 // restoreProducers brings the producer state back to that at the cut.
 func (l *Log) restoreProducers(cut *truncation) error {
 	l.mu.Lock()
-	unchanged := l.mu.producers.LastOffset() < cut.offset && !cut.fresh
+	// Kafka's snapshots lack the offsets of markers, so any imported batch may have changed the state.
+	unchanged := max(l.mu.producers.LastOffset(), l.importedEnd-1) < cut.offset && !cut.fresh
 	if l.mu.checkpoint.noProducers > cut.offset {
 		l.mu.checkpoint.noProducers = (*l.segments.Load())[0].base
 	}
 	l.mu.Unlock()
-	if unchanged && cut.offset >= l.importedEnd { // Kafka's snapshots lack the offsets of markers
+	if unchanged {
 		return nil
 	}
 	state := cmp.Or(cut.prefixProducers, producers.New())
