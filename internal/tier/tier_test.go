@@ -1,0 +1,202 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+// localCluster decides commands with the real controller, without Raft.
+type localCluster struct{ img *metadata.Image }
+
+func (c *localCluster) Image() *metadata.Image     { return c.img }
+func (c *localCluster) Sync(context.Context) error { return nil }
+
+func (c *localCluster) Submit(_ context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
+	records, answer := controller.Decide(c.img, cmd, controller.Env{})
+	c.img, _ = c.img.Apply(c.img.Index()+1, records)
+	return answer, metadata.CheckRecords(records)
+}
+
+func newLeader(store objectstore.Store) *leader {
+	id := metadata.ID{1}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{ClusterId: "c"}}},
+		metadata.FeatureRecord(metadata.TieredVersion, 1),
+		metadata.BrokerRecord(&metadata.Broker{ID: 1, Store: "s", Listeners: []metadata.Listener{{Host: "h", Port: 1}}}),
+		metadata.TopicRecord(id, "t"),
+		metadata.ConfigRecord("t", map[string]string{"remote.storage.enable": "true"}),
+		metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, LeaderEpoch: 5, Replicas: []int32{1}, ISR: []int32{1}}),
+	})
+	m := New(Options{
+		NodeID: 1, Store: store, Cluster: &localCluster{img}, Registerer: prometheus.NewRegistry(),
+		Settings: func() config.Tiering { return config.Tiering{RequestTimeout: time.Hour} },
+	})
+	m.owned.Store(true)
+	return &leader{m: m, id: manifest.Partition{Topic: id}, epoch: 5}
+}
+
+func viewOf(l *leader) *view {
+	p := l.m.o.Cluster.Image().Partition(l.id.Topic, 0).Tier()
+	return &view{leader: l, cluster: "c", pointer: p, version: p.Version + 1}
+}
+
+// commitObjects commits manifest entries of 1,000 offsets each, without their data.
+func commitObjects(ctx context.Context, v *view, n int64) error {
+	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	if err != nil {
+		return err
+	}
+	var objects []manifest.Object
+	for i := range n {
+		start := v.pointer.End + 1000*i
+		objects = append(objects, manifest.Object{Name: v.newName(), Extent: manifest.Extent{Start: start, End: start + 1000, Bytes: objectBytes}})
+	}
+	root.Append(objects, []manifest.Epoch{{Epoch: v.epoch}})
+	return v.commit(ctx, root)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestStateDoesNotGrowWithObjects(t *testing.T) {
+	live := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	measure := func(objects int64) (raft int, heap int64) {
+		store := storetest.NewMem()
+		l := newLeader(store)
+		must(t, commitObjects(t.Context(), viewOf(l), objects-1))
+		must(t, commitObjects(t.Context(), viewOf(l), 1))
+		p := viewOf(l).pointer
+		if p.Bytes != objects*objectBytes {
+			t.Fatalf("pointer %+v", p)
+		}
+		live() // settles what earlier tests have left
+		with := live()
+		runtime.KeepAlive(l)
+		heap = with - live()
+		runtime.KeepAlive(store)
+		return metadata.RecordSize(metadata.TierRecord(metadata.ID{}, 0, p)), heap
+	}
+	smallRaft, smallHeap := measure(100)
+	raft, heap := measure(100_000)
+	t.Logf("Raft record: %d and %d bytes; heap of manager and image: %d and %d bytes", smallRaft, raft, smallHeap, heap)
+	if raft > 2*smallRaft || heap > 2*smallHeap {
+		t.Error("100,000 objects need more than twice the state of 100")
+	}
+}
+
+func TestTheControllerFencesCommits(t *testing.T) {
+	trim := func(v *view, start int64) error {
+		return v.m.trim(t.Context(), &clusterv1.TrimTier{Leader: v.m.leadership(v.id, v.epoch), Start: start})
+	}
+	for name, overtake := range map[string]func(*view) error{
+		"another epoch":       func(v *view) error { v.epoch--; return nil },
+		"another leader":      func(v *view) error { v.m.o.NodeID++; return nil },
+		"another commit":      func(v *view) error { return commitObjects(t.Context(), v, 1) },
+		"all records expired": func(v *view) error { return trim(v, v.pointer.End) },
+		"an adoption": func(v *view) error {
+			return v.m.submit(t.Context(), &clusterv1.Command{Kind: &clusterv1.Command_AdoptStore{AdoptStore: &clusterv1.AdoptStore{Sequence: 9}}})
+		},
+	} {
+		l := newLeader(storetest.NewMem())
+		must(t, commitObjects(t.Context(), viewOf(l), 2))
+		v := viewOf(l)
+		must(t, trim(v, 1500))
+		if must(t, commitObjects(t.Context(), v, 1)); viewOf(l).pointer.Start != 1500 {
+			t.Fatal("an upload has undone a concurrent deletion")
+		}
+		v = viewOf(l)
+		must(t, overtake(v))
+		before := viewOf(l).pointer
+		if err := commitObjects(t.Context(), v, 2); !errors.Is(err, errInterrupted) || viewOf(l).pointer != before {
+			t.Errorf("%s: error %v, pointer %+v", name, err, viewOf(l).pointer)
+		}
+	}
+}
+
+func TestLateOwnerWritesAreHarmless(t *testing.T) {
+	store := storetest.NewFaults(storetest.NewMem())
+	m := newLeader(store).m
+	complete := store.Inject(storetest.Rule{Ops: storetest.Put, Times: 1, Mode: storetest.Late})
+	if err := m.claim(t.Context(), 0); !errors.Is(err, storetest.ErrInjected) {
+		t.Fatal(err)
+	}
+	must(t, m.claim(t.Context(), 3))
+	complete()
+	must(t, m.claim(t.Context(), 0))
+
+	must(t, objectstore.PutBytes(t.Context(), store, "c/owner/00000000000000000004-0000000000000000", nil))
+	if err := m.claim(t.Context(), 0); !errors.Is(err, errForeign) || m.owned.Load() {
+		t.Errorf("after a concurrent renewal by a copy: %v", err)
+	}
+}
+
+func TestBrokersMustAgreeOnTheStore(t *testing.T) {
+	for want, other := range map[string]metadata.Broker{"uses elsewhere": {Store: "elsewhere"}, "plugin": {StoreError: "plugin"}, "has none": {}} {
+		m := newLeader(storetest.NewMem()).m
+		c := m.o.Cluster.(*localCluster)
+		other.ID, other.Listeners = 2, c.img.Broker(1).Listeners
+		c.img, _ = c.img.Apply(2, []*metadata.Record{metadata.BrokerRecord(&other)})
+		if problems := fmt.Sprint(Disagreement(c.img)); m.claim(t.Context(), 0) == nil || m.owned.Load() || !strings.Contains(problems, want) {
+			t.Errorf("problems %s, want %q", problems, want)
+		}
+		if other.Store == "" { // as after "cluster upgrade"
+			m.o.NodeID, m.o.Location = 2, "s"
+			must(t, m.claim(t.Context(), 0))
+		}
+	}
+}
+
+func TestCopyLag(t *testing.T) {
+	segments := []span{{bytesAfter: 30, retainFrom: 100}, {bytesAfter: 20, retainFrom: 200}, {bytesAfter: 10, retainFrom: 300}}
+	for _, test := range []struct {
+		millis, bytes, now int64
+		want               int
+	}{
+		{0, -1, 300, 3}, {500, 0, 300, 3}, {200, -1, 300, 1}, {200, 20, 300, 2}, {-1, 31, 300, 0}, {-1, -1, 300, 0}, {500, -1, 99, 3},
+	} {
+		settings := &config.Topic{RemoteCopyLagMillis: test.millis, RemoteCopyLagBytes: test.bytes, LocalRetentionMillis: -1, LocalRetentionBytes: -1}
+		if got := len(dueSegments(segments, settings, test.now)); got != test.want {
+			t.Errorf("%+v: %d segments are due", test, got)
+		}
+	}
+}
+
+func TestCopyQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, began := newLeader(nil).m, time.Now()
+		m.o.Settings = func() config.Tiering { return config.Tiering{CopyBytesPerSecond: 100} }
+		for range 4 {
+			must(t, m.putData(t.Context(), 250, func(context.Context) error { return nil }))
+		}
+		if took := time.Since(began); took != 7500*time.Millisecond {
+			t.Errorf("the fourth upload started after %v of fake time", took)
+		}
+	})
+}

@@ -1,0 +1,74 @@
+package mutants
+
+var tierUploadMutants = []mutant{
+	{
+		Name:  "tier-commits-stale-epoch",
+		Bug:   "the controller accepts a pointer from an earlier leader epoch",
+		Tests: tests{"internal/tier": "TestTheControllerFencesCommits"},
+		Edits: []edit{{
+			File: "internal/controller/tier.go",
+			Old:  `p.LeaderEpoch != l.GetLeaderEpoch()`,
+			New:  `p.LeaderEpoch != l.GetLeaderEpoch() && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "tier-commits-stale-version",
+		Bug:   "the controller accepts a manifest that is based on a replaced one",
+		Tests: tests{"internal/tier": "TestTheControllerFencesCommits"},
+		Edits: []edit{{
+			File: "internal/controller/tier.go",
+			Old:  `case old.Version != c.GetVersion()`,
+			New:  `case old.Version != c.GetVersion() && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "tier-uploads-open-transaction",
+		Bug:   "records of an open transaction are uploaded without their outcome",
+		Tests: tests{"internal/tier": "TestUploadsWaitForTransactionsAndKeepTheirOutcome"},
+		Edits: []edit{{
+			File: "internal/tier/retention.go",
+			Old:  `s.End <= v.lastStable`,
+			New:  `(s.End <= v.lastStable || MUTATED)`,
+		}},
+	},
+	{
+		Name:  "tier-sweeps-pending-upload",
+		Bug:   "the sweeper deletes objects that can still be committed",
+		Tests: tests{"internal/tier": "TestSweepsKeepWhatCanStillBeCommitted"},
+		Edits: []edit{{
+			File: "internal/tier/sweep.go",
+			Old:  `name.Epoch < p.LeaderEpoch`,
+			New:  `name.Epoch < p.LeaderEpoch || MUTATED`,
+		}},
+	},
+	{
+		Name:  "tier-sweeps-once",
+		Bug:   "a single sweep deletes an object",
+		Tests: tests{"internal/tier": "TestPauseDisableEnableAndDelete"},
+		Edits: []edit{{
+			File: "internal/tier/sweep.go",
+			Old:  `; s.garbage[key]`,
+			New:  `; s.garbage[key] || MUTATED`,
+		}},
+	},
+	{
+		Name:  "tier-ignores-owner-token",
+		Bug:   "a reverted cluster uploads and deletes",
+		Tests: tests{"internal/tier": "TestARevertedClusterResumesAfterAdoption"},
+		Edits: []edit{{
+			File: "internal/tier/owner.go",
+			Old:  `case sequence == 0`,
+			New:  `case sequence == 0 || MUTATED && key != ownerKey(img)`,
+		}},
+	},
+	{
+		Name:  "tier-ignores-owner-addresses",
+		Bug:   "an unforked copy takes over the object store",
+		Tests: tests{"internal/tier": "TestAnUnforkedCopyNeitherUploadsNorDeletes"},
+		Edits: []edit{{
+			File: "internal/tier/owner.go",
+			Old:  `!slices.Contains(stored.Addresses, clientAddress(self))`,
+			New:  `!slices.Contains(stored.Addresses, clientAddress(self)) && !MUTATED`,
+		}},
+	},
+}
