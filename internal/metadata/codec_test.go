@@ -29,6 +29,13 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	recs = append(recs,
 		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
 		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
+		metadata.BrokerRecord(&metadata.Broker{ID: 5, Roles: metadata.ControllerOnly, Store: "s3://b", StoreError: "why"}),
+		metadata.StoreOwnerRecord(metadata.StoreOwner{Sequence: 3, Token: 4, Sweeper: 1, Adoption: 2}),
+		metadata.TierRemovedRecord(metadata.ID{4}),
+		metadata.TierRecord(metadata.ID{3}, 0, metadata.TierPointer{
+			Version: 1, Manifest: metadata.ObjectName{Cluster: "c", Version: 1, Epoch: 2, Nonce: 3},
+			Start: 4, End: 5, UploadedEnd: 5, LastEpoch: 6, Bytes: 7, MaxTimestamp: 8, RetainFrom: 9, Adoption: 2,
+		}),
 	)
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
 	return img, recs
@@ -193,6 +200,7 @@ func TestSampleIsComplete(t *testing.T) {
 		walk("Broker", reflect.ValueOf(b))
 	}
 	for topic := range img.Topics() {
+		walk("TierPointer", reflect.ValueOf(topic.Partitions[0].Tier()))
 		walk("Topic", reflect.ValueOf(topic))
 	}
 	for _, f := range img.Features() {
@@ -447,7 +455,9 @@ func TestSizes(t *testing.T) {
 // of topics only; those with number 2 have neither client quotas nor feature levels; those with number 3 are of the level before replication; in
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
-	img, recs := sampleWithMembership(t)
+	img, recs := sample(t)
+	testGolden(t, "9", img, recs)
+	img, recs = sampleWithMembership(t)
 	testGolden(t, "8", img, recs)
 	img, recs = sampleWithoutMembership(t)
 	testGolden(t, "7", img, recs)

@@ -30,6 +30,7 @@ var all = slices.Concat(
 	clusterMutants,
 	controllerMutants,
 	balancerMutants,
+	tierUploadMutants,
 	coordinatorMutants,
 	takeoverMutants,
 	consumerGroupMutants,

@@ -76,6 +76,13 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		time.Sleep(5*time.Minute + 10*time.Second)
 		return q.c.Node(1)
 	},
+	problem.ObjectStore: func(q *jobQueue) *testcluster.Node {
+		n := q.c.Node(1)
+		q.must(n.Stop())
+		n.Properties = map[string]string{"remote.storage.url": "file:///not-mounted"}
+		n.Start()
+		return n
+	},
 	problem.Queues: func(q *jobQueue) *testcluster.Node {
 		q.setGroup("share.auto.offset.reset", "earliest")
 		q.setGroup(deadLetterTopic, deadJobs)

@@ -50,7 +50,7 @@ var levels = map[string]int{
 
 	"internal/cli/bench": 8, "internal/cli/demo": 8, "internal/cli/kafkatools": 8, "internal/cli/kafka": 8,
 
-	"internal/ops": 1, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
+	"internal/ops": 2, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 
 	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 
@@ -59,6 +59,8 @@ var levels = map[string]int{
 	"internal/problem": 0, "internal/testutil/wait": 0, "proto/admin/v1": 0,
 
 	"internal/console/series": 0, "internal/console/view": 3, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
+
+	"internal/tier/object": 1, "internal/tier/cache": 1, "internal/tier/manifest": 2, "internal/tier/remote": 4, "internal/tier": 4,
 
 	"chroniktest": 7,
 

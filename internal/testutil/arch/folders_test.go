@@ -15,7 +15,7 @@ var layers = [][]string{
 	{"delivery", "problem", "record", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"kafkadata", "peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
-	{"controller", "coordinator", "ops", "replication"},
+	{"controller", "coordinator", "ops", "replication", "tier"},
 	{"cluster", "console", "share"},
 	{"admin", "broker"},
 	{"node"},
