@@ -23,11 +23,12 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 	if p.lead == nil {
 		return metadata.NoLeader
 	}
+	remote := p.log.Start() <= offset && offset < p.log.TieredEnd() // followers report their local starts
 	var best *follower
 	for i := range p.lead.followers {
 		f := &p.lead.followers[i]
 		b := img.Broker(f.id)
-		if b == nil || b.Fenced || b.Rack != rack || !slices.Contains(p.lead.isr, f.id) || offset < f.start || offset > f.end {
+		if b == nil || b.Fenced || b.Rack != rack || !slices.Contains(p.lead.isr, f.id) || offset < f.start && !remote || offset > f.end {
 			continue
 		}
 		if p.m.silent(f.id) || !slices.ContainsFunc(p.tails, func(s *Subscription) bool { return s.broker == f.id }) {

@@ -69,12 +69,19 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 
 		"transaction.state.log.num.partitions": "4",
 	}
+	store := serveStore(t, settings)
 	m := newMachines(t, fmt.Sprintf("seed-%d", seed), history.WithGroupProperties(settings))
 	events := &timeline{t: t, began: time.Now()}
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
-		Kinds: []history.Kind{{Replicas: 3, MinISR: 2}, {Replicas: 3, MinISR: 2, Caching: true}}, FlushWithin: flushWithin,
-		Tails: 1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Clients: m.client,
+		Kinds: []history.Kind{
+			{Replicas: 3, MinISR: 2},
+			{Replicas: 3, MinISR: 2, Caching: true},
+			{Replicas: 3, MinISR: 2, Tiered: true},
+			{Replicas: 3, MinISR: 2, Tiered: true, Trims: true},
+		},
+		FlushWithin: flushWithin,
+		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Clients: m.client,
 	}
 	m.load = w
 	events.add("a write every %v; %v", w.Pace, settings)
@@ -85,7 +92,10 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	defer stopLoad()
 	m.writable(t, w, events, "the start")
 
-	for end := time.Now().Add(duration); time.Now().Before(end); {
+	disturbed, calm := context.WithTimeout(loading, duration)
+	defer calm()
+	load.Go(func() { disturbStore(disturbed, store, rand.New(rand.NewPCG(uint64(seed), 2)), events) })
+	for disturbed.Err() == nil {
 		m.round(t, rng, events)
 		if rng.IntN(3) > 0 {
 			m.writable(t, w, events, "the faults")
@@ -120,12 +130,13 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	m.inSync(t, events)
 	m.writable(t, w, events, "the return of the last node")
 	m.check(t, w, events) // that node follows the others, and brings back nothing that they lack
+	m.swept(t, store, events)
 	for _, n := range m.Nodes {
 		if err := n.Stop(); err != nil {
 			t.Errorf("node %d: its stop: %v", n.ID, err)
 		}
 	}
-	m.sameLogs(t, w.DataTopics())
+	m.sameLogs(t, w.DataTopics()[:2]) // tiered replicas start at different offsets
 }
 
 // client makes one of the cluster, or of the nodes at addrs.
@@ -217,7 +228,7 @@ func (m *machines) writable(t *testing.T, w *history.Workload, events *timeline,
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
 	defer k.Close()
 	began := time.Now()
-	for len(w.DataTopics()) < 2 {
+	for len(w.DataTopics()) < max(2, len(w.Kinds)) {
 		if ctx.Err() != nil {
 			t.Fatalf("no topics %v after %s", settleTime, after)
 		}

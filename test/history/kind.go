@@ -24,6 +24,8 @@ type Kind struct {
 	Moves bool
 	// Trims: records are deleted meanwhile, from the start of the logs on. No consumer follows such a topic.
 	Trims bool
+	// Tiered: records move to the object store within seconds. The nodes need WithTierProperties.
+	Tiered bool
 }
 
 // String is short, for the names of topics.
@@ -40,6 +42,9 @@ func (k Kind) String() string {
 	}
 	if k.Trims {
 		s += "-trims"
+	}
+	if k.Tiered {
+		s += "-tiered"
 	}
 	return s
 }
@@ -61,6 +66,9 @@ func (k Kind) configs() map[string]*string {
 	if k.Caching {
 		yes := "true"
 		configs["write.caching"] = &yes
+	}
+	if k.Tiered {
+		configs["remote.storage.enable"], configs["segment.ms"], configs["local.retention.ms"] = new("true"), new("2000"), new("1000")
 	}
 	return configs
 }

@@ -148,6 +148,7 @@ func (x *shareWorkload) setUp(ctx context.Context, k *kgo.Client) error {
 	if err != nil {
 		return fmt.Errorf("configure group %s: %w", x.queue, err)
 	}
+	kind.Tiered = x.tiered()
 	x.topicID, err = x.ensureTopic(ctx, adm, x.queue, queuePartitions, kind, nil)
 	return err
 }

@@ -106,7 +106,8 @@ func (x *txnWorkload) createTopic(ctx context.Context, adm *kadm.Client, topic s
 			"cleanup.policy": new("compact"), "delete.retention.ms": new("1000"), "segment.ms": new("3000"), "min.cleanable.dirty.ratio": new("0"),
 		}
 	}
-	x.topicIDs[topic], err = x.ensureTopic(ctx, adm, topic, txnPartitions, Kind{Replicas: 3, Caching: topic == x.cached}, configs)
+	kind := Kind{Replicas: 3, Caching: topic == x.cached, Tiered: topic == x.plain && x.tiered()}
+	x.topicIDs[topic], err = x.ensureTopic(ctx, adm, topic, txnPartitions, kind, configs)
 	return err
 }
 

@@ -6,7 +6,6 @@ package history
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Clients makes a client of the cluster under test; with addrs, of those nodes alone.
@@ -70,6 +68,7 @@ type Workload struct {
 	deleted map[kadm.TopicID]string
 	twice   [][2]ack // records that were acknowledged at the same place
 	cut     bool     // see Cut
+	coldErr error    // see readCold
 
 	observed *observed
 	offsets  *offsetHistory
@@ -154,6 +153,10 @@ func (w *Workload) Load(ctx context.Context) {
 		wg.Go(func() { w.shares.Load().run(ctx) })
 	}
 	wg.Go(func() { w.create(ctx, k) })
+	if w.tiered() {
+		wg.Go(func() { w.churnTiered(ctx, k) })
+		wg.Go(func() { w.readCold(ctx) })
+	}
 	if slices.ContainsFunc(w.Kinds, func(k Kind) bool { return k.Trims }) {
 		wg.Go(func() { w.trim(ctx, adm) })
 	}
@@ -291,58 +294,6 @@ func (w *Workload) commit(ctx context.Context, adm *kadm.Client) {
 	}
 }
 
-// metaTopics is how many topics there are at a time that nobody writes to.
-const metaTopics = 12
-
-// create creates topics, deletes older ones, and uses their names again.
-func (w *Workload) create(ctx context.Context, k *kgo.Client) {
-	adm := kadm.NewClient(k)
-	var names, free []string
-	for ctx.Err() == nil {
-		name := fmt.Sprintf("meta-%s-%d", w.Run, w.serial.Add(1))
-		if n := len(free); n > 0 && rand.IntN(2) == 0 {
-			name, free = free[n-1], free[:n-1]
-		}
-		kind := w.Kinds[rand.IntN(len(w.Kinds))]
-		r, err := adm.CreateTopic(ctx, 1, kind.factor(), kind.configs(), name)
-		if err == nil {
-			w.told(func() { w.created[name] = r.ID })
-			names = append(names, name)
-		}
-		if len(names) > metaTopics {
-			name, names = names[0], names[1:]
-			if w.remove(ctx, k, name) {
-				free = append(free, name)
-			}
-		}
-		w.pause(ctx, max(w.TopicPace, 5*w.Pace, 20*time.Millisecond))
-	}
-}
-
-// remove deletes a topic by its id, so that a request which comes late cannot delete another one of that name. It reports whether that was
-// acknowledged.
-func (w *Workload) remove(ctx context.Context, k *kgo.Client, name string) bool {
-	var id kadm.TopicID
-	known := false
-	w.told(func() {
-		id, known = w.created[name]
-		delete(w.created, name) // it may be deleted even if nobody says so
-	})
-	if !known {
-		return false
-	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	topic := kmsg.NewDeleteTopicsRequestTopic()
-	topic.TopicID = id
-	req.Topics, req.TimeoutMillis = append(req.Topics, topic), 5000
-	resp, err := req.RequestWith(ctx, k)
-	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 {
-		return false
-	}
-	w.told(func() { w.deleted[id] = name })
-	return true
-}
-
 func (w *Workload) pause(ctx context.Context, d time.Duration) {
 	if d == 0 {
 		return
@@ -422,6 +373,9 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 		}
 	}
 	w.checkOrder(s)
+	if w.coldErr != nil {
+		s.wrong("%v", w.coldErr)
+	}
 	if err := w.checkCommits(ctx, s); err != nil {
 		return s, err
 	}
@@ -562,45 +516,4 @@ func (w *Workload) checkCommits(ctx context.Context, s *Summary) error {
 		}
 	}
 	return nil
-}
-
-// patience is how long a node of a healed cluster may take to learn of a topic.
-const patience = 10 * time.Second
-
-func (w *Workload) checkTopics(ctx context.Context, s *Summary, addrs []string) error {
-	for _, addr := range addrs {
-		k := w.Clients([]string{addr})
-		wrong, err := w.topicsOf(ctx, kadm.NewClient(k))
-		for deadline := time.Now().Add(patience); (err != nil || len(wrong) > 0) && time.Now().Before(deadline) && ctx.Err() == nil; {
-			w.pause(ctx, 100*time.Millisecond)
-			wrong, err = w.topicsOf(ctx, kadm.NewClient(k))
-		}
-		k.Close()
-		if err != nil {
-			return fmt.Errorf("topics of %s: %w", addr, err)
-		}
-		for _, line := range wrong {
-			s.wrong("%s: %s", addr, line)
-		}
-	}
-	return nil
-}
-
-// topicsOf compares the topics that one node lists with the acknowledged ones.
-func (w *Workload) topicsOf(ctx context.Context, adm *kadm.Client) (wrong []string, err error) {
-	topics, err := adm.ListTopics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(w.created)) {
-		if got := topics[name]; got.ID != w.created[name] {
-			wrong = append(wrong, fmt.Sprintf("topic %s was acknowledged with id %v; there now: %v", name, w.created[name], got.ID))
-		}
-	}
-	for name, got := range topics {
-		if _, ok := w.deleted[got.ID]; ok {
-			wrong = append(wrong, fmt.Sprintf("topic %s with id %v was deleted, and it is there", name, got.ID))
-		}
-	}
-	return wrong, nil
 }

@@ -45,6 +45,7 @@ var all = slices.Concat(
 	remoteReadMutants,
 	replayMutants,
 	replicaMutants,
+	tieredReplicaMutants,
 	rpcMutants,
 	securityMutants,
 	shareStateMutants,

@@ -279,6 +279,20 @@ func (n *Node) As(command ...string) {
 	n.args = append(n.args[:i:i], command...)
 }
 
+// Add appends flags from the node's next start on.
+func (n *Node) Add(flags ...string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.args = slices.Concat(n.args, flags)
+}
+
+// Remove reverts the last Add.
+func (n *Node) Remove(flags ...string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.args = n.args[:len(n.args)-len(flags)]
+}
+
 // With has the node run with these flags alone from its next start on, beside its id, its admin port, its data directory, and the subcommand.
 func (n *Node) With(flags ...string) {
 	const own = 6

@@ -35,7 +35,7 @@ func (p *plan) corrupt(a *testcluster.Node) event {
 			at, logs := p.drawReplicated(a)
 			from, to := int64(0), int64(math.MaxInt64)
 			for _, log := range logs {
-				from, to = max(from, log.Start()), min(to, log.Flushed(), log.RetentionBound())
+				from, to = max(from, log.LocalStart()), min(to, log.Flushed(), log.RetentionBound())
 			}
 			for i := 0; i < len(logs) && from < to; i++ {
 				n, log, offset := p.c.Nodes[i], logs[i], from+p.rng.Int64N(to-from)
@@ -118,7 +118,7 @@ func verifyLog(log *storage.Log) error {
 	if log == nil {
 		return errors.New("a log is offline")
 	}
-	for at := log.Start(); ; {
+	for at := log.LocalStart(); ; {
 		s, err := log.ReadVerified(at, log.End(), 1<<20, true)
 		if s.Release(); s.Len == 0 {
 			return err

@@ -9,6 +9,8 @@
 // create and delete topics, which have one to three replicas. Transactional producers copy records with their offsets,
 // abort, time out and fence each other, and some of their requests arrive during the next transaction.
 // Share consumers accept, release and reject records, stall, and die.
+// Some topics are tiered. Their store fails, hangs, loses responses and completes requests late. It must keep
+// every referenced object, and no object of a deleted topic.
 //
 // At every step, the images of all nodes are compared with each other and with earlier ones, and so are the
 // logs and the high watermarks of all replicas. At the end all faults are healed. Then every broker must be back in service,

@@ -117,7 +117,7 @@ func (v *replicas) sample(t *testing.T, n *testcluster.Node, process *node.Node,
 	seen := v.seen(p)
 	at := seen.at[process]
 	if at == nil {
-		at = &replicaSeen{leads: -1, scanned: log.Start()}
+		at = &replicaSeen{leads: -1, scanned: log.LocalStart()}
 		seen.at[process] = at
 	}
 	lossy := v.lossy(p.Topic)
@@ -200,7 +200,7 @@ func (v *replicas) vouched(t *testing.T, n *testcluster.Node, p *replica.Partiti
 
 // scan reads what has come to a log since the last sample.
 func (v *replicas) scan(t *testing.T, n *testcluster.Node, log *storage.Log, seen *partitionSeen, at *replicaSeen, hw int64, lossy bool) {
-	end, start := log.End(), log.Start()
+	end, start := log.End(), log.LocalStart()
 	epochs := log.Epochs()
 	if len(epochs) > 0 && epochs[len(epochs)-1] != at.epochs || end < at.scanned {
 		at.epochs = storage.Epoch{}
@@ -366,8 +366,9 @@ func (v *replicas) compare(t *testing.T, topic *metadata.Topic, p *metadata.Part
 	var first []byte
 	start := int64(0) // a deletion that nobody has acknowledged may have reached one of them alone
 	for _, log := range logs {
-		start = max(start, log.Start())
+		start = max(start, log.LocalStart(), log.TieredEnd()) // local retention is still running
 	}
+	v.compareRemoteEpochs(t, logs, start)
 	for i, log := range logs {
 		var all []byte
 		for at := start; at < log.End(); {
@@ -391,6 +392,26 @@ func (v *replicas) compare(t *testing.T, topic *metadata.Topic, p *metadata.Part
 			t.Errorf("%s of node %d differs from that of node %d: %s", log, p.Replicas[i], p.Replicas[0], difference(first, all))
 		}
 		v.checkEpochs(t, log, all, start, p.Replicas[i])
+	}
+}
+
+// compareRemoteEpochs checks that the replicas agree on the leader epochs of uploaded records.
+func (v *replicas) compareRemoteEpochs(t *testing.T, logs []*storage.Log, end int64) {
+	id := logs[0].ID()
+	seen := v.parts[partition{id.TopicID, id.Partition}]
+	if seen == nil || v.lossy(id.Topic) {
+		return
+	}
+	for key, batch := range seen.batches {
+		if batch.next > end || seen.committed[key.base].hash != batch.hash {
+			continue
+		}
+		for _, log := range logs {
+			if epoch := log.EpochAt(key.base); key.base >= log.Start() && epoch != key.epoch {
+				t.Errorf("a replica of %s has the epochs %v, but offset %d was written in epoch %d", log, log.Epochs(), key.base, key.epoch)
+				return
+			}
+		}
 	}
 }
 
@@ -426,7 +447,7 @@ func (v *replicas) checkEpochs(t *testing.T, log *storage.Log, all []byte, start
 			first[0].Start = max(first[0].Start, start)
 		}
 	}
-	if !slices.Equal(got, want) {
+	if len(want) > 0 && !slices.Equal(got, want) {
 		t.Errorf("node %d: %s knows the leader epochs %v, and has %v", id, log, got, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,8 @@ func TestSchedules(t *testing.T) {
 	if s := os.Getenv("TEST_TIMES"); s != "" {
 		times = number(t, s)
 	}
+	gcPercent := debug.SetGCPercent(300) // seeds allocate much and retain little
+	t.Cleanup(func() { debug.SetGCPercent(gcPercent) })
 	var mu sync.Mutex
 	runs, red := map[int]int{}, map[int]int{} // by seed
 	before := cputime.Used()
@@ -103,6 +106,8 @@ var situations = []string{
 	"a replica that may have missed a tombstone copies the log again",
 	"recovery replays the write-ahead log",
 	"a corrupt range is repaired",
+	"a follower restarts with the state of remote records",
+	"the objects of a deleted topic are swept",
 }
 
 // enoughSeeds is how many seeds must have reached every situation.
@@ -145,11 +150,13 @@ var sturdyKinds = []history.Kind{{Replicas: 3}, {Replicas: 2, MinISR: 2}, {Repli
 // schedule runs one seed: a cluster under load, with faults. Then it heals all faults and reads the acknowledged records back.
 func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	rng := rand.New(rand.NewPCG(seed, 1))
+	store := newStoreSchedule(seed)
+	defer store.Heal()
 	c := testcluster.New(t, testcluster.Options{
-		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2,
+		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2, Store: store,
 		Nodes: 3, Latency: time.Duration(50+rng.IntN(2000)) * time.Microsecond, Rand: rand.New(rand.NewPCG(seed, 2)),
 		Flush: time.Duration(rng.IntN(5000)) * time.Microsecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,
-		Properties: history.WithGroupProperties(map[string]string{
+		Properties: history.WithGroupProperties(history.WithTierProperties(map[string]string{
 			"log.segment.bytes":            strconv.Itoa(1<<20 + rng.IntN(1<<20)),
 			"raft.snapshot.threshold":      strconv.Itoa(20 + rng.IntN(200)),
 			"raft.trailing.logs":           strconv.Itoa(10 + rng.IntN(50)),
@@ -163,7 +170,9 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"replica.fetch.max.bytes":                 []string{"1000", "20000", "1048576"}[rng.IntN(3)],
 			"leader.imbalance.check.interval.seconds": strconv.Itoa(1 + rng.IntN(10)),
 			"log.roll.ms":                             strconv.Itoa(1000 + rng.IntN(20_000)),
-		}),
+
+			"follower.fetch.last.tiered.offset.enable": strconv.FormatBool(seed%3 == 0),
+		}, "file:///store")),
 	})
 	defer c.Close()
 	events := &timeline{t: t, began: time.Now()}
@@ -182,7 +191,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	}
 	w := &history.Workload{
-		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: kinds, Partitions: 3, FlushWithin: flushWithin,
+		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: store.tier(kinds), Partitions: 3, FlushWithin: flushWithin,
 		PollOffsets: true, Transactions: true, Groups: true, Queue: true,
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
@@ -211,6 +220,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		reps.check(t)
 		epochs.check(t)
 		deleted.check(t)
+		store.check(t, c)
 		inv.supervise()
 		return !t.Failed()
 	}
@@ -232,6 +242,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		time.Sleep(time.Duration(rng.IntN(50_000)) * time.Microsecond)
 		for pause := time.Duration(50+rng.IntN(longest)) * time.Millisecond; pause > 0; pause -= 50 * time.Millisecond {
 			time.Sleep(50 * time.Millisecond)
+			store.step(events)
 			if !look() {
 				return
 			}
@@ -240,6 +251,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 
 	events.add("heal everything, start all")
 	faults.repair()
+	store.Heal()
 	w.CalmGroups()
 	w.DrainQueue()
 	healed := time.Now()
@@ -281,6 +293,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	reps.awaitRepairs(t)
 	reps.equal(t)
 	deleted.checkNow(t)
+	store.awaitSweep(t, c)
 	events.add(fmt.Sprintf("%d batches compared, and answers: %v", reps.checked, epochs.judged))
 }
 
