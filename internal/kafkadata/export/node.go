@@ -27,11 +27,11 @@ const (
 )
 
 var (
-	// ownFile matches what only Chronik uses in a data directory.
+	// ownFile matches what only Chronik uses in a data directory, and deleted logs.
 	ownFile = regexp.MustCompile(`^(__raft_metadata-0.*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
-		`shared\.wal.*|(purge|import)-offset-checkpoint|remote-cache)(\.tmp)?$`)
-	// retiredLog matches the directories that both brokers set aside.
-	retiredLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-(delete|stray)$`)
+		`shared\.wal.*|(purge|import)-offset-checkpoint|remote-cache|.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
+	// strayLog matches the directories that both brokers set aside.
+	strayLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-stray$`)
 )
 
 // Node is a stopped node. Its exported fields are the manifest.
@@ -162,7 +162,7 @@ func (n *Node) checkDataDir(r *report) error {
 	entries, err := n.fs.ReadDir(n.dirs.Data)
 	for _, e := range entries {
 		switch {
-		case !e.IsDir || logs[e.Name] || ownFile.MatchString(e.Name) || retiredLog.MatchString(e.Name):
+		case !e.IsDir || logs[e.Name] || ownFile.MatchString(e.Name) || strayLog.MatchString(e.Name):
 		case n.Metadata == nil && e.Name == metadataTopic+"-0": // of the earlier export
 		case e.Name == datadir.OriginalName:
 			r.add(kafkadata.Dropped, n.path(e.Name), "the files from before the import, as with 'kafka finish'", "")
