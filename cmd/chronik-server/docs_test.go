@@ -47,7 +47,7 @@ func isProperty(name string) bool {
 		"partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
-	return isFeature || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
+	return isFeature || name == metadata.ELRVersion || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
 }
 
 // isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -90,6 +92,9 @@ func TestImport(t *testing.T) {
 				})
 			}
 			t.Run("prepared", func(t *testing.T) { testPreparedTransaction(t, rec) })
+			if r == latest {
+				t.Run("skipped marker", func(t *testing.T) { testSkippedMarker(t, rec) })
+			}
 			t.Run("undo", func(t *testing.T) { testUndo(t, rec) })
 		})
 	}
@@ -98,15 +103,29 @@ func TestImport(t *testing.T) {
 // Kafka has decided to commit, and has written the marker of only one partition.
 func testPreparedTransaction(t *testing.T, rec recording) {
 	c := rec.restore(t, "killed")
-	dir := c.nodes[0].data()
-	for _, log := range []string{prepared + "-1", fmt.Sprint("__transaction_state-", coordinator.PartitionFor(prepared, 5))} {
-		name := filepath.Join(dir, log, "00000000000000000000.log")
-		info, err := os.Stat(name)
-		check(t, err)
-		check(t, os.Truncate(name, info.Size()-1)) // tears the marker and the CompleteCommit record
-	}
+	c.tearLastBatch(prepared + "-1")
+	c.tearLastBatch(fmt.Sprint("__transaction_state-", coordinator.PartitionFor(prepared, 5)))
 	c.startImport()
 	c.workload("").awaitCommitted(prepared, "first", "second")
+}
+
+// Kafka has completed a commit without the marker of a partition that had no leader.
+func testSkippedMarker(t *testing.T, rec recording) {
+	c := rec.restore(t, "killed")
+	c.tearLastBatch(prepared + "-1")
+	c.startImport()
+	k := c.client(kgo.TransactionalID(prepared))
+	check(t, k.BeginTransaction())
+	check(t, k.ProduceSync(c.ctx, &kgo.Record{Topic: prepared, Partition: 1, Value: []byte("third")}).FirstErr())
+	check(t, k.EndTransaction(c.ctx, kgo.TryCommit))
+	c.workload("").awaitCommitted(prepared, "first", "second", "third")
+}
+
+func (c *cluster) tearLastBatch(log string) {
+	name := filepath.Join(c.nodes[0].data(), log, "00000000000000000000.log")
+	info, err := os.Stat(name)
+	check(c.t, err)
+	check(c.t, os.Truncate(name, info.Size()-1))
 }
 
 func testUndo(t *testing.T, rec recording) {

@@ -34,6 +34,8 @@ type Rules struct {
 	Unsequenced bool
 	// Overrides, if positive, is a coordinator epoch that does not fence this marker, because no coordinator has it.
 	Overrides int32
+	// ImportedEnd is the offset below which Apache Kafka wrote the log. The log sets it.
+	ImportedEnd int64
 }
 
 // CoordinatorFencedError is ErrCoordinatorFenced with the coordinator epoch of the producer's last marker.

@@ -23,6 +23,11 @@ func (s *State) checkLostMarker(p *producer, b record.Batch, rules Rules) error 
 	if p == nil || p.txnStart < 0 {
 		return nil
 	}
+	// Kafka 4.4 skips the markers of partitions that its shutdown has left without a leader, and then lets the
+	// producer's next transaction continue the open one. A rejection would abort what it has usually committed.
+	if s.lostFrom <= p.txnStart && p.txnStart < rules.ImportedEnd {
+		return nil
+	}
 	epoch := b.ProducerEpoch()
 	if b.IsControl() {
 		if m, _, err := b.Marker(); err != nil || !m.Commit {
