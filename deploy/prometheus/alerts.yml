@@ -76,6 +76,16 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations: {summary: "The disk of node {{ $labels.node }} is slow or nearly full; other nodes take over its leadership where they can"}
+      - alert: ChronikObjectStoreFailing
+        expr: chronik_tier_store_failing == 1
+        for: 5m
+        labels: {severity: page}
+        annotations: {summary: "{{ $labels.instance }} cannot upload to the object store, so tiered topics grow on disk"}
+      - alert: ChronikRemoteReadsFailing
+        expr: increase(chronik_tier_read_errors_total[3m]) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations: {summary: "{{ $labels.instance }} cannot read from the object store, so consumers of old records wait"}
       - alert: ChronikSlowFlushes
         expr: |
           (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))

@@ -90,6 +90,8 @@ tests:
       - {series: 'chronik_coordinator_failed_shards{job="chronik", instance="a1", topic="__consumer_offsets"}', values: 1x30}
       - {series: 'chronik_log_uncleanable_partitions{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_replica_overdue_transaction_partitions{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_tier_store_failing{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_tier_read_errors_total{job="chronik", instance="a1"}', values: 0+5x30}
       - {series: 'chronik_cluster_disk_problem{job="chronik", instance="a1", node="1"}', values: 1x30}
       - {series: 'chronik_log_fsync_seconds_sum{job="chronik", instance="a1"}', values: 0+20x30}
       - {series: 'chronik_log_fsync_seconds_count{job="chronik", instance="a1"}', values: 0+100x30}
@@ -115,6 +117,8 @@ tests:
           - {labels: '{alertname="ChronikCompactionFailed"}', value: 1}
           - {labels: '{alertname="ChronikTransactionOverdue"}', value: 1}
           - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
+          - {labels: '{alertname="ChronikObjectStoreFailing"}', value: 1}
+          - {labels: '{alertname="ChronikRemoteReadsFailing"}', value: 1}
           - {labels: '{alertname="ChronikSlowFlushes"}', value: 1}
           - {labels: '{alertname="ChronikQuorumRackRisk"}', value: 1}
           - {labels: '{alertname="ChronikManyElections"}', value: 1}

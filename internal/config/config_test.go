@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -80,6 +81,11 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	}
 	var s Settings
 	left := fields(&s)
+	maps.Copy(left, fields(&s.Tiering))
+	maps.Copy(left, fields(&s.Tiering.Options))
+	for _, derived := range []any{&s.Tiering, &s.Tiering.Options, &s.Tiering.Untranslated, &s.Tiering.Options.CreateDir} {
+		delete(left, derived)
+	}
 	for _, p := range Properties() {
 		if p.field == nil {
 			if p.NoEffect == "" && p.bounds == "" && !perListener(p.Name) && !isOfLogins(p.Name) && !strings.HasPrefix(p.Name, "group.") {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -55,11 +56,13 @@ type partitionsPage struct {
 	topicPage
 	list[partitionRow]
 	Groups []*monitor.Group
+	Tiered bool
 }
 
 type partitionRow struct {
 	kadm.PartitionDetail
 	Offsets topicops.Offsets
+	Tier    *topicops.TierUsage // nil if it is not known
 }
 
 // InSync reports whether a replica is in the ISR.
@@ -77,11 +80,24 @@ func (r *request) partitions() (any, error) {
 	client := topicops.Client{Admin: r.admin, AllowPartial: ops.IgnoreFailures, SkipSizes: t.Summary == nil || t.Summary.Size < 0}
 	offsets, err := client.Offsets(r.ctx, kadm.TopicDetails{r.topic: t.Detail}, []string{r.topic}, nil, -1)
 	rows := make([]partitionRow, len(offsets))
+	usage, tiered := r.tierUsage(t.Detail)
 	for i, o := range offsets {
-		rows[i] = partitionRow{t.Detail.Partitions[o.Partition], o}
+		rows[i] = partitionRow{PartitionDetail: t.Detail.Partitions[o.Partition], Offsets: o}
+		if u, ok := usage[o.Partition]; ok {
+			rows[i].Tier = &u
+		}
 	}
-	p.list = paginate(r, rows)
+	p.list, p.Tiered = paginate(r, rows), tiered
 	return p, err
+}
+
+func (r *request) tierUsage(t kadm.TopicDetail) (usage map[int32]topicops.TierUsage, tiered bool) {
+	ctx, cancel := context.WithTimeout(r.ctx, optionalPatience)
+	defer cancel()
+	if tiered = topicops.IsTiered(ctx, r.admin, t.Topic); tiered {
+		usage, _ = topicops.Tier(ctx, r.kafka, t) // the page shows missing partitions as unknown
+	}
+	return usage, tiered
 }
 
 func (r *request) createTopic() (outcome, error) {

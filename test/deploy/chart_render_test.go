@@ -34,6 +34,7 @@ var switches = [][]string{
 	{"updateStrategy=RollingUpdate", "updateStrategy=OnDelete"},
 	{"scaleDownCheck=auto", "scaleDownCheck=always", "scaleDownCheck=never"},
 	{"maintenanceNodes=null", "maintenanceNodes={0}"},
+	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},
 }
 
 const (
@@ -125,6 +126,7 @@ func TestChartCombinations(t *testing.T) {
 	onHost := strings.NewReplacer(
 		"/etc/chronik/tls", writeFiles(t, map[string][]byte{"ca.crt": ca.PEM, "tls.crt": issued.Cert, "tls.key": issued.Key}),
 		"/etc/chronik/sasl", writeFiles(t, map[string][]byte{"username": []byte("admin"), "password": []byte(password)}),
+		"/etc/chronik/store-ca", writeFiles(t, map[string][]byte{"ca.crt": ca.PEM}),
 		"/etc/chronik/config", ".",
 		"/var/lib/kafka", t.TempDir(),
 		"chronik-server raft-cluster", unpackArchive(t)[0]+" config validate")

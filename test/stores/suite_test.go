@@ -34,6 +34,7 @@ func TestStores(t *testing.T) {
 			t.Run("failed upload", s.failedUpload)
 			t.Run("concurrent requests", s.concurrentRequests)
 			t.Run("misconfiguration", s.misconfiguration)
+			t.Run("binary", s.binary)
 		})
 	}
 }

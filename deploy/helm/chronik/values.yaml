@@ -25,6 +25,18 @@ storage:
   # The default is the cluster's default class.
   className: ""
 
+# The object store of tiered topics. Put other remote.storage.* properties, such as the region, into "config".
+tieredStorage:
+  # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX.
+  url: ""
+  # A Secret with ACCESS_KEY_ID and SECRET_KEY; for Azure, SECRET_KEY or TOKEN. Omit it to use workload identity.
+  secretName: ""
+  # A Secret with ca.crt, for a store with a private CA.
+  caSecretName: ""
+
+# An existing ServiceAccount for the nodes, such as one with a workload identity.
+serviceAccountName: ""
+
 # The page cache counts toward the memory limit, so consumers benefit from a generous one.
 resources:
   requests: {cpu: 500m, memory: 2Gi}

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/configops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
 // TopicCommand makes the command for topics.
@@ -188,12 +189,15 @@ type partitionRow struct {
 	Offline     []int32 `json:"offlineReplicas"` // their brokers are down, or their disks have failed
 	Start       *int64  `json:"start"`           // null: not known, because there is no leader to ask
 	End         *int64  `json:"end"`
+
+	Tier *topicops.TierUsage `json:"tier,omitempty"` // absent: not tiered, or not known
 }
 
 type topicDescription struct {
 	topicRow
 	Partitions []partitionRow    `json:"partitions"` // in place of their number
 	Configs    []configops.Entry `json:"configs,omitempty"`
+	Tiered     bool              `json:"tiered,omitempty"`
 }
 
 func (c *client) topicDescribe() *cobra.Command {
@@ -222,6 +226,7 @@ func (c *client) topicDescribe() *cobra.Command {
 						return err
 					}
 				}
+				c.addTierUsage(ctx, &d, topics[name])
 				list = append(list, d)
 			}
 			return c.Print(command.Result{Value: list, Names: names, Table: func(t *command.Table) { topicTable(t, list) }})
@@ -248,6 +253,28 @@ func describeTopic(t kadm.TopicDetail, leaders map[int32]health.Eligible, starts
 	return d
 }
 
+func (c *client) addTierUsage(ctx context.Context, d *topicDescription, t kadm.TopicDetail) {
+	if d.Tiered = topicops.IsTiered(ctx, c.Admin, t.Topic); !d.Tiered {
+		return
+	}
+	usage, err := topicops.Tier(ctx, c.Kafka, t)
+	if err != nil {
+		c.Notef("cannot get the local and remote sizes of %s: %s", t.Topic, c.KafkaErrorText(err, ""))
+	}
+	for i, p := range d.Partitions {
+		if u, ok := usage[p.Partition]; ok {
+			d.Partitions[i].Tier = &u
+		}
+	}
+}
+
+func tierCells(u *topicops.TierUsage) []any {
+	if u == nil {
+		return []any{"-", "-", "-", "-"}
+	}
+	return []any{u.LocalStart, ops.FormatBytes(u.LocalBytes), ops.FormatBytes(u.RemoteBytes), ops.FormatBytes(u.LagBytes)}
+}
+
 func topicTable(t *command.Table, list []topicDescription) {
 	text := func(n *int64) string {
 		if n == nil {
@@ -265,6 +292,9 @@ func topicTable(t *command.Table, list []topicDescription) {
 		if replicated {
 			head = slices.Insert(head, 5, "ELR")
 		}
+		if d.Tiered {
+			head = append(head, "LOCAL START", "LOCAL", "REMOTE", "UPLOAD LAG")
+		}
 		t.Head(head...)
 		for _, p := range d.Partitions {
 			leader := fmt.Sprint(p.Leader)
@@ -274,6 +304,9 @@ func topicTable(t *command.Table, list []topicDescription) {
 			row := []any{p.Partition, leader, p.LeaderEpoch, ops.IDs(p.Replicas), ops.IDs(p.ISR), text(p.Start), text(p.End)}
 			if replicated {
 				row = slices.Insert(row, 5, any(command.OrDash(ops.IDs(p.ELR))))
+			}
+			if d.Tiered {
+				row = append(row, tierCells(p.Tier)...)
 			}
 			t.Row(row...)
 		}

@@ -1,6 +1,7 @@
 package configops
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -24,6 +25,7 @@ var configRisks = map[string]configRisk{
 	"cleanup.policy":                 {addsPolicy, "the added policy will delete records that are kept now"},
 	"min.insync.replicas":            {lowersLimit, "fewer replicas will have to store a write with acks=all"},
 	"unclean.leader.election.enable": {enables, "an election may lose acknowledged records"},
+	"remote.storage.enable":          {disables, "the records that are only in the object store will be deleted"},
 	"write.caching":                  {enables, "a power failure may lose acknowledged records"},
 }
 
@@ -51,6 +53,8 @@ func enables(before, after string) bool {
 	return strings.EqualFold(strings.TrimSpace(after), "true") && !strings.EqualFold(before, "true")
 }
 
+func disables(before, after string) bool { return enables(strings.TrimSpace(after), before) }
+
 // MayBeRisky reports whether some values of the configuration discard data or lower redundancy.
 func (change Change) MayBeRisky() bool {
 	_, ok := configRisks[strings.TrimPrefix(change.Name, "log.")]
@@ -69,7 +73,7 @@ func (change Change) Risk(kind kmsg.ConfigResourceType, name string, current []E
 	if !risk.applies(before, after) {
 		return ""
 	}
-	return fmt.Sprintf("changes from %s to %s: %s", before, after, risk.effect)
+	return fmt.Sprintf("changes from %s to %s: %s", before, cmp.Or(after, "the default"), risk.effect)
 }
 
 // effect returns the value that applies before and after the change. A value is empty if it is unknown.

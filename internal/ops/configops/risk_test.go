@@ -18,6 +18,8 @@ func TestConfigRisks(t *testing.T) {
 		{"min.insync.replicas", "2", "1", true},
 		{"min.insync.replicas", "2", "3", false},
 		{"min.insync.replicas", "2", "", false},
+		{"remote.storage.enable", "true", "false", true},
+		{"remote.storage.enable", "false", "true", false},
 		{"write.caching", "false", "TRUE", true},
 		{"unclean.leader.election.enable", "true", "true", false},
 	} {

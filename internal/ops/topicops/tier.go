@@ -2,6 +2,8 @@ package topicops
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,6 +21,14 @@ type TierUsage struct {
 	LagBytes    int64 `json:"uploadLagBytes"` // in sealed segments
 	LocalStart  int64 `json:"localStart"`
 	TieredEnd   int64 `json:"tieredEnd"`
+}
+
+// IsTiered reports whether a topic is known to use tiered storage. Unlike Tier, it needs no permission on the cluster.
+func IsTiered(ctx context.Context, admin *kadm.Client, topic string) bool {
+	described, err := admin.DescribeTopicConfigs(ctx, topic)
+	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(c.MaybeValue()), "true")
+	})
 }
 
 // Tier asks the leaders of a topic for the usage of its partitions. A partition is missing if it is not tiered, or

@@ -82,6 +82,12 @@ initial.users: SCRAM-SHA-256={{ $credential }},SCRAM-SHA-512={{ $credential }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: {{ prepend .Values.sasl.superUsers (print "User:" $user) | join ";" | quote }}
 {{- end }}
+{{- with (.Values.tieredStorage).url }}
+remote.storage.url: {{ quote . }}
+{{- end }}
+{{- if (.Values.tieredStorage).caSecretName }}
+remote.storage.truststore.location: /etc/chronik/store-ca/ca.crt
+{{- end }}
 {{- end -}}
 
 {{/*

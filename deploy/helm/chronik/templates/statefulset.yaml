@@ -34,6 +34,9 @@ spec:
       annotations: {{- merge $annotations .Values.podAnnotations (dict "kubectl.kubernetes.io/default-container" "chronik") | toYaml | nindent 8 }}
     spec:
       {{- include "chronik.podSettings" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       terminationGracePeriodSeconds: {{ add $hold $grace }}
       priorityClassName: {{ quote .Values.priorityClassName }}
       {{- $pods := dict "matchLabels" (include "chronik.selector" . | fromYaml) }}
@@ -116,6 +119,10 @@ spec:
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
+          {{- with (.Values.tieredStorage).secretName }}
+          envFrom:
+            - {prefix: CHRONIK_REMOTE_STORAGE_, secretRef: {name: {{ quote . }}}}
+          {{- end }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: raft, containerPort: 5001}
@@ -158,6 +165,9 @@ spec:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: config, mountPath: /etc/chronik/config, readOnly: true}
             {{- include "chronik.secretMounts" . | trim | nindent 12 }}
+            {{- if (.Values.tieredStorage).caSecretName }}
+            - {name: store-ca, mountPath: /etc/chronik/store-ca, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -165,6 +175,10 @@ spec:
         - name: config
           configMap: {name: {{ $name }}}
         {{- include "chronik.secretVolumes" . | trim | nindent 8 }}
+        {{- with (.Values.tieredStorage).caSecretName }}
+        - name: store-ca
+          secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
