@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -121,6 +122,11 @@ func (g *globals) configValidate() *cobra.Command {
 			var all config.Errors
 			if err == nil {
 				all = node.CheckTLS(cfg)
+				if store, unavailable := cfg.Tiering.Store(); unavailable == nil {
+					if _, err := objectstore.Open(store, vfs.OS{}); err != nil { // reads the CA file, and connects to nothing
+						all = append(all, err)
+					}
+				}
 				if err := datadir.CheckNotKafka(vfs.OS{}, cfg.DataDir); err != nil && !cfg.KafkaImport {
 					all = append(all, err)
 				}
