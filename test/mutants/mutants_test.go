@@ -27,6 +27,7 @@ const root = "../.."
 
 var all = slices.Concat(
 	brokerMutants,
+	objectStoreMutants,
 	clusterMutants,
 	controllerMutants,
 	balancerMutants,

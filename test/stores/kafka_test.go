@@ -20,6 +20,10 @@ var record = flag.Bool("record", false, "run TestKafkasResults against Apache Ka
 
 const recording = "testdata/kafka-4.4.0.txt"
 
+// differences turns Kafka's results into Chronik's where they differ on purpose. For the maximum timestamp, Kafka
+// returns a deleted record, which no consumer can fetch.
+var differences = strings.NewReplacer("earliest=9/0 max-timestamp=8/0", "earliest=9/0 max-timestamp=-1/-1")
+
 // serverProperties configures both brokers, so the test also covers the translation of the plugin's settings.
 const serverProperties = `node.id=1
 process.roles=broker,controller
@@ -121,7 +125,7 @@ func TestKafkasResults(t *testing.T) {
 	if !*record {
 		content, err := os.ReadFile(recording)
 		must(t, err)
-		c.lines = strings.Split(string(content), "\n")
+		c.lines = strings.Split(differences.Replace(string(content)), "\n")
 	}
 	c.validation()
 	c.lifecycle()

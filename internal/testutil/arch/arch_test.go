@@ -60,6 +60,8 @@ var levels = map[string]int{
 
 	"internal/console/series": 0, "internal/console/view": 3, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
 
+	"internal/objectstore": 1, "internal/objectstore/httpstore": 1, "internal/objectstore/s3": 2, "internal/objectstore/azure": 2, "internal/objectstore/storetest": 2,
+
 	"internal/tier/object": 1, "internal/tier/cache": 1, "internal/tier/manifest": 2, "internal/tier/remote": 4, "internal/tier": 4,
 
 	"chroniktest": 7,
@@ -70,12 +72,13 @@ var levels = map[string]int{
 }
 
 // testOnly packages may be imported by test files and by each other alone.
-var testOnly = []string{"internal/testutil/wait", "internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
+var testOnly = []string{"internal/objectstore/storetest", "internal/testutil/wait", "internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
 
 // same lists the few imports within one level, each with its reason.
 var same = map[string]string{
-	"proto/cluster/v1 -> proto/metadata/v1": "an answer may carry a record",
-	"proto/metadata/v1 -> proto/cluster/v1": "a stored result of a command is the answer that was given",
+	"internal/config -> internal/objectstore": "the settings hold the options of the store",
+	"proto/cluster/v1 -> proto/metadata/v1":   "an answer may carry a record",
+	"proto/metadata/v1 -> proto/cluster/v1":   "a stored result of a command is the answer that was given",
 }
 
 // outside lists the packages that may import a library or standard package; no others may.
@@ -95,6 +98,10 @@ var outside = []struct {
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/"}},
+	{"github.com/minio/", []string{"internal/objectstore/s3"}},
+	{"github.com/Azure/", []string{"internal/objectstore/azure"}},
+	{module + "internal/objectstore/s3", []string{"cmd/"}},
+	{module + "internal/objectstore/azure", []string{"cmd/"}},
 	{"golang.org/x/oauth2", []string{"internal/cli/properties"}},
 	{"github.com/HdrHistogram/", []string{"internal/cli/bench"}},
 	{"github.com/spf13/", []string{"internal/cli", "internal/cli/", "cmd/"}},
