@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // FinishImport makes every node remove Kafka's original files, now or at its next start.
 func FinishImport(ctx context.Context, cl kmsg.Requestor) error {
-	_, err := ops.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_FinishImport{FinishImport: &adminv1.FinishImportRequest{}}})
-	if errors.Is(err, ops.ErrNoEnvelope) {
+	_, err := envelope.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_FinishImport{FinishImport: &adminv1.FinishImportRequest{}}})
+	if errors.Is(err, envelope.ErrUnsupported) {
 		return errors.New("the broker does not support imports; check that --bootstrap-server is a node of the imported cluster")
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -44,7 +44,7 @@ func Tier(ctx context.Context, cl *kgo.Client, topic kadm.TopicDetail) (map[int3
 		}
 		asked[p.Leader] = true
 		requests.Go(func() error {
-			resp, err := ops.Call(ctx, cl.Broker(int(p.Leader)), req)
+			resp, err := envelope.Call(ctx, cl.Broker(int(p.Leader)), req)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, u := range resp.GetDescribeTier().GetPartitions() {

@@ -50,7 +50,7 @@ var levels = map[string]int{
 
 	"internal/cli/bench": 8, "internal/cli/demo": 8, "internal/cli/kafkatools": 8, "internal/cli/kafka": 8,
 
-	"internal/ops": 2, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
+	"internal/ops": 1, "internal/ops/envelope": 2, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 
 	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 

@@ -1,4 +1,5 @@
-package ops
+// Package envelope sends the operations of proto/admin/v1, as a client.
+package envelope
 
 import (
 	"cmp"
@@ -7,12 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/wire"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// ErrNoEnvelope means that a broker ignores the operations of adminv1, as Kafka and early releases do.
-var ErrNoEnvelope = errors.New("the broker does not support this operation; check --bootstrap-server, and upgrade all nodes")
+// ErrUnsupported means that a broker ignores the operations of adminv1, as Kafka and early releases do.
+var ErrUnsupported = errors.New("the broker does not support this operation; check --bootstrap-server, and upgrade all nodes")
 
 // Call sends an operation that Kafka's protocol lacks.
 func Call(ctx context.Context, to kmsg.Requestor, operation *adminv1.Request) (*adminv1.Response, error) {
@@ -27,7 +29,7 @@ func Call(ctx context.Context, to kmsg.Requestor, operation *adminv1.Request) (*
 	result := &adminv1.Response{}
 	found, err := wire.Message(&resp.UnknownTags, wire.TagEnvelope, result)
 	if !found {
-		err = ErrNoEnvelope
+		err = ErrUnsupported
 	}
-	return result, cmp.Or(KafkaError(resp.ErrorCode, resp.ErrorMessage), err, KafkaError(int16(result.GetErrorCode()), &result.ErrorMessage))
+	return result, cmp.Or(ops.KafkaError(resp.ErrorCode, resp.ErrorMessage), err, ops.KafkaError(int16(result.GetErrorCode()), &result.ErrorMessage))
 }
