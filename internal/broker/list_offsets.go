@@ -152,9 +152,8 @@ func offsetFor(ctx context.Context, p *replica.Partition, timestamp int64, commi
 		}
 		return nil
 	case earliestPendingTimestamp:
-		if p.Config().RemoteStorageEnable {
-			r.Offset = max(p.TierPointer().End, offsets.Start)
-			r.LeaderEpoch = p.EpochAt(r.Offset)
+		if pending := max(p.TierPointer().End, offsets.Start); p.Config().RemoteStorageEnable && pending < readable() {
+			r.Offset, r.LeaderEpoch = pending, p.EpochAt(pending)
 		}
 		return nil
 	}
