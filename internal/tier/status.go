@@ -66,6 +66,10 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 			"uploads and deletions in the object store %s are stopped because %v; if this cluster was restored or moved and the "+
 				"other no longer runs, run 'chronik-server cluster adopt-store'; to run beside it, use 'chronik-server fork-cluster'",
 			m.o.Location, err)}}
+	case err != nil && !hasTieredTopic(m.o.Cluster.Image()):
+		// A configuration that was written for Kafka may name a store that this cluster never needs.
+		return []problem.Problem{{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
+			"node %d cannot use the object store %s, which no topic uses yet: %v", m.o.NodeID, m.o.Location, err)}}
 	case err != nil:
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
 			"node %d cannot use the object store %s, so tiered topics grow on disk: %v", m.o.NodeID, m.o.Location, err)}}
@@ -98,14 +102,19 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 // Disagreement returns a problem if there are tiered topics, and not all brokers have the same store. It needs no
 // Manager, because no broker may have a store.
 func Disagreement(img *metadata.Image) []problem.Problem {
-	if err := img.RequireTiering(); err != nil && img.HasTiering() {
-		for t := range img.Topics() {
-			if t.Tiered() {
-				return []problem.Problem{{Kind: problem.ObjectStore, Message: "uploads are stopped: " + err.Message}}
-			}
-		}
+	if err := img.RequireTiering(); err != nil && img.HasTiering() && hasTieredTopic(img) {
+		return []problem.Problem{{Kind: problem.ObjectStore, Message: "uploads are stopped: " + err.Message}}
 	}
 	return nil
+}
+
+func hasTieredTopic(img *metadata.Image) bool {
+	for t := range img.Topics() {
+		if t.Tiered() {
+			return true
+		}
+	}
+	return false
 }
 
 // Usage is the size of a tiered partition on its leader. Uploaded segments that are still on disk count twice.

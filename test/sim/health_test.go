@@ -81,6 +81,11 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		q.must(n.Stop())
 		n.Properties = map[string]string{"remote.storage.url": "file:///not-mounted"}
 		n.Start()
+		q.must(q.c.AwaitReady(q.ctx))
+		admin := kadm.NewClient(q.c.Client(client))
+		defer admin.Close()
+		_, err := admin.CreateTopic(q.ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "history")
+		q.must(err)
 		return n
 	},
 	problem.Queues: func(q *jobQueue) *testcluster.Node {

@@ -91,7 +91,7 @@ func (n node) awaitProblem(cause error) {
 		}
 		return nil
 	})
-	n.awaitOutput("cluster status", cause.Error())
+	n.awaitOutput("cluster status", "(?s): not healthy.*"+cause.Error())
 }
 
 func (s suite) binary(t *testing.T) {
@@ -122,6 +122,9 @@ func (s suite) binary(t *testing.T) {
 	for cause, n := range misconfigured {
 		n.awaitProblem(cause)
 		must(t, n.read(t.Context(), "orders", 0, 4))
+		_, err := n.admin.DeleteTopic(t.Context(), "orders")
+		must(t, err)
+		n.awaitOutput("cluster status", "(?s): healthy.*no topic uses")
 	}
 }
 
