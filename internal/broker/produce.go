@@ -81,6 +81,7 @@ type produceRequest struct {
 	size          int
 	quota         *quota.Client
 	throttle      int32 // milliseconds
+	timestamps    timestamps
 
 	body      wire.Produce
 	results   []wire.ProduceResult // of body.Partitions
@@ -174,7 +175,7 @@ func (r *produceRequest) begin(c *call) {
 	r.results = r.results[:0]
 	r.targets = r.targets[:0]
 	r.endpoints = r.endpoints[:0]
-	r.refused = nil
+	r.refused, r.timestamps = nil, noTimestamps
 	for range r.body.Partitions {
 		r.results = append(r.results, wire.ProduceResult{BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: wire.NoLeaderHint})
 	}
@@ -232,6 +233,7 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) 
 			s.refuse(r, j, p, err)
 			continue
 		}
+		r.timestamps.add(batch)
 		s.addToGroup(p, storage.Append{Batch: batch, Rules: producers.Rules{Version2: r.body.Version >= minVersion2Produce}}, origin{s.pending.n - 1, j})
 		if s.pending.rebuilt > maxRebuilt {
 			s.appendGroups()

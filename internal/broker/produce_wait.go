@@ -139,9 +139,7 @@ func (s *session) wait() *produceWait {
 
 // deferResponses puts the responses in a slot, which is complete when all their partitions are acknowledged.
 func (s *session) deferResponses(requests []produceRequest) {
-	for i := range requests {
-		s.noteScattered(&requests[i])
-	}
+	s.linger(&requests[0])
 	w := s.wait()
 	first := &requests[0]
 	w.slot, w.n, w.all, w.ended = s.client.Defer(), len(requests), first.body.Acks == acksAll, false
@@ -214,9 +212,11 @@ func (w *produceWait) complete() replica.Flusher {
 		}
 	}
 	w.nameLeaders()
+	now := time.Now()
+	w.s.cadence.response(now)
 	w.slot.Time(listener.Timing{
 		Key: produceKey, Requests: w.n, Bytes: len(w.slot.Buf), Read: w.start,
-		Queue: w.queue, Local: w.local, Remote: time.Since(w.start) - w.queue - w.local,
+		Queue: w.queue, Local: w.local, Remote: now.Sub(w.start) - w.queue - w.local,
 	})
 	c := w.slot.Client()
 	w.slot.Done()

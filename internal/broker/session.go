@@ -51,7 +51,7 @@ type session struct {
 
 	pending          *pendingProduce    // nil while there is nothing to append
 	lastPartition    *replica.Partition // the last that was appended to: most requests of a connection go to the same few
-	pipelined        time.Time          // of the last Produce request that overlapped another; see noteScattered
+	cadence          cadence            // of the Produce requests
 	writes, reads    granted            // where the client may do so
 	transactionalIDs granted            // with which it may write
 	producer         struct {           // whether it may have producer ids

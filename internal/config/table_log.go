@@ -131,9 +131,9 @@ func segmentProperties() []Property {
 			field: func(s *Settings) any { return &s.LogFlushMillis },
 		},
 		{
-			Name: "log.flush.linger.ms", Type: Int, Default: "15", Own: true, Limit: between(0, 100),
-			Doc: "The interval between flushes while asynchronous producers spread more than 500 small batches per second " +
-				"over this node's partitions. A longer interval saves CPU and disk operations; 0 gives the lowest latency.",
+			Name: "log.flush.linger.ms", Type: Int, Default: "5", Own: true, Limit: between(0, 100), Change: ClusterWide,
+			Doc: "The maximum time that a leader delays the flush and replication of a batching producer's records, so that others can " +
+				"share them. Synchronous writes, offset commits and transactions are not delayed. 0 disables the delay.",
 			field: func(s *Settings) any { return &s.LogFlushLinger },
 		},
 		{

@@ -288,9 +288,6 @@ func (c *Client) settle() {
 	c.session.Written()
 }
 
-// HasPendingResponses reports whether a response to an earlier request is still queued.
-func (c *Client) HasPendingResponses() bool { return c.queued.Load() > 0 }
-
 // paused reports whether no more requests are served for now: the connection is muted or backlogged.
 func (c *Client) paused() bool { return c.mutedUntil.Load() != 0 || c.backlogged() }
 

@@ -8,13 +8,17 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chronik-stream/chronik/internal/platform/socket"
 )
 
 // newConn returns the Conn for an accepted connection. TCP connections are driven through their descriptor.
 func newConn(c net.Conn) Conn {
+	if wrapped, ok := c.(*socket.Conn); ok {
+		c = wrapped.TCPConn
+	}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			return newRawConn(tcp, raw)
@@ -79,7 +83,7 @@ func (c *rawConn) tryRead(fd uintptr) bool {
 			c.readErr = errNoRoom
 			return true
 		}
-		n, err := readOnce(fd, p)
+		n, err := socket.Read(fd, p)
 		switch {
 		case err == unix.EINTR:
 			continue
@@ -132,7 +136,7 @@ func (c *rawConn) tryOnce(fd uintptr) { c.try(fd) }
 
 func (c *rawConn) tryWrite(fd uintptr) bool {
 	for len(c.out) > 0 {
-		n, err := writeOnce(fd, c.out, c.flags)
+		n, err := socket.Write(fd, c.out, c.flags)
 		switch {
 		case err == unix.EINTR:
 			continue
@@ -147,41 +151,6 @@ func (c *rawConn) tryWrite(fd uintptr) bool {
 		c.out = c.out[n:]
 	}
 	return true
-}
-
-// shortCall is how many bytes are read or written with RawSyscall, which does not tell Go's scheduler. The socket does not
-// block, so the call takes as long as the copy. To tell the scheduler would cost a small response a twentieth of its time.
-const shortCall = 256 << 10
-
-func readOnce(fd uintptr, p []byte) (int, error) {
-	if len(p) > shortCall {
-		return unix.Read(int(fd), p)
-	}
-	n, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
-}
-
-// writeOnce writes once. Where no flag is needed write(2) is the cheaper call; the runtime ignores its SIGPIPE.
-func writeOnce(fd uintptr, p []byte, flags int) (int, error) {
-	var n uintptr
-	var errno syscall.Errno
-	switch {
-	case len(p) > shortCall && flags == 0:
-		return unix.Write(int(fd), p)
-	case len(p) > shortCall:
-		return unix.SendmsgN(int(fd), p, nil, nil, flags|unix.MSG_NOSIGNAL)
-	case flags == 0:
-		n, _, errno = unix.RawSyscall(unix.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
-	default:
-		n, _, errno = unix.RawSyscall6(unix.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), uintptr(flags|unix.MSG_NOSIGNAL), 0, 0)
-	}
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
 }
 
 // SendFile implements Conn. What sendfile does not send is copied: files in memory, which have no descriptor, and files of

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chronik-stream/chronik/internal/platform/socket"
 )
 
 // newSecure returns the Conn for an accepted connection to a port with TLS.
@@ -200,7 +202,7 @@ func (c *rawTLS) flush(fd uintptr) (whole bool, err error) {
 		return true, nil
 	}
 	for b := *c.out; c.sent < len(b); {
-		n, err := writeOnce(fd, b[c.sent:], 0)
+		n, err := socket.Write(fd, b[c.sent:], 0)
 		switch {
 		case err == unix.EINTR:
 			continue
@@ -246,7 +248,7 @@ func (l link) Read(p []byte) (int, error) {
 		return l.c.greeted.Read(p)
 	}
 	for {
-		n, err := readOnce(l.c.socket, p)
+		n, err := socket.Read(l.c.socket, p)
 		switch {
 		case err == unix.EINTR:
 			continue

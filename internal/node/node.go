@@ -217,6 +217,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if n.replicas, err = replica.New(n.replicaOptions()); err != nil {
 		return err
 	}
+	n.replicas.SetLinger(n.cfg.LogFlushLinger)
 	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
 	if n.storage, err = storage.OpenDirectory(n.storageOptions()); err != nil {
 		return err

@@ -148,7 +148,6 @@ func (n *Node) storageOptions() storage.DirectoryOptions {
 		ProducerExpiration: c.ProducerIDExpiration,
 		Cleaner:            cleanerOptions(c),
 		TailBytes:          tailMemory(n.memory),
-		FlushLinger:        c.LogFlushLinger,
 	}
 }
 

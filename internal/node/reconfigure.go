@@ -76,6 +76,7 @@ func (r *reconfigurer) set(img *metadata.Image, own string, nodes int) {
 	}
 	n.logChanges(before)
 	n.replicas.Reconfigure()
+	n.replicas.SetLinger(n.live.Config().LogFlushLinger)
 	n.cluster.SetNewNodes(n.live.Config().NewNodes())
 	select {
 	case n.certificates <- struct{}{}:

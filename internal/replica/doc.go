@@ -29,6 +29,8 @@
 // TestReplicationModel can run them with the controller's decisions through 20,000 fault schedules. Package
 // replication transfers the records.
 //
+// A leader's appends are flushed and replicated in rounds, which may linger for batching producers (linger.go).
+//
 // The goroutine that advances the high watermark completes the Waiters (produce requests) and marks the
 // Subscriptions (fetch requests). That goroutine is the data directory's committer or the one that appends. It
 // collects the work in Notifications: first every response is marked complete, then each connection is flushed

@@ -69,6 +69,12 @@ type Fetched struct {
 //
 // It may wait for the disk, with no lock held. A log that goes into a later leader epoch meanwhile takes nothing more of what was fetched in this one.
 func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
+	defer m.dir.StartRound()
+	return m.QueueFetched(list, flushed)
+}
+
+// QueueFetched is TakeFetched for a caller that starts the directory's round itself.
+func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 	defer endTaking(list)
 	appends, appendOf := make([]storage.Replicated, 0, len(list)), make([]*Fetched, 0, len(list))
 	var cuts []storage.Truncation
@@ -105,6 +111,7 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 		appendOf[i].end(appends[i].Err)
 	}
 	if len(cuts) > 0 { // after a failover these may be thousands
+		m.dir.StartRound()
 		m.dir.TruncateTo(cuts)
 	}
 	for i := range cuts {

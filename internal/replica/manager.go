@@ -77,6 +77,7 @@ type Manager struct {
 
 	remote  Remote // nil without an object store
 	links   links
+	linger  linger
 	deposed atomic.Bool
 
 	table sync.RWMutex
@@ -127,6 +128,7 @@ func New(o Options) (*Manager, error) {
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
 		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
+	m.linger.flush = func() { m.dir.StartRound() }
 	m.m = newMetrics(o.Registerer, m)
 	m.img.Store(metadata.Empty())
 	return m, nil

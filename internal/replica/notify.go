@@ -1,5 +1,7 @@
 package replica
 
+import "time"
+
 // Flusher is a connection with complete responses that are not written yet.
 type Flusher interface {
 	// Flush writes the complete responses without blocking.
@@ -49,6 +51,20 @@ type Notifications struct {
 	completed []completion
 	flushers  []Flusher
 	readers   []Reader
+	appends   appends
+}
+
+// Linger lets the gathered appends wait up to patience for others that can share their round.
+func (n *Notifications) Linger(patience time.Duration) { n.appends.patience = patience }
+
+// appended is moved for followers, which are woken when the round of the append starts.
+func (n *Notifications) appended(followers []*Subscription, bytes int64) {
+	n.appends.bytes += bytes
+	for _, s := range followers {
+		if s.Reader.Moved(s, bytes) {
+			n.appends.followers = union(n.appends.followers, s.Reader)
+		}
+	}
 }
 
 // moved marks subscriptions of a partition, and adds the readers that want to be woken. The caller holds the partition's mu.
@@ -70,6 +86,7 @@ type completion struct {
 
 // Send notifies all that were gathered, and makes n ready for its next use.
 func (n *Notifications) Send() {
+	n.appends.submit()
 	if len(n.completed) == 0 && len(n.readers) == 0 {
 		return
 	}

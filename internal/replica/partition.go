@@ -215,7 +215,7 @@ func (v *view) check(epoch int32) error {
 
 // AppendLeader appends checked batches, in one write. Each batch has its own result in its Append; the error concerns all
 // batches without one. Await tells when the records are acknowledged. The waiters and readers to notify are added to n,
-// which the caller sends once it has written its own responses.
+// which the caller sends once it has written its own responses. That also starts the flush and the replication.
 //
 // Leadership may be lost between the look at the view and the append. The log refuses an epoch if a newer one has begun. If
 // none has begun yet, because the partition has no leader, a second look at the view returns an error.
@@ -232,7 +232,8 @@ func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Noti
 	if err := v.check(epoch); err != nil {
 		return err
 	}
-	if err := v.log.Append(v.epoch, batches); err != nil {
+	n.appends.linger = &p.m.linger
+	if err := v.log.AppendQueued(v.epoch, batches); err != nil {
 		return err
 	}
 	for i := range batches {
@@ -291,7 +292,7 @@ func (p *Partition) note(a appended, caching bool, n *Notifications) {
 		} else { // the watermark has stood still for long
 			p.unannounced[last].join(a)
 		}
-		n.moved(p.tails, a.bytes)
+		n.appended(p.tails, a.bytes)
 	}
 	if caching {
 		p.advanceLocked(n)

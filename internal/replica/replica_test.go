@@ -849,12 +849,9 @@ func TestFailedLogTakesItsPartitionOffline(t *testing.T) {
 		w := &waiter{}
 		var r Notifications
 		a := []storage.Append{{Batch: b.batch("x")}}
-		// The flush may fail before the append has returned.
-		if err := cmp.Or(bad.AppendLeader(a, &r), a[0].Err); err != nil {
-			w.got = append(w.got, err)
-		} else {
-			bad.Await(NextOffset(&a[0]), true, w)
-		}
+		b.must(cmp.Or(bad.AppendLeader(a, &r), a[0].Err))
+		bad.Await(NextOffset(&a[0]), true, w)
+		r.Send()
 		synctest.Wait()
 		if len(w.got) != 1 || !errors.Is(w.got[0], storage.ErrStorage) {
 			t.Errorf("the append was told %v", w.got)

@@ -21,9 +21,6 @@ const busyBytes = 32 << 10
 // bulkBytes is the size of a message after which the next one does not linger, because the follower is behind.
 const bulkBytes = 128 << 10
 
-// lingerLead is the time that a lingering message has to reach the follower's logs before their flush.
-const lingerLead = 3 * time.Millisecond
-
 // copyBelow is the length below which cached records are copied into a message instead of being sent from their file.
 const copyBelow = 16 << 10
 
@@ -38,7 +35,6 @@ func (s *stream) write(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-s.wake:
-			s.linger()
 			if s.lastBytes > busyBytes {
 				runtime.Gosched() // requests that have come are appended first, and go in the same message
 			}
@@ -55,17 +51,6 @@ func (s *stream) write(ctx context.Context) error {
 		if err := s.respond(beat); err != nil {
 			return err
 		}
-	}
-}
-
-// linger delays a message until shortly before the next flush while flushes linger. The follower takes one message
-// per flush, so after an earlier message the records that arrive meanwhile would wait for another interval.
-func (s *stream) linger() {
-	if s.lastBytes == 0 || s.lastBytes >= bulkBytes {
-		return // before the first records, the data directory may not be open
-	}
-	if interval := s.leader.o.Replicas.Directory().Linger(); interval > 0 {
-		time.Sleep(clock.UntilTick(interval) - lingerLead)
 	}
 }
 
@@ -125,7 +110,7 @@ func (s *stream) respond(beat bool) error {
 		return nil
 	}
 	due, maxBytes, maxPartitionBytes := s.due, s.maxBytes, s.maxPartitionBytes
-	s.due, s.ready = nil, false
+	s.due, s.ready, s.woken = nil, false, false
 	s.mu.Unlock()
 	m := &replicav1.Records{ChecksPurges: true, Partitions: make([]*replicav1.Records_Partition, 0, len(due))}
 	slices := make([]storage.Slice, 0, len(due))
@@ -164,7 +149,7 @@ func (s *stream) respond(beat bool) error {
 	nothing := len(m.Partitions) == 0 && !beat
 	s.mu.Lock()
 	s.due = append(left, s.due...) // first the next time: nobody waits for ever
-	s.ready = nothing
+	s.ready, s.woken = nothing, s.woken || len(left) > 0 || total >= bulkBytes
 	again := nothing && len(s.due) > 0
 	s.mu.Unlock()
 	if again {

@@ -36,6 +36,7 @@ type stream struct {
 	parts map[uint32]*served // by the follower's numbers
 	due   []*served          // to be looked at by the writer
 	ready bool               // the follower takes another message
+	woken bool               // the next message must not wait for another round
 	rose  []*served          // whose followers may not know the high watermark, or the log's start
 	soon  bool               // the timer watermarks runs
 
@@ -77,7 +78,7 @@ func (s *stream) Moved(sub *replica.Subscription, bytes int64) bool {
 		return false
 	}
 	s.listLocked(p)
-	return s.ready
+	return true
 }
 
 // roseLocked has the follower told of the high watermark. The next records do that, unless there are none for a while.
@@ -93,7 +94,15 @@ func (s *stream) roseLocked(p *served) {
 }
 
 // Wake implements replica.Reader.
-func (s *stream) Wake() { signal(s.wake) }
+func (s *stream) Wake() {
+	s.mu.Lock()
+	s.woken = true
+	ready := s.ready
+	s.mu.Unlock()
+	if ready {
+		signal(s.wake)
+	}
+}
 
 func (s *stream) listLocked(p *served) {
 	if !p.listed && !p.forgotten {
@@ -130,10 +139,10 @@ func (s *stream) read() error {
 				s.maxBytes, s.maxPartitionBytes = int(min(m.GetMaxBytes(), maxRecords)), int(min(m.GetMaxPartitionBytes(), maxRecords))
 			}
 		}
-		wake := s.ready && len(s.due) > 0
+		due, woken := s.ready && len(s.due) > 0, s.woken
 		s.mu.Unlock()
-		if wake {
-			s.Wake()
+		if due && (woken || !s.leader.o.Replicas.WakeWithRound(s)) {
+			signal(s.wake)
 		}
 	}
 }

@@ -89,13 +89,28 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 		f.all.followed.Add(uint64(a.bytes))
 	}
 	flushed := make(chan struct{})
-	if !f.hand(&records, func() {
+	waiting := f.hand(&records, func() {
 		f.all.acknowledge(records.of)
 		close(flushed)
-	}) {
-		return
+	})
+	if dir := f.o.Replicas.Directory(); waiting && a.bytes < bulkBytes {
+		dir.RunRound()
+	} else {
+		dir.StartRound()
 	}
-	wait := flushWait + f.o.Replicas.Directory().Linger()
+	if waiting {
+		f.awaitFlush(ctx, flushed)
+	}
+}
+
+// awaitFlush waits until flushed is closed, or until the next fetch is due without it.
+func (f *fetcher) awaitFlush(ctx context.Context, flushed <-chan struct{}) {
+	select {
+	case <-flushed:
+		return // a new timer would wake another thread
+	default:
+	}
+	wait := flushWait
 	if f.catchUp {
 		wait = silence
 	}
@@ -108,9 +123,9 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 	}
 }
 
-// hand hands the partitions' logs what is for them, and has the partitions fetched again. flushed and waiting are those of replica.Manager.TakeFetched.
+// hand hands the partitions' logs what is for them, and has the partitions fetched again. flushed and waiting are those of replica.Manager.QueueFetched.
 func (f *fetcher) hand(t *taken, flushed func()) (waiting bool) {
-	waiting = f.o.Replicas.TakeFetched(t.fetched, flushed)
+	waiting = f.o.Replicas.QueueFetched(t.fetched, flushed)
 	for i := range t.fetched {
 		if err := t.fetched[i].Err; err != nil && !errors.Is(err, replica.ErrNotFollower) {
 			t.of[i].SetStalled(true)

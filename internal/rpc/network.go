@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"syscall"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/socket"
 )
 
 // Network makes listeners and connections: those of the machine (TCP), or virtual ones in tests.
@@ -47,7 +49,7 @@ func (l listener) Accept() (net.Conn, error) {
 			_ = control("", "", raw) // the connection works without it
 		}
 	}
-	return c, nil
+	return socket.Wrap(c), nil
 }
 
 // DialContext implements Network. Resolving the name may take as long as ctx allows, connecting no longer than connectTimeout.
@@ -66,7 +68,7 @@ func (TCP) DialContext(ctx context.Context, network, address string) (net.Conn, 
 	c, _, err := connect(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
 		return d.DialContext(ctx, network, net.JoinHostPort(a.Unmap().String(), port))
 	})
-	return c, err
+	return socket.Wrap(c), err
 }
 
 // listenError makes the error of a failed Listen, which says what to do.

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"net"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -21,7 +22,7 @@ func userTimeoutOf(t *testing.T, l net.Listener) (dialled, accepted int) {
 	}
 	defer server.Close()
 	of := func(c net.Conn) (ms int) {
-		raw, err := c.(*net.TCPConn).SyscallConn()
+		raw, err := c.(syscall.Conn).SyscallConn()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -49,6 +49,13 @@ func (w *writeBuffers) reset() {
 // if the log has it already; the others were appended. The error returned concerns the whole call: nothing was appended, and
 // every batch without a result of its own has it as Err too. Append does not wait for a flush: see Flushed and OnFlush.
 func (l *Log) Append(epoch int32, batches []Append) error {
+	defer l.dir.StartRound()
+	return l.AppendQueued(epoch, batches)
+}
+
+// AppendQueued is Append, but leaves the flush to the next round. The caller must call Directory.StartRound, once
+// for all appends that should share it.
+func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 	if epoch > l.LatestEpoch() {
 		if err := l.BeginEpoch(epoch); err != nil {
 			return refuse(batches, err)
@@ -58,7 +65,11 @@ func (l *Log) Append(epoch int32, batches []Append) error {
 	err := l.leaderAppendLocked(epoch, batches, l.dir.clock.NowMillis()) // under the lock, so that LogAppendTime does not fall
 	flush := l.flushRequestLocked(cachingBytes)
 	l.mu.Unlock()
-	l.requestFlush(flush)
+	if flush == flushNow {
+		l.dir.committer.add(l)
+	} else {
+		l.requestFlush(flush)
+	}
 	l.announce() // also without an error: the failure may have come after a part of the call
 	return err
 }

@@ -30,25 +30,25 @@ const flushAgain = 100 * time.Millisecond
 // wait for the next one, so that rounds gather batches without a timer.
 //
 // Two simpler designs were slower when measured: a sync in each append (a half to a fifth of the throughput), and workers
-// without rounds (more syncs with less in each). Small appends to several logs share one sync of the write-ahead
-// log instead (wal_commit.go), and under a steady load of them the rounds linger (linger.go).
+// without rounds (more syncs with less in each). Small appends share one sync of the write-ahead
+// log instead (wal_commit.go). The committer never delays a round; a leader does that with AppendQueued.
 //
 // A log with write caching asks for a flush when it has much unflushed, or after a while: until then it is in deferred.
 type committer struct {
-	dir          *Directory
-	threads      int
-	volumeSync   volumeSync
-	sharingLasts time.Duration
-	linger       linger
-	walEnabled   atomic.Bool
-	wake         chan struct{} // capacity 1: a round is due, or deferred has changed
+	dir        *Directory
+	threads    int
+	volumeSync volumeSync
+	caching    atomic.Bool // a log has accepted an append with write caching
+	walEnabled atomic.Bool
+	wake       chan struct{} // capacity 1: a round is due, or deferred has changed
 
-	// round is held for a round. Run's goroutine, Flush and Close do rounds.
-	round  ioMutex
-	jobs   []*flushJob // reused by each round
-	moved  []*Log
-	entry  []byte    // the data of one WAL entry
-	shared time.Time // of the last round with several small jobs
+	// round is held for a round. Run's goroutine, RunRound, Flush and Close do rounds.
+	round ioMutex
+	jobs  []*flushJob // reused by each round
+	moved []*Log
+	entry []byte // the data of one WAL entry
+	quick bool   // the last flush used only the WAL, and took at most quickRound
+	timed bool   // run will wake for the next write-back
 
 	mu       sync.Mutex
 	queue    []*Log        // asked for a flush
@@ -81,6 +81,9 @@ func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 		return flushNothing
 	}
 	o := l.options.Load()
+	if o.WriteCaching && !l.dir.committer.caching.Load() {
+		l.dir.committer.caching.Store(true)
+	}
 	if l.awaitsFlush() || l.mu.flush.bytes >= maxBytes || l.mu.flush.records >= o.FlushMessages {
 		return flushNow
 	}
@@ -106,15 +109,15 @@ func (l *Log) requestFlush(r flushRequest) {
 // enqueue puts the log into the next round. The flag queued is set together with the entry in the queue. If it were set before,
 // Flush could miss a log whose appender is paused between the two.
 func (c *committer) enqueue(l *Log) {
-	if l.flush.queued.Load() {
-		return
-	}
 	c.add(l)
 	c.signal()
 }
 
 // add is enqueue without starting a round.
 func (c *committer) add(l *Log) {
+	if l.flush.queued.Load() {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !l.flush.queued.Swap(true) {
@@ -140,6 +143,17 @@ func (c *committer) enqueueAt(l *Log, due time.Duration) {
 	}
 }
 
+// StartRound starts to flush the logs that are queued for it, if there are any. It does not wait.
+func (d *Directory) StartRound() {
+	c := &d.committer
+	c.mu.Lock()
+	queued := len(c.queue) > 0 || len(c.waits) > 0
+	c.mu.Unlock()
+	if queued {
+		c.signal()
+	}
+}
+
 func (c *committer) signal() {
 	select {
 	case c.wake <- struct{}{}:
@@ -151,12 +165,13 @@ func (c *committer) signal() {
 func (c *committer) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	writeBack, held := c.dir.wal.NextDue()
 	for {
 		if c.takeDue() {
 			c.signal()
 		}
 		next, ok := c.nextDue()
-		if writeBack, held := c.dir.wal.NextDue(); held && (!ok || writeBack < next) {
+		if held && (!ok || writeBack < next) {
 			next, ok = writeBack, true
 		}
 		if ok {
@@ -171,11 +186,11 @@ func (c *committer) run(ctx context.Context) {
 		case <-timer.C:
 			c.takeDue()
 		}
-		began := time.Now()
 		c.round.Lock()
 		c.doRound()
+		writeBack, held = c.dir.wal.NextDue()
+		c.timed = held
 		c.round.Unlock()
-		c.linger.wait(time.Since(began))
 	}
 }
 
@@ -251,7 +266,6 @@ func (c *committer) flushAll(logs []*Log) {
 	if len(jobs) == 0 {
 		return
 	}
-	c.linger.observe(jobs)
 	c.sync(jobs)
 	for _, job := range jobs {
 		if job.log.endFlush(job) {

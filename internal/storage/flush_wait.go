@@ -31,7 +31,7 @@ func (w *flushWait) over() bool {
 	return len(w.logs) == 0
 }
 
-// enqueueAppends puts the logs of many appends into the next round together. It reports whether done will be called when those
+// enqueueAppends puts the logs of many appends into the next round, without starting it. It reports whether done will be called when those
 // that await a flush have had it.
 func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting bool) {
 	w := &flushWait{logs: make([]awaited, 0, len(appends)), done: done}
@@ -45,20 +45,16 @@ func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting b
 		}
 	}
 	waiting = !w.over()
-	round := waiting
 	c.mu.Lock()
 	for i := range appends {
 		if l := appends[i].Log; appends[i].flush == flushNow && !l.flush.queued.Swap(true) {
-			c.queue, round = append(c.queue, l), true
+			c.queue = append(c.queue, l)
 		}
 	}
 	if waiting {
 		c.waits = append(c.waits, w)
 	}
 	c.mu.Unlock()
-	if round {
-		c.signal()
-	}
 	return waiting
 }
 

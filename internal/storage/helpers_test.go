@@ -144,6 +144,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 
 // AppendReplicated is Directory.AppendReplicated for one log.
 func (l *Log) AppendReplicated(batches []record.Batch) error {
+	defer l.dir.StartRound()
 	a := []Replicated{{Log: l, Batches: batches, LeaderEpoch: anyEpoch}}
 	l.dir.AppendReplicated(a, func() {})
 	return a[0].Err
@@ -246,12 +247,6 @@ func (d *Directory) round() {
 	d.committer.round.Lock()
 	d.committer.doRound()
 	d.committer.round.Unlock()
-}
-
-// alwaysUseWAL enables the WAL, also for rounds of a single log.
-func (d *Directory) alwaysUseWAL() {
-	d.EnableWAL()
-	d.committer.sharingLasts = math.MaxInt64
 }
 
 // sweepUp lets the remover remove the files that are due.

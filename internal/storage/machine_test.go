@@ -203,7 +203,7 @@ func (m *machine) open(o DirectoryOptions) error {
 		return err
 	}
 	if m.rng.IntN(4) > 0 {
-		m.dir.alwaysUseWAL()
+		m.dir.EnableWAL()
 	}
 	return m.dir.Recover(context.Background())
 }

@@ -118,8 +118,6 @@ type DirectoryOptions struct {
 	TailBytes int64
 	// WALBytes is the size of the write-ahead log; default 64 MiB, or less on a small disk.
 	WALBytes int64
-	// FlushLinger is the interval between flushes while many batches are reported to NoteScattered; 0 disables it.
-	FlushLinger time.Duration
 
 	RecoveryThreads    int           // logs recovered at the same time; default 8
 	FlushThreads       int           // concurrent fdatasyncs; default 8

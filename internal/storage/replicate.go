@@ -38,7 +38,8 @@ type Replicated struct {
 // below its start, if it ends at or above it, because the leader's log may begin inside a batch. The first time that one of these
 // occurs the append waits for the disk. It also waits when the log inherits a purge offset, and otherwise never.
 //
-// It asks for one round of flushes for all logs, and reports whether that is to be waited for. Then flushed is called once, when all is durable that
+// It queues the logs for one round, which the caller starts with StartRound or RunRound.
+// It reports whether that is to be waited for. Then flushed is called once, when all is durable that
 // logs without write caching, or with a marker, have taken. Logs that have failed, were truncated or closed are not waited for: Log.Flushed tells what is durable.
 //
 // The committer calls flushed after OnFlush, and the same holds for both: they must not wait for the disk.
@@ -70,6 +71,7 @@ func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (wait
 func (d *Directory) WhenFlushed(l *Log, flushed func()) {
 	if l.Flushed() < l.End() && l.awaitsFlush() {
 		d.committer.enqueueAppends([]Replicated{{Log: l, flush: flushNow}}, flushed)
+		d.StartRound()
 	}
 }
 

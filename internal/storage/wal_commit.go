@@ -19,9 +19,6 @@ const (
 	// most that one log adds to the WAL in a round. For more, the copies cost as much as the calls that they save.
 	smallBatch = 8 << 10
 	smallFlush = 64 << 10
-
-	// sharingLasts is how long rounds of a single log use the WAL after a round of several.
-	sharingLasts = time.Second
 )
 
 func (id LogID) walKey() wal.Key { return wal.Key{Topic: id.Topic, Partition: id.Partition} }
@@ -63,6 +60,7 @@ func (j *flushJob) small() bool {
 func (c *committer) sync(jobs []*flushJob) {
 	logged := c.addToWAL(jobs)
 	if logged == 0 {
+		c.quick = false
 		c.syncSegments(jobs)
 		return
 	}
@@ -72,7 +70,9 @@ func (c *committer) sync(jobs []*flushJob) {
 	}
 	began := time.Now()
 	err := c.dir.wal.Commit()
-	c.dir.metrics.walSync.Observe(time.Since(began).Seconds())
+	took := time.Since(began)
+	c.dir.metrics.walSync.Observe(took.Seconds())
+	c.quick = logged == len(jobs) && took <= quickRound
 	others.Wait()
 	if err != nil {
 		c.walFailed(err)
@@ -94,11 +94,8 @@ func (c *committer) addToWAL(jobs []*flushJob) (logged int) {
 			small++
 		}
 	}
-	if small > 1 {
-		c.shared = now
-	}
 	// A sync of the volume for the other jobs covers the small ones too.
-	if small == 0 || now.Sub(c.shared) > c.sharingLasts || c.volumeSync.worthwhile(len(jobs)-small, now) {
+	if small == 0 || c.volumeSync.worthwhile(len(jobs)-small, now) {
 		return 0
 	}
 	c.walFailed(c.dir.wal.Prepare())

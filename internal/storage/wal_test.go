@@ -37,7 +37,7 @@ func newWALFixture(t *testing.T) *walFixture {
 	w := &walFixture{cleanable: newCleanable(t, LogOptions{SegmentBytes: 1 << 20}, CleanerOptions{}, withWAL)}
 	w.other = createLog(t, w.dir, "other", LogOptions{})
 	w.must(w.dir.SyncCreated())
-	w.dir.alwaysUseWAL()
+	w.dir.EnableWAL()
 	w.write(3, w.Log, w.other)
 	if w.dir.wal.Used() != 2*4096 {
 		t.Fatalf("the WAL has %d bytes, want two frames", w.dir.wal.Used())
@@ -141,7 +141,7 @@ func TestWALReplacesTheSyncsOfSmallAppends(t *testing.T) {
 			if got := fsys.Count(vfs.OpSync|vfs.OpSyncDir) - before; got != c.syncs {
 				t.Errorf("%d syncs in a round, want %d", got, c.syncs)
 			}
-			wantWAL(t, fsys, c.syncs < int64(c.logs))
+			wantWAL(t, fsys, c.syncs == 1)
 			if err := d.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}

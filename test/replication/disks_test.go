@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
@@ -69,6 +70,7 @@ func TestDiskErrorsAreFailovers(t *testing.T) {
 		stop := c.writeOn()
 		time.Sleep(2 * time.Second)
 		first := c.leader()
+		first.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
 		first.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
 		time.Sleep(time.Second)
 		second := c.leader()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -424,6 +425,7 @@ func TestFailedFlushThatNobodyHasHeardOf(t *testing.T) {
 		s.write(10)
 		time.Sleep(time.Second) // it is on the disks by then
 		bad := s.Nodes[0]
+		bad.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
 		bad.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Err: syscall.EIO})
 		s.write(10)
 		s.Net.Isolate(bad.Name)

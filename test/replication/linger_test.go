@@ -1,7 +1,11 @@
 package replication
 
 import (
+	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,73 +17,89 @@ import (
 
 // The durations in these tests are on fake time.
 const (
-	defaultFlushLinger = 15 * time.Millisecond
-	scatterPartitions  = 12
+	flushLinger       = 15 * time.Millisecond // well above the variation of a round trip
+	scatterPartitions = 12
 )
 
-// scatter writes one record to every partition, repeatedly, and returns the median time until all are acknowledged.
-// It starts a write after each pause, or, if the pause is 0, when the previous one is complete.
-func (c *clientCluster) scatter(pause time.Duration) time.Duration {
-	const writes = 100
-	ctx := c.t.Context()
-	k := c.Client("producer", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Millisecond))
-	defer k.Close()
-	_, err := kadm.NewClient(k).CreateTopic(ctx, scatterPartitions, 3, nil, orders)
-	c.must(err)
-	latencies := make(chan time.Duration, writes)
-	write := func() {
-		began, acks := time.Now(), kgo.AbortingFirstErrPromise(k)
-		for p := range int32(scatterPartitions) {
-			k.Produce(ctx, &kgo.Record{Topic: orders, Partition: p}, acks.Promise())
-		}
-		if err := acks.Err(); err != nil {
-			c.t.Error(err)
-		}
-		latencies <- time.Since(began)
+// scatter writes records to random partitions without waiting for them, until ctx ends.
+func scatter(ctx context.Context, k *kgo.Client, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	for ctx.Err() == nil {
+		k.Produce(ctx, &kgo.Record{Partition: random.Int32N(scatterPartitions)}, nil)
+		time.Sleep(time.Millisecond)
 	}
-	write() // connects
-	<-latencies
-	time.Sleep(2 * time.Second)
-	for range writes {
-		if pause == 0 {
-			write()
-			continue
-		}
-		go write()
-		time.Sleep(pause)
-	}
-	var all []time.Duration
-	for range writes {
-		all = append(all, <-latencies)
-	}
-	slices.Sort(all)
-	return all[writes/2]
 }
 
-func TestFlushesLingerOnlyForAsynchronousProducers(t *testing.T) {
-	for _, test := range []struct {
-		name       string
-		pause      time.Duration
-		properties map[string]string
-		lingers    bool
-	}{
-		{name: "asynchronous", pause: 3 * time.Millisecond, lingers: true},
-		{name: "synchronous"},
-		{name: "disabled", pause: 3 * time.Millisecond, properties: map[string]string{"log.flush.linger.ms": "0"}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			o := testcluster.Options{Latency: 600 * time.Microsecond, Properties: test.properties}
-			onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
-				// A lingering write waits for half an interval on average, and its replication must not add a whole one.
-				least, most := time.Duration(0), defaultFlushLinger*2/3
-				if test.lingers {
-					least, most = most, defaultFlushLinger*4/3
-				}
-				got := c.scatter(test.pause)
-				if got < least || got > most {
-					t.Errorf("the median latency is %v, want %v to %v", got, least, most)
-				}
-			})
-		})
+// medianLatency repeats an operation, with pauses in which lingering appends gather.
+func (c *clientCluster) medianLatency(operation func() error) time.Duration {
+	all := make([]time.Duration, 21)
+	for i := range all {
+		time.Sleep(6 * time.Millisecond)
+		began := time.Now()
+		c.must(operation())
+		all[i] = time.Since(began)
 	}
+	slices.Sort(all)
+	return all[len(all)/2]
+}
+
+func TestOnlyBatchingProducersLinger(t *testing.T) {
+	o := testcluster.Options{Latency: 100 * time.Microsecond, Properties: map[string]string{"log.flush.linger.ms": "15"}}
+	onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var load sync.WaitGroup
+		defer load.Wait()
+		defer cancel()
+		client := func(linger time.Duration, opts ...kgo.Opt) *kgo.Client {
+			return c.Client("producer", append(opts,
+				kgo.DefaultProduceTopic(orders), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(linger))...)
+		}
+		plain, transactional := client(0), client(0, kgo.TransactionalID("t"))
+		defer plain.Close()
+		defer transactional.Close()
+		admin := kadm.NewClient(plain)
+		_, err := admin.CreateTopic(ctx, scatterPartitions, 3, nil, orders)
+		c.must(err)
+		produce := func(k *kgo.Client) error { return k.ProduceSync(ctx, &kgo.Record{}).FirstErr() }
+		waiting := map[string]func() error{
+			"synchronous produce": func() error { return produce(plain) },
+			"offset commit":       func() error { return admin.CommitAllOffsets(ctx, "g", kadm.Offsets{orders: {0: {Topic: orders}}}) },
+			"transaction": func() error {
+				return errors.Join(transactional.BeginTransaction(), produce(transactional), transactional.EndTransaction(ctx, kgo.TryCommit))
+			},
+		}
+		for _, operation := range waiting { // creates the internal topics
+			c.must(operation())
+		}
+
+		var batching *kgo.Client
+		for seed := range uint64(4) {
+			k := client(10 * time.Millisecond)
+			defer k.Close()
+			load.Go(func() { scatter(ctx, k, seed) })
+			batching = k
+		}
+		time.Sleep(300 * time.Millisecond) // the brokers learn the producers' cadence
+		batched := func() error {          // ProduceSync would skip the client's linger
+			acks := kgo.AbortingFirstErrPromise(batching)
+			batching.Produce(ctx, &kgo.Record{}, acks.Promise())
+			return acks.Err()
+		}
+		lingering, enabled := c.medianLatency(batched), map[string]time.Duration{}
+		for name, operation := range waiting {
+			enabled[name] = c.medianLatency(operation)
+		}
+
+		_, err = admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.flush.linger.ms", Value: new("0")}})
+		c.must(err)
+		for name, operation := range waiting {
+			if disabled := c.medianLatency(operation); enabled[name] > disabled*3/2 {
+				t.Errorf("%s: %v with the linger, and %v with log.flush.linger.ms=0", name, enabled[name], disabled)
+			}
+		}
+		disabled := c.medianLatency(batched)
+		if added := lingering - disabled; added < time.Millisecond || added > flushLinger {
+			t.Errorf("a batching producer waits for %v, and for %v with log.flush.linger.ms=0", lingering, disabled)
+		}
+	})
 }

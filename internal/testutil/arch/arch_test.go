@@ -21,7 +21,7 @@ const module = "github.com/chronik-stream/chronik/"
 // levels holds the import level of every package: a package imports only packages of lower levels.
 var levels = map[string]int{
 	"proto/raft/v1": 0, "proto/cluster/v1": 0, "proto/metadata/v1": 0, "proto/replica/v1": 0, "proto/repair/v1": 0, "proto/txn/v1": 0, "proto/share/v1": 0,
-	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
+	"internal/controller/planner": 0, "internal/platform/accept": 0, "internal/security/acl": 0, "internal/security/jaas": 0, "internal/testutil/alloctest": 0, "internal/platform/vfs": 0, "internal/platform/clock": 0, "internal/testutil/cputime": 0, "internal/security/certs/authority": 0, "internal/platform/invariant": 0, "internal/testutil/mutanttest": 0, "internal/platform/logging": 0, "internal/platform/memory": 0, "internal/record": 0, "internal/platform/text": 0, "internal/platform/socket": 0, "internal/platform/turns": 0, "internal/testutil/vnet": 0,
 	"internal/delivery": 0, "internal/share/fetch": 4,
 
 	"internal/coordinator/group/membership": 0, "internal/coordinator/group/consumer": 2,
@@ -113,7 +113,7 @@ var outside = []struct {
 	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/admin"}},
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text"}},
-	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/listener", "internal/rpc", "internal/cli"}},
+	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/platform/socket", "internal/listener", "internal/rpc", "internal/cli"}},
 	{"testing", []string{"chroniktest", "internal/testutil/wait", "internal/testutil/testcluster", "internal/security/certs/certstest"}},
 }
 

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package socket
+
+import "net"
+
+// Wrap returns c. Only Linux has the cheaper calls.
+func Wrap(c net.Conn) net.Conn { return c }

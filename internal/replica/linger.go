@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// largeRound is the size at which a round stops lingering: its fixed costs no longer matter.
+	largeRound = 256 << 10
+	// chanceWeight is the number of appends over which linger.chance averages.
+	chanceWeight = 16
+	// minWait is the shortest sleep of an idle Go process. A shorter wait would be overshot, so it is skipped.
+	minWait = time.Millisecond
+)
+
+// linger decides when a leader starts a round, which flushes its new records and sends them to the followers.
+//
+// Each append has a patience, which is zero if a client waits for it. It waits for that time, multiplied by the
+// chance that another append arrives within it. The first wait to end starts the round for all appends. Followers
+// never linger, so the nodes need no common clock.
+type linger struct {
+	flush func()       // starts the local flush
+	limit atomic.Int64 // the greatest patience
+
+	mu        sync.Mutex
+	arrived   time.Time // of the last append with patience
+	chance    float64   // the share of recent appends that came within their patience of the previous one
+	due       time.Time // of the next round; zero if no append waits
+	bytes     int64     // that wait
+	followers []Reader  // to wake in the next round
+	timer     *time.Timer
+}
+
+// SetLinger sets the longest time for which an append may wait for its round.
+func (m *Manager) SetLinger(limit time.Duration) { m.linger.limit.Store(int64(limit)) }
+
+// WakeWithRound reports whether appends are waiting for their round. If so, that round wakes the follower.
+func (m *Manager) WakeWithRound(follower Reader) bool {
+	g := &m.linger
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.due.IsZero() {
+		g.followers = union(g.followers, follower)
+	}
+	return !g.due.IsZero()
+}
+
+// appends are what one goroutine adds to a round.
+type appends struct {
+	linger    *linger // nil if there are none
+	patience  time.Duration
+	bytes     int64
+	followers []Reader
+}
+
+// submit starts the round, or leaves the appends waiting for it. It makes a ready for its next use.
+func (a *appends) submit() {
+	if g := a.linger; g != nil && g.add(a) {
+		g.flush() // first: the goroutine that is woken last runs first, and the followers have the longer path
+		for _, f := range a.followers {
+			f.Wake()
+		}
+	}
+	clear(a.followers)
+	*a = appends{followers: a.followers[:0]}
+}
+
+// add reports whether the round is due. If so, a receives all its followers.
+func (g *linger) add(a *appends) (due bool) {
+	patience := min(a.patience, time.Duration(g.limit.Load()))
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.bytes += a.bytes
+	if patience > 0 && g.bytes < largeRound && g.delayLocked(patience) {
+		g.followers = union(g.followers, a.followers...)
+		return false
+	}
+	if !g.due.IsZero() {
+		g.timer.Stop()
+	}
+	a.followers = union(a.followers, g.followers...)
+	clear(g.followers)
+	g.due, g.bytes, g.followers = time.Time{}, 0, g.followers[:0]
+	return true
+}
+
+// delayLocked schedules the round for an append. It reports false if the round should start now.
+func (g *linger) delayLocked(patience time.Duration) bool {
+	now := time.Now()
+	g.chance -= g.chance / chanceWeight
+	if now.Sub(g.arrived) < patience {
+		g.chance += 1.0 / chanceWeight
+	}
+	g.arrived = now
+	wait := time.Duration(g.chance * float64(patience))
+	switch left := g.due.Sub(now); {
+	case !g.due.IsZero() && left <= wait:
+		return left >= minWait
+	case wait < minWait:
+		return false
+	case g.timer == nil:
+		g.timer = time.AfterFunc(wait, g.start)
+	default:
+		g.timer.Reset(wait)
+	}
+	g.due = now.Add(wait)
+	return true
+}
+
+// start starts a round now.
+func (g *linger) start() { (&appends{linger: g}).submit() }
+
+// union adds the readers that set lacks. A set has at most two streams per broker.
+func union(set []Reader, readers ...Reader) []Reader {
+	for _, r := range readers {
+		if !slices.Contains(set, r) {
+			set = append(set, r)
+		}
+	}
+	return set
+}
