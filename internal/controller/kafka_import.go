@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strconv"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -49,7 +47,7 @@ func (d *decision) adoptMinISR(data *clusterv1.KafkaData) {
 
 // finishImport records that Kafka's original files are no longer needed. Each node removes its own.
 func (d *decision) finishImport() (*clusterv1.Answer, *metadata.Error) {
-	origin := proto.CloneOf(d.img.KafkaOrigin())
+	origin := d.img.KafkaOrigin()
 	if origin == nil {
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "this cluster was not imported from Kafka, so there is nothing to finish")
 	}
@@ -58,8 +56,7 @@ func (d *decision) finishImport() (*clusterv1.Answer, *metadata.Error) {
 			"start it with kafka.import=true, or remove it with 'chronik-server cluster unregister %[1]d'", awaited[0])
 	}
 	if !origin.GetFinished() {
-		origin.Finished = true
-		d.emit(metadata.KafkaOriginRecord(origin))
+		d.emit(metadata.FinishedImportRecord(origin))
 	}
 	return d.ok(), nil
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"iter"
 
+	"google.golang.org/protobuf/proto"
+
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -34,6 +36,13 @@ func (i *Image) KafkaOrigin() *metadatav1.KafkaOrigin { return i.kafkaOrigin }
 // KafkaOriginRecord returns the record that sets the origin.
 func KafkaOriginRecord(o *metadatav1.KafkaOrigin) *Record {
 	return &Record{Kind: &metadatav1.Record_KafkaOrigin{KafkaOrigin: o}}
+}
+
+// FinishedImportRecord returns the record that marks an origin as finished.
+func FinishedImportRecord(o *metadatav1.KafkaOrigin) *Record {
+	finished := proto.CloneOf(o)
+	finished.Finished = true
+	return KafkaOriginRecord(finished)
 }
 
 // CompareKafkaPositions orders copies of Kafka's metadata log as an election does.
