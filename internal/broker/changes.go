@@ -83,12 +83,7 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 			}
 		}
 	case *clusterv1.Command_AlterPartitionReassignments:
-		for i, t := range answer.GetAlterPartitionReassignments().GetTopics() {
-			for j, p := range t.GetPartitions() {
-				to := fmt.Sprint(k.AlterPartitionReassignments.GetTopics()[i].GetPartitions()[j].GetReplicas())
-				add(p.GetCode(), acl.Alter, acl.Cluster, fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), "move partition", "replicas", to)
-			}
-		}
+		list = moveChanges(k.AlterPartitionReassignments, answer.GetAlterPartitionReassignments())
 	case *clusterv1.Command_AdoptStore:
 		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "adopt object store")
 	case *clusterv1.Command_FinishImport:
@@ -101,6 +96,18 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 		for _, t := range answer.GetElectLeaders().GetTopics() {
 			for _, p := range t.GetPartitions() {
 				add(p.GetCode(), acl.Alter, acl.Cluster, fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), "elect leader", "unclean", strconv.FormatBool(k.ElectLeaders.GetUnclean()))
+			}
+		}
+	}
+	return list
+}
+
+func moveChanges(cmd *clusterv1.AlterPartitionReassignments, answer *clusterv1.AlterPartitionReassignmentsAnswer) (list []change) {
+	for i, t := range answer.GetTopics() {
+		for j, p := range t.GetPartitions() {
+			if p.GetCode() == int32(codeNone) {
+				name, to := fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), fmt.Sprint(cmd.GetTopics()[i].GetPartitions()[j].GetReplicas())
+				list = append(list, change{action: "move partition", name: name, more: []string{"replicas", to}, op: acl.Alter, on: acl.Cluster})
 			}
 		}
 	}
