@@ -25,9 +25,12 @@ const (
 )
 
 func (b *bench) write(ctx context.Context, broker *rig.Broker, topic, settings string) (cost, error) {
-	res, err := b.rig.Load(ctx, broker, strings.Fields(fmt.Sprintf(
-		"-engine raw -topic %s -recreate -topic-configs %s -partitions 8 -producers 8 -size 1024 -batch-bytes 131072 -count %d",
-		topic, settings, b.records))...)
+	load := "-topic " + topic + " -partitions 8 -producers 8 -size 1024 "
+	// The raw engine does not retry, so a real client first waits for every leader.
+	if _, err := b.rig.Load(ctx, broker, strings.Fields(load+"-recreate -count 8 -topic-configs "+settings)...); err != nil {
+		return cost{}, err
+	}
+	res, err := b.rig.Load(ctx, broker, strings.Fields(fmt.Sprint(load, "-engine raw -batch-bytes 131072 -count ", b.records))...)
 	if err != nil {
 		return cost{}, err
 	}
