@@ -4,6 +4,7 @@
 // stopped and paused; links are cut in both directions or one, slow, or reset; disks fill up, freeze and lose power. Clients write, read and commit
 // meanwhile. When all is well again, every partition takes writes, every replica is in sync, what was acknowledged or read is there once and in order,
 // and the replicas have the same logs. That holds too when all nodes lose power and any two are started.
+// Tiered topics use an S3 endpoint in the test process, which fails, hangs, loses responses and completes requests late.
 //
 //	make chaos                     one schedule of three minutes
 //	make chaos TEST_SEEDS=20
