@@ -2,7 +2,9 @@ package kafkadata
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"path/filepath"
@@ -11,7 +13,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+	errCorruptJournal = errors.New("the import journal is corrupt")
+)
 
 // Origin describes the Kafka node that used a directory.
 type Origin struct {
@@ -29,9 +35,10 @@ type journal struct {
 	Identities  [][]byte          `json:"identities"`            // Kafka's meta.properties, in the order of Dirs.all
 	Logs        map[string]logEnd `json:"logs"`
 
-	fs    vfs.FS
-	dir   string
-	phase datadir.Phase
+	fs      vfs.FS
+	dir     string
+	phase   datadir.Phase
+	rebuilt bool // the file is corrupt, so Origin and Logs are unknown
 }
 
 // logEnd is where a log ended at the import.
@@ -53,10 +60,39 @@ func loadJournal(fsys vfs.FS, dir string, phase datadir.Phase) (*journal, error)
 	}
 	body, sum, _ := bytes.Cut(p, []byte("\n"))
 	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, j) != nil || len(j.Identities) != len(j.dirs().all()) {
-		return nil, fmt.Errorf("%s is corrupt; restore it from a backup, or return to Kafka by replacing the content of %s with that of %s",
-			j.path(), dir, datadir.OriginalName)
+		return nil, fmt.Errorf("%s: %w; run 'chronik-server kafka undo' with the node's configuration, and import it again", j.path(), errCorruptJournal)
 	}
 	return j, nil
+}
+
+// rebuildJournal derives what an undo needs from the originals. d must name any separate metadata directory.
+func rebuildJournal(fsys vfs.FS, d Dirs, phase datadir.Phase) (j *journal, err error) {
+	j = &journal{fs: fsys, dir: d.Data, phase: phase, rebuilt: true}
+	if d.Separate() {
+		j.MetadataDir, err = filepath.Abs(d.Metadata)
+		if !importedTogether(fsys, d) {
+			err = fmt.Errorf("%s is not this node's metadata directory", d.Metadata)
+		}
+	}
+	for _, dir := range d.all() {
+		identity, readErr := vfs.ReadFile(fsys, filepath.Join(originals(dir), metaName))
+		j.Identities, err = append(j.Identities, identity), cmp.Or(err, readErr)
+	}
+	if err == nil {
+		_, err = fsys.Stat(metadataLogDir(fsys, d))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w, and cannot be rebuilt: %w; pass the node's configuration with its metadata.log.dir, "+
+			"or restore the journal from a backup", j.path(), errCorruptJournal, err)
+	}
+	return j, nil
+}
+
+// importedTogether is false if the metadata volume has been unmounted, or given to another node.
+func importedTogether(fsys vfs.FS, d Dirs) bool {
+	data, dataErr := datadir.LoadMeta(fsys, d.Data)
+	metadata, err := datadir.LoadMeta(fsys, d.Metadata)
+	return dataErr == nil && err == nil && data.DirectoryID == metadata.DirectoryID
 }
 
 // LoadOrigin returns the origin of a directory in state Imported. In other states, the error wraps fs.ErrNotExist.

@@ -1,6 +1,7 @@
 package kafkadata
 
 import (
+	"errors"
 	"path/filepath"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -40,29 +41,27 @@ func (s *Space) add(fsys vfs.FS, dir string) error {
 
 // Finish removes the originals of a complete import, if there are any. The node may be running. After a crash, the
 // import cannot be undone, and another call completes the removal.
-func Finish(fsys vfs.FS, dataDir string) error {
-	phase, err := datadir.ImportPhase(fsys, dataDir)
+// d.Metadata is needed only if the journal is corrupt.
+func Finish(fsys vfs.FS, d Dirs) error {
+	phase, err := datadir.ImportPhase(fsys, d.Data)
 	if phase != datadir.Imported && phase != datadir.Finishing {
 		return err
 	}
-	j, err := loadJournal(fsys, dataDir, phase)
-	if err != nil {
+	j, err := loadJournal(fsys, d.Data, phase)
+	if errors.Is(err, errCorruptJournal) {
+		j = &journal{MetadataDir: d.Metadata, fs: fsys, dir: d.Data, phase: phase}
+	} else if err != nil {
 		return err
 	}
 	if err := j.enter(datadir.Finishing); err != nil {
 		return err
 	}
-	own, err := datadir.LoadMeta(fsys, dataDir)
-	if err != nil {
-		return err
-	}
 	for _, dir := range j.dirs().all() {
-		// The metadata volume may have been unmounted, or given to another node.
-		if meta, err := datadir.LoadMeta(fsys, dir); dir == dataDir || err == nil && meta.DirectoryID == own.DirectoryID {
+		if dir == d.Data || importedTogether(fsys, j.dirs()) {
 			if err := removeAll(fsys, dir, datadir.OriginalName); err != nil {
 				return err
 			}
 		}
 	}
-	return removeJournal(fsys, dataDir)
+	return removeJournal(fsys, d.Data)
 }

@@ -40,7 +40,10 @@ func Undo(fsys vfs.FS, d Dirs, accept bool) (lost []Written, err error) {
 	}
 	var j *journal
 	if phase != datadir.NoImport {
-		if j, err = loadJournal(fsys, d.Data, phase); err != nil {
+		if j, err = loadJournal(fsys, d.Data, phase); errors.Is(err, errCorruptJournal) {
+			j, err = rebuildJournal(fsys, d, phase)
+		}
+		if err != nil {
 			return nil, err
 		}
 		if j.MetadataDir != "" && len(d.all()) > 1 {
@@ -92,6 +95,11 @@ func (j *journal) undo(accept bool) (lost []Written, err error) {
 	if err := j.enter(datadir.Restoring); err != nil {
 		return lost, err
 	}
+	if j.rebuilt { // restore removes the only other copy of the identities
+		if err := j.save(); err != nil {
+			return lost, err
+		}
+	}
 	return lost, j.restore()
 }
 
@@ -122,6 +130,9 @@ func (j *journal) checkOriginals() error {
 }
 
 func (j *journal) written() (all []Written, err error) {
+	if j.rebuilt {
+		return nil, errCorruptJournal
+	}
 	if err := storage.ReplayWAL(j.fs, j.dir); err != nil {
 		return nil, err
 	}

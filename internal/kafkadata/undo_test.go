@@ -236,8 +236,8 @@ func TestPowerCutDuringUndo(t *testing.T) {
 func TestPowerCutDuringFinish(t *testing.T) {
 	f, want := crashFixture(t)
 	f.mustImport()
-	f.atEveryStep(func(f *fixture) { _ = Finish(f.fs, "/data") }, func(f *fixture) {
-		f.ok(Finish(f.fs, "/data"))
+	f.atEveryStep(func(f *fixture) { _ = Finish(f.fs, Dirs{Data: "/data"}) }, func(f *fixture) {
+		f.ok(Finish(f.fs, Dirs{Data: "/data"}))
 		_, err := Undo(f.fs, f.dirs, true)
 		f.wantError(err, "no import to undo")
 		if _, err := ReadMetadata(f.fs, f.dirs); !errors.Is(err, fs.ErrNotExist) || must(OriginalSpace(f.fs, "/data")) != (Space{}) {
@@ -268,4 +268,29 @@ func TestPowerCutDuringTruncationKeepsTheOriginals(t *testing.T) {
 		must(Undo(f.fs, f.dirs, true))
 		f.wantTree(before)
 	})
+}
+
+func TestCorruptJournal(t *testing.T) {
+	f, _ := crashFixture(t)
+	before := f.tree()
+	f.mustImport()
+	f.corrupt(string(datadir.Imported), 20)
+	imported := f.tree()
+	_, err := Undo(f.fs, f.dirs, false)
+	f.wantError(err, "cannot be listed")
+	_, err = Undo(f.fs, Dirs{Data: "/data"}, true)
+	f.wantError(err, "metadata.log.dir")
+	f.wantTree(imported)
+
+	f.atEveryStep(func(f *fixture) { _, _ = Undo(f.fs, f.dirs, true) }, func(f *fixture) {
+		must(Undo(f.fs, f.dirs, true))
+		f.wantTree(before)
+	})
+
+	f.ok(Finish(f.fs, f.dirs))
+	for _, dir := range f.dirs.all() {
+		if must(vfs.Exists(f.fs, originals(dir))) {
+			t.Errorf("the originals remain in %s", dir)
+		}
+	}
 }

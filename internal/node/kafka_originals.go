@@ -20,9 +20,10 @@ const originalsCheck = time.Minute
 
 // kafkaOriginals reports the space of Kafka's original files, and removes them when the import is finished.
 type kafkaOriginals struct {
-	node int32
-	dir  *dataDirectory
-	log  *slog.Logger
+	node        int32
+	dir         *dataDirectory
+	metadataDir string
+	log         *slog.Logger
 
 	finished atomic.Bool
 	wake     chan struct{}          // one token: finished was set
@@ -30,7 +31,7 @@ type kafkaOriginals struct {
 }
 
 func (n *Node) newKafkaOriginals() *kafkaOriginals {
-	return &kafkaOriginals{node: n.cfg.NodeID, dir: n.dir, log: n.log, wake: make(chan struct{}, 1)}
+	return &kafkaOriginals{node: n.cfg.NodeID, dir: n.dir, metadataDir: n.cfg.MetadataLogDir, log: n.log, wake: make(chan struct{}, 1)}
 }
 
 // OnImage implements metadata.Subscriber.
@@ -64,7 +65,7 @@ func (k *kafkaOriginals) check() string {
 	_, err := kafkadata.LoadOrigin(k.dir.fs, k.dir.path)
 	present := !errors.Is(err, fs.ErrNotExist)
 	if k.finished.Load() {
-		if err := kafkadata.Finish(k.dir.fs, k.dir.path); err != nil {
+		if err := kafkadata.Finish(k.dir.fs, kafkadata.Dirs{Data: k.dir.path, Metadata: k.metadataDir}); err != nil {
 			return fmt.Sprintf("node %d cannot remove Kafka's original files, and retries every minute: %v", k.node, err)
 		}
 		if present {

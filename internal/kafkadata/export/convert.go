@@ -43,6 +43,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 }
 
 func (n *Node) begin() error {
+	n.Checksum = n.checksum()
 	manifest, err := json.Marshal(n)
 	if err != nil {
 		return err
@@ -50,7 +51,7 @@ func (n *Node) begin() error {
 	if err := vfs.MkdirAllDurable(n.fs, n.dirs.Metadata); err != nil {
 		return err
 	}
-	if err := kafkadata.Finish(n.fs, n.dirs.Data); err != nil {
+	if err := kafkadata.Finish(n.fs, n.dirs); err != nil {
 		return err
 	}
 	if err := vfs.ReplaceFileDurable(n.fs, n.path(manifestName), manifest); err != nil {

@@ -48,7 +48,7 @@ type stopped struct {
 
 // stopCluster returns nodes that were stopped one after the other. The topic "orders" has offsets 1 and 2, and a
 // share group.
-func stopCluster(t *testing.T, size int) (nodes []stopped) {
+func stopCluster(t *testing.T, size int, emptyTopics ...string) (nodes []stopped) {
 	synctest.Test(t, func(inner *testing.T) {
 		ctx := inner.Context()
 		c := testcluster.New(inner, testcluster.Options{Nodes: size, Rand: rand.New(rand.NewPCG(1, 1)), Properties: map[string]string{
@@ -61,6 +61,10 @@ func stopCluster(t *testing.T, size int) (nodes []stopped) {
 		adm := kadm.NewClient(k)
 		_, err := adm.CreateTopic(ctx, 1, int16(size), map[string]*string{"retention.ms": new("-1"), "produce.validation": new("records")}, "orders")
 		check(inner, err)
+		for _, name := range emptyTopics {
+			_, err := adm.CreateTopic(ctx, 1, int16(size), nil, name)
+			check(inner, err)
+		}
 		for _, millis := range []int64{10, 30, 20} {
 			check(inner, k.ProduceSync(ctx, &kgo.Record{Topic: "orders", Timestamp: time.UnixMilli(millis)}).FirstErr())
 		}
@@ -163,6 +167,25 @@ func TestFilesHaveKafkasForm(t *testing.T) {
 	plan, err := kafkadata.Check(t.Context(), s.disk, kafkadata.Options{Dirs: s.dirs, NodeID: 1})
 	check(t, err)
 	check(t, plan.Findings.Err())
+}
+
+func TestTopicsNamedLikeOwnFilesAreKept(t *testing.T) {
+	topics := []string{"shared.wal", "shared.wallet", "__raft_metadata-0", "remote-cache", "reserve"}
+	s := stopCluster(t, 1, topics...)[0]
+	check(t, s.export(s.disk, s.snapshot))
+	for _, name := range topics {
+		_, err := s.disk.Stat("/data/" + name + "-0/partition.metadata")
+		check(t, err)
+	}
+}
+
+func TestACorruptManifestIsRejected(t *testing.T) {
+	const name = "/data/kafka-export.json"
+	s := stopCluster(t, 1)[0]
+	check(t, s.export(s.disk, s.snapshot))
+	check(t, vfs.ReplaceFile(s.disk, name, []byte(strings.Replace(s.files("/data")[name], `"Start":1`, `"Start":3`, 1))))
+	check(t, datadir.MarkExporting(s.disk, "/data"))
+	s.wantRejected(s.snapshot, "checksum does not match")
 }
 
 func TestPowerCutAtEveryStep(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -27,9 +28,10 @@ const (
 )
 
 var (
-	// ownFile matches what only Chronik uses in a data directory, and deleted logs.
-	ownFile = regexp.MustCompile(`^(__raft_metadata-0.*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
-		`shared\.wal.*|(purge|import)-offset-checkpoint|remote-cache|.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
+	// ownFile matches what only Chronik uses in a data directory, and deleted logs. The open suffixes exclude "-", so
+	// that they cannot match the log of a topic such as "shared.wallet".
+	ownFile = regexp.MustCompile(`^(__raft_metadata-0[^-]*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
+		`shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
 	// strayLog matches the directories that both brokers set aside.
 	strayLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-stray$`)
 )
@@ -41,6 +43,7 @@ type Node struct {
 	BrokerEpoch int64 // at the shutdown
 	Position    Position
 	Logs        []storage.ClosedLog
+	Checksum    uint32 // of the other fields
 	// Metadata is nil if an earlier export has started to convert the directory.
 	Metadata *Metadata `json:"-"`
 
@@ -93,10 +96,20 @@ func (n *Node) path(name string) string { return filepath.Join(n.dirs.Data, name
 
 func (n *Node) metadataLog() string { return filepath.Join(n.dirs.Metadata, metadataTopic+"-0") }
 
+func (n *Node) checksum() uint32 {
+	fields := *n
+	fields.Checksum = 0
+	p, _ := json.Marshal(&fields) // numbers and strings cannot fail
+	return crc32.ChecksumIEEE(p)
+}
+
 func (n *Node) loadManifest() error {
 	p, err := vfs.ReadFile(n.fs, n.path(manifestName))
 	if err == nil {
 		err = json.Unmarshal(p, n)
+	}
+	if err == nil && n.Checksum != n.checksum() {
+		err = errors.New("its checksum does not match")
 	}
 	if err != nil {
 		return fmt.Errorf("cannot resume the export without %s: %w; restore the directory from a backup", n.path(manifestName), err)
