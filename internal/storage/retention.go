@@ -131,7 +131,7 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 	segments := *l.segments.Load()
 	bound := l.offsets.watermark.Load()
 	if o.Tiered {
-		bound = min(bound, max(l.TieredEnd(), l.LocalStart()))
+		bound = min(bound, max(l.evictable(), l.LocalStart()))
 	}
 	over := l.Size() - o.RetentionBytes
 	start, reason := l.LocalStart(), ""

@@ -26,8 +26,14 @@ func (l *Log) SetTiered(start, end int64) {
 // TieredEnd returns the offset after the last remote record, or 0 if there is none.
 func (l *Log) TieredEnd() int64 { return l.offsets.tieredEnd.Load() }
 
-// evictable returns the offset below which the local records are committed and have a remote copy.
-func (l *Log) evictable() int64 { return min(l.TieredEnd(), l.offsets.watermark.Load()) }
+// evictable returns the offset below which the local records are committed and have a remote copy. It
+// stops at the segment of the recovery point: from there on, recovery derives the leader epochs and the producer
+// state from the records, and both must outlive the local copy.
+func (l *Log) evictable() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return min(l.TieredEnd(), l.offsets.watermark.Load(), l.mu.checkpoint.recovery.base)
+}
 
 // SealedSegment describes a local segment that accepts no more appends.
 type SealedSegment struct {
@@ -139,8 +145,8 @@ func (d *Directory) oldestUploaded(bytes int64) map[*Log]int64 {
 	}
 	var all []uploaded
 	for _, l := range d.Logs() {
-		segments, written := *l.segments.Load(), int64(0)
-		for i := 1; i < len(segments) && segments[i].base <= l.evictable() && l.Err() == nil; i++ {
+		segments, bound, written := *l.segments.Load(), l.evictable(), int64(0)
+		for i := 1; i < len(segments) && segments[i].base <= bound && l.Err() == nil; i++ {
 			size, _ := segments[i-1].extent()
 			written = max(written, segments[i-1].written()) // keeps the segments of a log in order
 			all = append(all, uploaded{l, segments[i].base, size, written})

@@ -54,6 +54,36 @@ func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
 	wantStarts(t, l, 6, 6)
 }
 
+func TestEvictionKeepsTheEpochsOfRemoteRecordsAcrossACrash(t *testing.T) {
+	for name, evict := range map[string]func(*Directory){
+		"retention": func(d *Directory) { d.retain(t.Context(), d.clock.NowMillis()) },
+		"full disk": func(d *Directory) { d.reclaim(t.Context(), 1<<30) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := vfs.NewMem()
+			disk.SetCapacity(1<<30, 0)
+			d, l := tieredLog(t, disk, 1)
+			for epoch := int32(10); epoch < 13; epoch++ { // above the recovery point
+				mustAppend(t, l, epoch, makeBatch(batchSpec{valueSize: 40_000, timestamp: d.clock.NowMillis()}))
+			}
+			mustFlush(t, d)
+			l.SetRetentionBound(l.End())
+			l.SetTiered(0, 12)
+			for range 2 { // before and after a checkpoint
+				evict(d)
+				recovered := memDirectory(t, disk.CrashClone(rand.New(rand.NewPCG(1, 1)))).Log("t", 0)
+				if got, want := recovered.Epochs(), l.Epochs(); !slices.Equal(got, want) {
+					t.Errorf("recovered the epochs %v, want %v", got, want)
+				}
+				if err := l.checkpoint(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			wantStarts(t, l, 0, 12)
+		})
+	}
+}
+
 func TestCorruptEpochsOfRemoteRecordsAreDiscarded(t *testing.T) {
 	disk := vfs.NewMem()
 	d, l := tieredLog(t, disk, 1)
