@@ -2,6 +2,7 @@ package replication
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -119,6 +120,36 @@ func TestAnOfflinePartitionPausesOnlyTheRebalance(t *testing.T) {
 		c.set(metadata.NodeCordoned, 3)
 		c.awaitReplicas("orders", 2)
 		c.waitsFor("the rebalance is paused while partitions are below their min ISR: unrelated-0")
+	})
+}
+
+func TestARebalanceFinishesWhileTopicsComeAndGo(t *testing.T) {
+	skipShort(t)
+	withBalancer(t, testcluster.Options{Nodes: 3, Properties: manualBalance}, func(c *balancedCluster) {
+		created := 0
+		// Every plan finds node 1 nearly empty.
+		churn := func() {
+			for ; c.replicas(2) < 4; created++ {
+				c.create("temporary-"+strconv.Itoa(created), 1, 1, 0)
+			}
+			for topic := range c.image().Topics() {
+				if slices.Equal(topic.Partitions[0].Replicas, []int32{1}) {
+					_, err := c.admin.DeleteTopic(c.ctx, topic.Name)
+					c.must(err)
+				}
+			}
+		}
+		churn()
+		_, err := operator.Rebalance(c.ctx, c.k)
+		c.must(err)
+		c.await("the rebalance", func() bool {
+			churn()
+			return !c.image().Balancer().Rebalancing
+		})
+		c.rebalance()
+		if c.replicas(1) == 0 {
+			c.t.Error("the next rebalance left node 1 empty")
+		}
 	})
 }
 

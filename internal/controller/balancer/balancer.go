@@ -38,6 +38,9 @@ const (
 	// bounds the CPU time that a blocked drain costs in a large cluster.
 	replanPause = time.Second
 	replanRest  = 5
+	// maxRefinements is how many plans may follow a completed one only to even out replicas and leaders. Without a
+	// limit, a rebalance would never finish while applications keep creating and deleting topics.
+	maxRefinements = 3
 	// diskCheck is the interval between checks for disks near their limit.
 	diskCheck = 30 * time.Second
 	// reclaimTime is how long the files of a removed replica may still occupy the disk. It is a little more than the
@@ -101,12 +104,26 @@ type plan struct {
 	rebalancing bool
 	relieves    bool // some moves are for the sake of free disk space
 	reclaiming  bool // more such moves may follow when the disks have released the space of the last ones
+	refinements int  // so far, for these nodes and this goal; see maxRefinements
 	made        time.Time
 }
 
 // current reports whether the plan was made for these nodes and this goal.
 func (p *plan) current(img *metadata.Image) bool {
 	return p != nil && p.rebalancing == img.Balancer().Rebalancing && slices.Equal(p.nodes, viewNodes(img))
+}
+
+// succeed makes p the successor of a plan for the same nodes and goal. It drops the moves of a surplus refinement.
+func (p *plan) succeed(old *plan, now activity) {
+	p.refinements = old.refinements
+	completed := len(old.moves)+len(old.rejected)+len(now.moving) == 0
+	urgent := slices.ContainsFunc(p.moves, func(m planner.Move) bool { return m.Reason < planner.ForReplicas })
+	if !p.rebalancing || !completed || urgent || len(p.moves) == 0 {
+		return
+	}
+	if p.refinements++; p.refinements > maxRefinements {
+		p.moves = nil
+	}
 }
 
 // New returns a balancer. It starts nothing.
@@ -225,6 +242,9 @@ func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity
 		b.plan.Store(&waiting)
 		return nil, nil
 	}
+	if old.current(img) {
+		p.succeed(old, now)
+	}
 	b.plan.Store(p)
 	if len(p.moves) > 0 && (!old.current(img) || len(p.moves) != len(old.moves)+len(old.rejected)) {
 		copies, bytes := copiesOf(p.moves)
@@ -270,6 +290,7 @@ func (b *Balancer) checkDisks(ctx context.Context, img *metadata.Image) error {
 func (b *Balancer) finish(ctx context.Context) error {
 	err := b.setRebalancing(ctx, clusterv1.SetRebalancing_ACTION_FINISH)
 	if err == nil {
+		b.plan.Store(nil) // another rebalance may start before the next step
 		b.o.Logger.Info("rebalance finished")
 	}
 	return err
