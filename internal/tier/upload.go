@@ -28,7 +28,11 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	if len(due) == 0 {
 		return false, nil
 	}
+	// A small request comes first, so that retries during an outage do not verify whole objects in vain.
 	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	if err == nil && v.pointer.Empty() { // there was no manifest to request
+		_, err = v.m.list(ctx, ownerPrefix(v.m.o.Cluster.Image()))
+	}
 	if err != nil {
 		return false, err
 	}

@@ -17,11 +17,11 @@ import (
 // gateway serves a directory as an S3 bucket on loopback, and can delay each request. A real server would take too
 // much of the CPU that it shares with the broker.
 type gateway struct {
-	root    *os.Root
-	server  *httptest.Server
-	closed  chan struct{}
-	delay   atomic.Int64 // a time.Duration
-	uploads atomic.Int64 // requests that have arrived
+	root     *os.Root
+	server   *httptest.Server
+	closed   chan struct{}
+	delay    atomic.Int64 // a time.Duration
+	requests atomic.Int64 // that have arrived
 }
 
 func startGateway(dir string) (*gateway, error) {
@@ -51,9 +51,7 @@ func (g *gateway) settings() []string {
 }
 
 func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodPut {
-		g.uploads.Add(1)
-	}
+	g.requests.Add(1)
 	select {
 	case <-time.After(time.Duration(g.delay.Load())):
 	case <-g.closed:

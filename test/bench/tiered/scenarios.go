@@ -151,13 +151,13 @@ func (b *bench) produce(ctx context.Context) error {
 		return err
 	}
 	b.gateway.delay.Store(int64(time.Hour))
-	before := b.gateway.uploads.Load()
+	before := b.gateway.requests.Load()
 	costs, err := b.interleave(write(tiered), write(untiered))
 	if err != nil {
 		return err
 	}
-	if b.gateway.uploads.Load() == before {
-		return errors.New("no upload reached the hanging store; raise -records")
+	if b.gateway.requests.Load() == before {
+		return errors.New("no request reached the hanging store; raise -records")
 	}
 	b.atLeast(0.9, "Produce, tiered with a hanging store / untiered", costs[0], costs[1])
 	return nil
