@@ -23,4 +23,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs MinIO with it
+        with:
+          init-shell: none
       - run: .ci/run

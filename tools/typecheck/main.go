@@ -9,7 +9,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
@@ -39,7 +43,12 @@ func check(system, tags string) error {
 	if !ok {
 		return errors.New("not a system: write linux/amd64")
 	}
+	module, err := os.Getwd()
+	if err != nil {
+		return err
+	}
 	found, err := packages.Load(&packages.Config{
+		ParseFile:  parserFor(module),
 		Mode:       packages.LoadAllSyntax,
 		Tests:      true,
 		BuildFlags: []string{"-tags", tags},
@@ -55,11 +64,27 @@ func check(system, tags string) error {
 	seen := map[string]bool{} // a package comes again with its tests
 	packages.Visit(found, nil, func(p *packages.Package) {
 		for _, e := range p.Errors {
-			if !seen[e.Error()] {
+			// Dependencies lack their function bodies, which causes type errors such as unused imports.
+			if !seen[e.Error()] && (e.Kind != packages.TypeError || slices.Contains(found, p)) {
 				seen[e.Error()] = true
 				wrong = append(wrong, e)
 			}
 		}
 	})
 	return errors.Join(wrong...)
+}
+
+// parserFor returns a parser that drops the function bodies outside a directory. Checking them takes most of the time.
+func parserFor(dir string) func(*token.FileSet, string, []byte) (*ast.File, error) {
+	return func(files *token.FileSet, name string, source []byte) (*ast.File, error) {
+		file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+		if err == nil && !strings.HasPrefix(name, dir) && file.Name.Name != "main" { // a test's main is in the build cache
+			for _, decl := range file.Decls {
+				if f, ok := decl.(*ast.FuncDecl); ok {
+					f.Body = nil
+				}
+			}
+		}
+		return file, err
+	}
 }
