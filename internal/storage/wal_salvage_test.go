@@ -115,7 +115,15 @@ func TestWALWithoutItsCheckpointUndoesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWALFixture(t)
 			change(w)
-			w.wantSame(memDirectory(t, w.worstCrash(walCheckpointPath, deleteFile)))
+			mem := w.worstCrash(walCheckpointPath, deleteFile)
+			plan, err := PlanWALSalvage(mem, dataDir)
+			w.must(err)
+			for _, l := range plan.Logs { // recovery could drop a revoked batch again, and hide a wrong plan
+				if end := w.dir.Log(l.ID.Topic, 0).End(); l.End > end {
+					t.Errorf("the plan restores %s up to offset %d, but it ends at %d", l.ID, l.End, end)
+				}
+			}
+			w.wantSame(memDirectory(t, mem))
 		})
 	}
 }
