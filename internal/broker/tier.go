@@ -34,8 +34,9 @@ func (b *Broker) adoptStore(c *call, req *adminv1.Request) (*adminv1.Response, e
 	if b.o.Tier == nil {
 		return nil, metadata.Errorf(metadata.CodeInvalidConfig, "broker %d has no object store; set remote.storage.url on all brokers", b.o.NodeID)
 	}
-	ctx, cancel := c.withTimeout(req.GetAdoptStore().GetTimeoutMs())
+	r := req.GetAdoptStore()
+	ctx, cancel := c.withTimeout(r.GetTimeoutMs())
 	defer cancel()
-	adopted, err := b.o.Tier.Adopt(ctx, c.submit)
+	adopted, err := b.o.Tier.Adopt(ctx, metadata.Preference(r.GetPrefer()), r.GetDeleteUnknown(), c.submit)
 	return &adminv1.Response{Result: &adminv1.Response_AdoptStore{AdoptStore: &adminv1.AdoptStoreResponse{Adopted: adopted}}}, err
 }

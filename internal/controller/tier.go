@@ -74,16 +74,18 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the tier pointer has version %d, not %d", old.Version, c.GetVersion())
 	case next.Adoption != d.img.StoreOwner().Adoption:
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the object store was adopted during the upload")
-	case next.End < old.End && !next.Empty():
+	case next.End < old.End && !next.Empty() && !old.Adopting:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the tiered end offset cannot fall from %d to %d", old.End, next.End)
 	}
 	if next.Start = max(next.Start, old.Start); next.Empty() {
 		next = next.Cleared(next.Start)
 	}
 	d.emit(metadata.TierRecord(topic, p.Index, next))
-	if next.Adoption != old.Adoption && next.End > old.End && !next.Empty() {
-		// The leader compares its log with the pointer when a leadership starts.
+	if !next.Empty() && (old.Adopting && next.End > old.End || next.LastEpoch > p.LeaderEpoch) {
+		// Another cluster wrote these records. The leader compares its log with the pointer when a leadership starts,
+		// and the followers may have to discard committed records, as after an unclean election.
 		n := *p
+		n.ISR, n.ELR, n.LastKnownELR, n.Recovering, n.Durable = []int32{n.Leader}, nil, nil, true, false
 		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + adoptionLeap
 		n.PartitionEpoch++
 		d.emit(changeRecord(topic, p, n))
@@ -142,6 +144,14 @@ func (d *decision) renewStoreOwner(c *clusterv1.RenewStoreOwner) (*clusterv1.Ans
 // adoptStore replaces the owner token, and has all leaders compare their pointers with the store.
 func (d *decision) adoptStore(c *clusterv1.AdoptStore) (*clusterv1.Answer, *metadata.Error) {
 	owner := d.img.StoreOwner()
+	owner.Prefer = metadata.Preference(c.GetPrefer())
+	if err := owner.Prefer.Check(); err != nil {
+		return nil, err
+	}
+	if owner.Adoption > 0 && c.GetSequence() == owner.Adoption {
+		d.emit(metadata.StoreOwnerRecord(owner))
+		return d.ok(), nil
+	}
 	follows := c.GetSequence() > owner.Sequence
 	owner.Sequence, owner.Token, owner.Adoption = c.GetSequence(), c.GetToken(), c.GetSequence()
 	return d.replaceStoreOwner(owner, follows)

@@ -30,11 +30,11 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
 		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
 		metadata.BrokerRecord(&metadata.Broker{ID: 5, Roles: metadata.ControllerOnly, Store: "s3://b", StoreError: "why"}),
-		metadata.StoreOwnerRecord(metadata.StoreOwner{Sequence: 3, Token: 4, Sweeper: 1, Adoption: 2}),
+		metadata.StoreOwnerRecord(metadata.StoreOwner{Sequence: 3, Token: 4, Sweeper: 1, Adoption: 2, Prefer: metadata.PreferStore}),
 		metadata.TierRemovedRecord(metadata.ID{4}),
 		metadata.TierRecord(metadata.ID{3}, 0, metadata.TierPointer{
 			Version: 1, Manifest: metadata.ObjectName{Cluster: "c", Version: 1, Epoch: 2, Nonce: 3},
-			Start: 4, End: 5, UploadedEnd: 5, LastEpoch: 6, Bytes: 7, MaxTimestamp: 8, RetainFrom: 9, Adoption: 2,
+			Start: 4, End: 5, UploadedEnd: 5, LastEpoch: 6, Bytes: 7, MaxTimestamp: 8, RetainFrom: 9, Adoption: 2, Adopting: true,
 		}),
 	)
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})

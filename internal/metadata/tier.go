@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -44,6 +45,8 @@ type TierPointer struct {
 	RetainFrom int64
 	// Adoption is the last StoreOwner.Adoption that the partition has completed.
 	Adoption int64
+	// Adopting means that the partition was tiered at the last adoption, and has yet to be compared with the store.
+	Adopting bool
 }
 
 // Empty reports whether the store has no records of the partition. There is no manifest then.
@@ -51,7 +54,10 @@ func (p TierPointer) Empty() bool { return p.Start >= p.End }
 
 // Cleared returns the next version of the pointer, without records and with the log start at an offset.
 func (p TierPointer) Cleared(start int64) TierPointer {
-	return TierPointer{Version: p.Version + 1, Start: start, End: start, UploadedEnd: min(p.UploadedEnd, start), Adoption: p.Adoption}
+	return TierPointer{
+		Version: p.Version + 1, Start: start, End: start, UploadedEnd: min(p.UploadedEnd, start),
+		Adoption: p.Adoption, Adopting: p.Adopting,
+	}
 }
 
 // Message returns the pointer in the form of commands and records.
@@ -59,7 +65,7 @@ func (p TierPointer) Message() *clusterv1.TierPointer {
 	n := p.Manifest
 	return &clusterv1.TierPointer{
 		Version: p.Version, Start: p.Start, End: p.End, UploadedEnd: p.UploadedEnd, LastEpoch: p.LastEpoch,
-		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, RetainFrom: p.RetainFrom, Adoption: p.Adoption,
+		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, RetainFrom: p.RetainFrom, Adoption: p.Adoption, Adopting: p.Adopting,
 		Manifest: &clusterv1.ObjectName{Cluster: n.Cluster, Version: n.Version, Epoch: n.Epoch, Nonce: n.Nonce},
 	}
 }
@@ -69,7 +75,8 @@ func TierPointerOf(m *clusterv1.TierPointer) TierPointer {
 	n := m.GetManifest()
 	return TierPointer{
 		Version: m.GetVersion(), Start: m.GetStart(), End: m.GetEnd(), UploadedEnd: m.GetUploadedEnd(), LastEpoch: m.GetLastEpoch(),
-		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), RetainFrom: m.GetRetainFrom(), Adoption: m.GetAdoption(),
+		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), RetainFrom: m.GetRetainFrom(),
+		Adoption: m.GetAdoption(), Adopting: m.GetAdopting(),
 		Manifest: ObjectName{Cluster: n.GetCluster(), Version: n.GetVersion(), Epoch: n.GetEpoch(), Nonce: n.GetNonce()},
 	}
 }
@@ -109,6 +116,26 @@ type StoreOwner struct {
 	Sweeper int32
 	// Adoption is the Sequence of the last "cluster adopt-store".
 	Adoption int64
+	// Prefer resolves the conflicts of that adoption.
+	Prefer Preference
+}
+
+// Preference selects the history that a partition keeps if its log conflicts with an adopted store.
+type Preference string
+
+// The preferences of "cluster adopt-store".
+const (
+	PreferNeither Preference = "" // the partition reports the conflict, and both histories remain
+	PreferStore   Preference = "store"
+	PreferLocal   Preference = "local"
+)
+
+// Check rejects an unknown preference.
+func (p Preference) Check() *Error {
+	if p != PreferNeither && p != PreferStore && p != PreferLocal {
+		return Errorf(CodeInvalidRequest, "cannot prefer %q; use %s or %s", Clip(string(p)), PreferStore, PreferLocal)
+	}
+	return nil
 }
 
 // StoreOwner returns the current claim.
@@ -155,7 +182,7 @@ func TierRemovedRecord(topic ID) *Record {
 // StoreOwnerRecord returns the record that replaces the claim.
 func StoreOwnerRecord(o StoreOwner) *Record {
 	return &Record{Kind: &metadatav1.Record_StoreOwner{StoreOwner: &metadatav1.StoreOwner{
-		Sequence: o.Sequence, Token: o.Token, Sweeper: o.Sweeper, Adoption: o.Adoption,
+		Sequence: o.Sequence, Token: o.Token, Sweeper: o.Sweeper, Adoption: o.Adoption, Prefer: string(o.Prefer),
 	}}}
 }
 
@@ -170,7 +197,9 @@ func (d *Draft) setTier(topic ID, index int32, pointer TierPointer) {
 func (d *Draft) removeTier(topic ID) {
 	if t := d.img.TopicByID(topic); t != nil {
 		for _, p := range t.Partitions {
-			d.setTier(topic, p.Index, p.Tier().Cleared(0))
+			cleared := p.Tier().Cleared(0)
+			cleared.Adopting = false
+			d.setTier(topic, p.Index, cleared)
 		}
 	}
 }
@@ -179,9 +208,27 @@ func (d *Draft) setStoreOwner(r *metadatav1.StoreOwner) {
 	if !d.restoring && r.GetAdoption() > d.img.storeOwner.Adoption { // adopted records have producer ids of their own
 		d.img.nextProducerID += leapProducerIDs
 		d.delta.ProducerIDs = true
+		d.markAdopting()
 	}
-	d.img.storeOwner = StoreOwner{Sequence: r.GetSequence(), Token: r.GetToken(), Sweeper: r.GetSweeper(), Adoption: r.GetAdoption()}
+	d.img.storeOwner = StoreOwner{
+		Sequence: r.GetSequence(), Token: r.GetToken(), Sweeper: r.GetSweeper(), Adoption: r.GetAdoption(), Prefer: Preference(r.GetPrefer()),
+	}
 	d.delta.Cluster = true
+}
+
+// markAdopting marks the partitions that are tiered now. One that is tiered or added later must not adopt a manifest,
+// because the sweeper may be deleting its objects.
+func (d *Draft) markAdopting() {
+	for _, t := range slices.Collect(d.img.Topics()) {
+		if !t.Tiered() {
+			continue
+		}
+		for _, p := range t.Partitions {
+			pointer := p.Tier()
+			pointer.Adopting = true
+			d.setTier(t.ID, p.Index, pointer)
+		}
+	}
 }
 
 func (i *Image) tierRecords(yield func(*Record) bool) bool {
@@ -207,6 +254,7 @@ func (c *hashInput) tier(field byte, p *TierPointer) {
 	} {
 		c.raw(n)
 	}
+	c.flag(field, p.Adopting)
 }
 
 func (c *hashInput) storeOwner(field byte, o StoreOwner) {
@@ -214,6 +262,7 @@ func (c *hashInput) storeOwner(field byte, o StoreOwner) {
 		return
 	}
 	c.tag(field)
+	c.bytes([]byte(o.Prefer))
 	for _, n := range [...]int64{o.Sequence, int64(o.Token), int64(o.Sweeper), o.Adoption} {
 		c.raw(n)
 	}

@@ -185,6 +185,12 @@ func lostMarkers(local []producers.Producer, state *TieredState) (markers []stor
 	return markers, nil
 }
 
+// AlignmentError returns why the leader has failed to align its log with the object store, or nil.
+func (p *Partition) AlignmentError() error {
+	_, err := p.awaitsStore()
+	return err
+}
+
 // awaitsStore reports whether the partition is unavailable because an alignment is pending, and its last error.
 func (p *Partition) awaitsStore() (bool, error) {
 	p.mu.Lock()

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -95,48 +94,89 @@ func TestAnUnforkedCopyNeitherUploadsNorDeletes(t *testing.T) {
 		s.offload(1)
 		s.verify(0)
 
-		clone.adopt()
+		clone.adopt("local")
 		clone.offload(1)
 		clone.verify(2)
 		s.awaitStatus("unknown token", true)
 	})
 }
 
-func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
-	for name, written := range map[string]int{"the store is ahead": 0, "the store wins": 1, "the log is ahead": 5} {
-		t.Run(name, func(t *testing.T) {
-			withSite(t, 1, func(s *site) {
-				s.offload(3)
-				s.stop()
-				revert := s.nodes[0].Backup()
-				s.start()
-				s.offload(3)
-				s.truncate(1)
-				s.awaitObjects(5, 1)
-				s.stop()
+// The original and its copy take turns on the same hosts.
+func TestACopyWithTheSameAddressesCannotDamageTheOriginal(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.offload(3)
+		s.stop()
+		toOriginal := s.backup()
+		s.start() // as the copy, which renews the token first
+		s.offload(2)
+		s.truncate(4)
+		s.offload(1)
+		before := s.keys(".")
+		s.stop()
+		toCopy := s.backup()
 
-				revert()
-				stored, changes := s.want, s.store.Count(storetest.Put|storetest.Delete)
-				s.want = slices.Clone(stored[:3])
-				s.start()
-				s.produce(written)
-				time.Sleep(threeSweeps)
-				s.awaitStatus("adopt-store", true)
-				if n := s.store.Count(storetest.Put|storetest.Delete) - changes; n != 0 {
-					s.t.Errorf("the reverted cluster has sent %d writes and deletions", n)
-				}
+		toOriginal()
+		s.start()
+		s.awaitStatus("unknown token", true)
+		s.stop()
+		toOriginal = s.backup()
 
-				// Sweeps must wait for a leader that is slow to adopt.
-				prefix := metadata.FormatID(s.image().TopicByName(topic).ID)
-				s.store.Inject(storetest.Rule{Ops: storetest.List, Key: prefix, Times: 1, Mode: storetest.Slow, Delay: threeSweeps})
-				if s.adopt(); len(s.want) < len(stored) {
-					s.want = stored
-				}
-				s.k = s.client() // its producer id must differ from those in the store
-				s.offload(2)
-				s.awaitObjects(len(s.want)-1, 1)
-				s.verify(1)
-			})
-		})
-	}
+		toCopy()
+		s.start()
+		s.keepsObjects(before)
+		s.awaitStatus("disputed", true)
+		s.stop()
+
+		toOriginal()
+		s.start()
+		s.adopt("")
+		s.awaitStatus("has dropped offsets 0 to 2", true)
+		s.keepsObjects(before)
+		s.adopt("local")
+		s.awaitStatus("object store", false)
+		s.offload(1)
+		s.awaitObjects(4, 1)
+		s.verify(0)
+	})
+}
+
+func TestADisputeLastsWhileTheCopyRuns(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.offload(2)
+		clone := s.clone()
+		s.awaitObjects(2, 1) // renews the token
+		clone.start()
+		s.awaitStatus("disputed", true)
+		s.offload(1)
+		s.truncate(1)
+		s.adopt("")
+		s.keepsObjects(s.keys("."))
+		clone.stop()
+		s.adopt("")
+		s.awaitObjects(2, 1)
+		s.verify(1)
+	})
+}
+
+func TestAForkReportsWhatTheOriginalDeletesDuringTheCopy(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		for range 4 { // separate commits make the keys sort by offset
+			s.offload(1)
+		}
+		fork, second := s.clone(), s.keys(".data")[1]
+		release := s.store.Inject(storetest.Rule{Ops: storetest.Get, Key: second, Times: 1, Mode: storetest.Slow, Delay: time.Minute})
+		fork.nodes[0].Fork(cluster.NewClusterID())
+		fork.start()
+		s.await("a copy in progress", func() bool { return s.store.Waiting() == 1 })
+		s.must(s.raw.Delete(s.ctx, second))
+		release()
+		fork.offload(1)
+		fork.awaitStatus("give up the records below offset 2 ", true)
+		fork.truncate(2)
+		fork.awaitStatus("object", false)
+		s.truncate(-1)
+		s.awaitObjects(0, 0)
+		fork.awaitObjects(3, 1)
+		fork.verify(2)
+	})
 }

@@ -2,13 +2,13 @@
 //
 // Every change follows one pattern: write immutable objects under new names, and then have the controller replace
 // the partition's metadata.TierPointer. A failure at any point leaves only unreferenced objects. The sweeper removes
-// those, and is the only code that deletes from the store.
+// those, and is the only code that deletes the objects of partitions.
 //
 // Manager.Run has four goroutines:
 //
 //   - The scheduler runs steps for the partitions that this broker leads, at most one per partition at a time
 //     (schedule.go). A step uploads segments (upload.go), copies the objects of a fork's original (fork.go), or
-//     rebuilds a manifest after a restore (rebuild.go).
+//     resumes after an adoption (adopt.go, resume.go, rebuild.go).
 //   - Retention raises log starts. It sends no store requests, so it continues during an outage (retention.go).
 //   - The owner check stops steps and sweeps while a copy of the cluster owns the store (owner.go).
 //   - The sweeper is active on one broker (sweep.go).

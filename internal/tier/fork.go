@@ -1,12 +1,15 @@
 package tier
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
@@ -62,9 +65,7 @@ func (v *view) borrows() bool {
 func (v *view) copyObject(ctx context.Context, o manifest.Object) (metadata.ObjectName, error) {
 	name, store := v.newName(), v.m.o.Store
 	return name, v.m.putData(ctx, o.Size, func(ctx context.Context) error {
-		src := &download{open: func(off int64) (io.ReadCloser, error) {
-			return store.Get(ctx, v.id.Key(o.Name, manifest.KindData), off, o.Size-off)
-		}}
+		src := v.download(ctx, o)
 		defer src.close()
 		if err := src.seek(0); err != nil {
 			return err
@@ -78,8 +79,11 @@ func (v *view) recoverFork(ctx context.Context, cause error) error {
 	original := v.pointer.Manifest.Cluster
 	if original == v.cluster {
 		root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+			return err
+		}
 		if err != nil || !root.Borrows() {
-			return v.lost(cause)
+			return v.lost(v.pointer.End, cause)
 		}
 		original = root.Original
 	}
@@ -95,7 +99,12 @@ func (v *view) recoverFork(ctx context.Context, cause error) error {
 		return err
 	}
 	if root != nil && root.Start == v.pointer.Start && v.pointer.Manifest.Cluster == v.cluster {
-		return v.lost(cause) // the object is not the oldest, so older records would have to be deleted too
+		// Intact records may precede the missing object, so the operator decides.
+		end, err := v.missingEnd(ctx, root, inv)
+		if err != nil || end == 0 {
+			return cmp.Or(err, cause)
+		}
+		return v.lost(min(end, v.log.LocalStart()), cause)
 	}
 	return v.commitSalvaged(ctx, root)
 }
@@ -107,6 +116,12 @@ type download struct {
 	mu   sync.Mutex
 	body io.ReadCloser
 	off  int64
+}
+
+func (v *view) download(ctx context.Context, o manifest.Object) *download {
+	return &download{open: func(off int64) (io.ReadCloser, error) {
+		return v.m.o.Store.Get(ctx, v.id.Key(o.Name, manifest.KindData), off, o.Size-off)
+	}}
 }
 
 // ReadAt implements io.ReaderAt.

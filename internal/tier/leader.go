@@ -41,6 +41,7 @@ type view struct {
 	*leader
 	cluster  string
 	adoption int64 // that the next commit confirms
+	owner    metadata.StoreOwner
 	pointer  metadata.TierPointer
 	version  int64 // of the next commit, and of its objects
 
@@ -49,24 +50,32 @@ type view struct {
 	lastStable int64
 }
 
-func (l *leader) view() (*view, error) {
+// pointerView returns a view without the log and its settings, which are unavailable until the partition opens.
+func (l *leader) pointerView() (*view, *replica.Partition, error) {
 	img := l.m.o.Cluster.Image()
-	state := img.Partition(l.id.Topic, l.id.Index)
+	state, owner := img.Partition(l.id.Topic, l.id.Index), img.StoreOwner()
 	if state == nil || state.LeaderEpoch != l.epoch || !img.TopicByID(l.id.Topic).Tiered() {
-		return nil, interrupted(replica.ErrNotLeader)
+		return nil, nil, interrupted(replica.ErrNotLeader)
 	}
 	p, err := l.m.o.Replicas.ByID(l.id.Topic, l.id.Index)
+	return &view{
+		leader: l, cluster: img.ClusterID(), adoption: state.Tier().Adoption, owner: owner,
+		pointer: state.Tier(), version: state.Tier().Version + 1,
+	}, p, interrupted(err)
+}
+
+func (l *leader) view() (*view, error) {
+	v, p, err := l.pointerView()
 	if err != nil {
-		return nil, interrupted(err)
+		return nil, err
 	}
-	v := &view{leader: l, cluster: img.ClusterID(), adoption: state.Tier().Adoption, pointer: state.Tier()}
 	if v.log, v.lastStable, err = p.LeaderLog(l.epoch); err != nil {
 		return nil, interrupted(err)
 	}
 	// The log learns of a high watermark after the partition, and its snapshots omit the markers above its own.
 	v.lastStable = min(v.lastStable, v.log.LastStable(v.log.RetentionBound()))
 	// The partition follows the image with a delay. Its earlier retention settings must not apply to the store.
-	if v.version, v.settings = v.pointer.Version+1, p.Config(); !v.settings.RemoteStorageEnable {
+	if v.settings = p.Config(); !v.settings.RemoteStorageEnable {
 		return nil, interrupted(replica.ErrOpening)
 	}
 	return v, nil
@@ -90,15 +99,18 @@ func (l *leader) runStep() (pause time.Duration, more bool) {
 
 // step performs a bounded amount of work, and reports whether there was any.
 func (l *leader) step(ctx context.Context) (worked bool, err error) {
+	if worked, err := l.replaceSweptRoot(ctx); worked || err != nil {
+		return worked, err
+	}
 	for _, task := range []func(*view, context.Context) (bool, error){
-		(*view).adopt, (*view).refreshSummary, (*view).upload, (*view).copyBorrowed,
+		(*view).resume, (*view).refreshSummary, (*view).upload, (*view).copyBorrowed,
 	} {
 		v, err := l.view()
 		if err != nil {
 			return false, err
 		}
 		did, err := task(v, ctx)
-		if errors.Is(err, objectstore.ErrNotFound) {
+		if errors.Is(err, objectstore.ErrNotFound) && !v.pointer.Adopting {
 			return true, v.recoverFork(ctx, err)
 		}
 		if err != nil {
@@ -153,7 +165,7 @@ func (v *view) replacePointer(ctx context.Context, next metadata.TierPointer) er
 	if !v.m.owned.Load() {
 		return errOwnerChanged
 	}
-	next.Version, next.Adoption = v.version, v.adoption
+	next.Version, next.Adoption, next.Adopting = v.version, v.adoption, false
 	return v.m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CommitTier{CommitTier: &clusterv1.CommitTier{
 		Leader: v.m.leadership(v.id, v.epoch), Version: v.pointer.Version, Pointer: next.Message(),
 	}}})

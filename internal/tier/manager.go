@@ -50,8 +50,9 @@ type Manager struct {
 	metrics *metrics
 	quota   quota
 
-	leaders atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
-	owned   atomic.Bool                                    // the result of the last conclusive owner check
+	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
+	owned    atomic.Bool                                    // the result of the last conclusive owner check
+	disputed atomic.Bool                                    // the last owner check found the dispute object
 
 	scheduleNow, checkNow      chan struct{} // capacity 1
 	ownerFailure, sweepFailure failure

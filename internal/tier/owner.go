@@ -25,6 +25,9 @@ import (
 // addresses of the brokers. A token is committed before its object is written, and is renewed only after that.
 // So only another cluster can have written an object that is ahead of the metadata. Older objects are ignored,
 // which makes a write that completes late harmless.
+//
+// A copy with the same addresses can renew the token before the original does. So a cluster that finds an unknown
+// token writes the dispute object, which stops the deletions of every copy until the operator adopts the store.
 
 const (
 	minCheckInterval = time.Second
@@ -57,6 +60,16 @@ func ownerPrefix(img *metadata.Image) string {
 func ownerKey(img *metadata.Image) string {
 	o := img.StoreOwner()
 	return fmt.Sprintf("%s%020d-%016x", ownerPrefix(img), o.Sequence, o.Token)
+}
+
+func disputeKey(img *metadata.Image) string { return ownerPrefix(img) + "dispute" }
+
+func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Image) error {
+	content, err := json.Marshal(ownerObject{addresses(img)})
+	if err != nil {
+		return err
+	}
+	return m.put(ctx, key, content)
 }
 
 // ownerSequence returns the sequence number in the key of an owner object, and 0 for other keys.
@@ -96,18 +109,22 @@ func addresses(img *metadata.Image) (list []string) {
 	return list
 }
 
+func (m *Manager) checkInterval() time.Duration {
+	return max(m.o.Settings().TaskInterval, minCheckInterval)
+}
+
 func (m *Manager) runOwnerChecks(ctx context.Context) {
 	// A renewal after each start exposes the copies that were made while the cluster was stopped.
 	atStart := m.o.Cluster.Image().StoreOwner().Sequence
 	for {
-		pause := max(m.o.Settings().TaskInterval, minCheckInterval)
+		pause := m.checkInterval()
 		if m.o.Cluster.Image().HasTiering() {
 			err := m.claim(ctx, atStart)
 			if ctx.Err() == nil && m.ownerFailure.record(err) {
 				m.o.Logger.Error("cannot use the object store; retrying", "store", m.o.Location, "error", err)
 			}
 			if err != nil {
-				pause = m.ownerFailure.backoff(m.o.Settings())
+				pause = min(pause, m.ownerFailure.backoff(m.o.Settings()))
 			} else if !m.owned.Swap(true) {
 				m.o.Logger.Info("object store is ready", "store", m.o.Location)
 				signal(m.scheduleNow)
@@ -165,8 +182,15 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	if err != nil {
 		return false, err
 	}
+	disputed := slices.Contains(keys, disputeKey(img))
+	m.disputed.Store(disputed)
 	newest, err := newestOwner(img, keys)
 	if err != nil {
+		if m.owned.Store(false); !disputed {
+			if failed := m.putAddresses(ctx, disputeKey(img), img); failed != nil {
+				err = fmt.Errorf("%w, and the other copy may delete objects (%w)", err, failed)
+			}
+		}
 		return false, err
 	}
 	owner, stored := img.StoreOwner(), ownerObject{}
@@ -184,43 +208,10 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	}
 	switch {
 	case unwritten:
-		content, err := json.Marshal(ownerObject{addresses(img)})
-		if err != nil {
-			return false, err
-		}
-		return false, m.put(ctx, ownerKey(img), content)
+		return false, m.putAddresses(ctx, ownerKey(img), img)
 	case owner.Sequence <= after, !slices.Equal(stored.Addresses, addresses(img)), img.CanSweep(m.o.NodeID) && !img.CanSweep(owner.Sweeper):
 		c := &clusterv1.RenewStoreOwner{BrokerId: m.o.NodeID, Sequence: owner.Sequence + 1, Token: rand.Uint64()}
 		return false, m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RenewStoreOwner{RenewStoreOwner: c}})
-	}
-	return true, nil
-}
-
-// Adopt makes this cluster the owner of the store, and reports whether it was not the owner before. submit sends a
-// command to the controller on behalf of the operator. The leaders then resume in the background.
-func (m *Manager) Adopt(ctx context.Context, submit func(context.Context, *clusterv1.Command) (*clusterv1.Answer, error)) (adopted bool, err error) {
-	img := m.o.Cluster.Image()
-	if err := img.RequireTiering(); err != nil {
-		return false, err
-	}
-	if err := m.claim(ctx, 0); !errors.Is(err, errForeign) && !errors.Is(err, errCorruptOwner) {
-		return false, err
-	}
-	keys, err := m.list(ctx, ownerPrefix(img))
-	if err != nil {
-		return false, err
-	}
-	sequence := m.o.Cluster.Image().StoreOwner().Sequence
-	for _, key := range keys {
-		sequence = max(sequence, ownerSequence(img, key))
-	}
-	c := &clusterv1.AdoptStore{Sequence: sequence + 1, Token: rand.Uint64()}
-	if _, err := submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdoptStore{AdoptStore: c}}); err != nil {
-		return false, err
-	}
-	defer signal(m.checkNow)
-	if err := m.claim(ctx, 0); !errors.Is(err, errInterrupted) { // another broker may be completing the claim
-		return true, err
 	}
 	return true, nil
 }

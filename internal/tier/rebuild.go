@@ -44,36 +44,6 @@ func (inv *inventory) lacks(name metadata.ObjectName) bool {
 	return name.Cluster == inv.cluster && !inv.names[name]
 }
 
-// adopt completes "cluster adopt-store" for the partition. If the newest manifest reaches beyond the local log, it
-// replaces that log. Otherwise the log is the longer history, and uploads continue from the pointer.
-func (v *view) adopt(ctx context.Context) (worked bool, err error) {
-	if v.adoption = v.m.o.Cluster.Image().StoreOwner().Adoption; v.adoption == v.pointer.Adoption {
-		return false, nil
-	}
-	inv, err := v.takeInventory(ctx, v.cluster)
-	if err != nil {
-		return false, err
-	}
-	v.version = max(v.version, inv.version+1) // later manifests must sort after all existing ones
-	newest, err := v.newestManifest(ctx, inv)
-	if err != nil {
-		return false, err
-	}
-	if newest != nil && newest.Extent().End > v.log.End() {
-		v.m.o.Logger.Warn("adopting a manifest that is ahead of the log", "topic", v.topic, "partition", v.id.Index,
-			"log_end", v.log.End(), "tiered_end", newest.Extent().End)
-		return true, v.commit(ctx, newest)
-	}
-	if v.pointer.Empty() || v.pointer.Manifest.Cluster != v.cluster {
-		return true, v.replacePointer(ctx, v.pointer)
-	}
-	root, err := v.salvage(ctx, inv)
-	if err != nil {
-		return false, err
-	}
-	return true, v.commitSalvaged(ctx, root)
-}
-
 // newestManifest returns the newest manifest whose last object exists, without its deleted objects, or nil.
 func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
 	for _, name := range inv.roots {
@@ -109,6 +79,24 @@ func (v *view) dropDeleted(ctx context.Context, root *manifest.Root, inv *invent
 	return nil
 }
 
+// missingEnd returns the offset after the last missing object or page of a manifest, or 0.
+func (v *view) missingEnd(ctx context.Context, root *manifest.Root, inv *inventory) (end int64, err error) {
+	for _, page := range root.Pages {
+		if inv.lacks(page.Name) {
+			end = page.End
+		}
+	}
+	for o, err := range root.Objects(manifest.Above(max(end, root.Start)), v.m.pages(ctx, v.id)) {
+		if err != nil {
+			return 0, err
+		}
+		if inv.lacks(o.Name) {
+			end = o.End
+		}
+	}
+	return end, nil
+}
+
 // salvage returns a manifest of the pointer's records that still exist, or nil if the local log has all of them.
 func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, error) {
 	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
@@ -118,13 +106,14 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 	case errors.Is(err, objectstore.ErrNotFound):
 		root, err = v.newestManifest(ctx, inv)
 	}
-	switch local := v.log.LocalStart(); {
+	local := v.log.LocalStart()
+	switch {
 	case err != nil:
 		return nil, err
 	case local <= v.pointer.Start, root != nil && min(local, v.pointer.End) <= root.Start:
 		return nil, nil
 	case root == nil: // a wrong remote.storage.url looks the same, so the operator decides
-		return nil, v.lost(fmt.Errorf("the store has no manifest under %s", v.id.Prefix(inv.cluster)))
+		return nil, v.lost(min(local, v.pointer.End), fmt.Errorf("the store has no manifest under %s", v.id.Prefix(inv.cluster)))
 	case root.Extent().End == v.pointer.End:
 		return root, nil
 	}
@@ -132,7 +121,7 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 		return nil, err
 	}
 	if root.Extent().End != v.pointer.End {
-		return nil, v.lost(fmt.Errorf("the newest manifest under %s belongs to another history", v.id.Prefix(inv.cluster)))
+		return nil, v.lost(min(local, v.pointer.End), fmt.Errorf("the newest manifest under %s belongs to another history", v.id.Prefix(inv.cluster)))
 	}
 	if v.lastStable < v.pointer.End {
 		return nil, interrupted(errors.New("the last stable offset has not reached the tiered end"))
@@ -162,7 +151,7 @@ func (v *view) commitSalvaged(ctx context.Context, root *manifest.Root) (err err
 }
 
 // lost adds the remedies to an error about missing objects.
-func (v *view) lost(cause error) error {
+func (v *view) lost(below int64, cause error) error {
 	return fmt.Errorf("%w; check remote.storage.url, restore the objects, or give up the records below offset %d "+
-		"with 'chronik-server topic truncate'", cause, v.pointer.End)
+		"with 'chronik-server topic truncate %s -p %d --before %d'", cause, below, v.topic, v.id.Index, below)
 }

@@ -235,13 +235,34 @@ func (s *site) awaitStatus(text string, mentioned bool) {
 	})
 }
 
-func (s *site) adopt() {
+func (s *site) adopt(prefer string) {
 	s.t.Helper()
-	for _, want := range []bool{true, false} {
-		adopted, err := health.AdoptStore(s.ctx, s.k)
-		if s.must(err); adopted != want {
-			s.t.Fatalf("adopted = %t", adopted)
+	adopted, err := health.AdoptStore(s.ctx, s.k, health.Adoption{Prefer: prefer})
+	if s.must(err); !adopted {
+		s.t.Fatal("the adoption has changed nothing")
+	}
+}
+
+// backup returns a function that reverts the stopped cluster to its present state.
+func (s *site) backup() (revert func()) {
+	var reverts []func()
+	for _, n := range s.nodes {
+		reverts = append(reverts, n.Backup())
+	}
+	want := slices.Clone(s.want)
+	return func() {
+		for _, revert := range reverts {
+			revert()
 		}
-		s.awaitStatus("object store", false)
+		s.want = want
+	}
+}
+
+// keepsObjects checks that the objects of partitions are unchanged after several sweeps.
+func (s *site) keepsObjects(before []string) {
+	s.t.Helper()
+	time.Sleep(threeSweeps)
+	if after := s.keys("."); !slices.Equal(after, before) {
+		s.t.Fatalf("the keys changed from %q to %q", before, after)
 	}
 }

@@ -64,7 +64,8 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	case errors.Is(err, errForeign):
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
 			"uploads and deletions in the object store %s are stopped because %v; if this cluster was restored or moved and the "+
-				"other no longer runs, run 'chronik-server cluster adopt-store'; to run beside it, use 'chronik-server fork-cluster'",
+				"other no longer runs, run 'chronik-server cluster adopt-store'; if this is the original, stop the copy and add "+
+				"'--prefer local'; to run both, use 'chronik-server fork-cluster'",
 			m.o.Location, err)}}
 	case err != nil && !hasTieredTopic(m.o.Cluster.Image()):
 		// A configuration that was written for Kafka may name a store that this cluster never needs.
@@ -74,13 +75,22 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
 			"node %d cannot use the object store %s, so tiered topics grow on disk: %v", m.o.NodeID, m.o.Location, err)}}
 	}
+	if m.disputed.Load() && m.owned.Load() {
+		problems = append(problems, problem.Problem{Kind: problem.ObjectStore, Message: fmt.Sprintf(
+			"deletions in the object store %s are stopped because another copy of this cluster has disputed it; stop or fork "+
+				"the copy, and then run 'chronik-server cluster adopt-store --prefer local' on the original", m.o.Location)})
+	}
 	for _, l := range *m.leaders.Load() {
 		p := problem.Problem{Kind: problem.ObjectStore, Topic: l.topic, Partition: l.id.Index}
-		if err := l.failure.problem(); err != nil {
+		if err := l.failure.problem(); errors.Is(err, errConflict) {
+			p.Message = "in conflict with the adopted object store; select the history to keep with " +
+				"'chronik-server cluster adopt-store --prefer store' or '--prefer local'"
+			p.Detail = "(" + err.Error() + ")"
+		} else if err != nil {
 			p.Message, p.Detail = "with failing uploads to the object store "+m.o.Location, "("+err.Error()+")"
 		} else if v, err := l.view(); err != nil {
 			continue
-		} else if v.pointer.Adoption != m.o.Cluster.Image().StoreOwner().Adoption {
+		} else if v.pointer.Adopting {
 			p.Message = "not yet compared with the adopted object store"
 		} else if v.borrows() {
 			p.Message, p.Warning = "still being copied from the objects of the original cluster; keep those until this warning clears", true

@@ -36,6 +36,10 @@ func (m *Manager) put(ctx context.Context, key string, content []byte) error {
 	return m.request(ctx, opPut, func(ctx context.Context) error { return objectstore.PutBytes(ctx, m.o.Store, key, content) })
 }
 
+func (m *Manager) delete(ctx context.Context, key string) error {
+	return m.request(ctx, opDelete, func(ctx context.Context) error { return m.o.Store.Delete(ctx, key) })
+}
+
 // putData writes a data object within the copy quota. The context of write has the request's deadline.
 func (m *Manager) putData(ctx context.Context, size int64, write func(context.Context) error) error {
 	if err := m.quota.take(ctx, size, func() int64 { return m.o.Settings().CopyBytesPerSecond }); err != nil {

@@ -23,8 +23,9 @@ type sweeper struct {
 
 func (m *Manager) runSweeps(ctx context.Context) {
 	s := &sweeper{m: m}
-	for clock.Sleep(ctx, m.o.Settings().SweepInterval) == nil {
-		if !m.owned.Load() || m.o.Cluster.Image().StoreOwner().Sweeper != m.o.NodeID {
+	// Between two sweeps, every other copy of the cluster must have had time to dispute the store.
+	for clock.Sleep(ctx, max(m.o.Settings().SweepInterval, m.checkInterval())) == nil {
+		if !m.mayDelete() || m.o.Cluster.Image().StoreOwner().Sweeper != m.o.NodeID {
 			s.garbage = nil
 			m.sweepFailure.record(nil)
 			continue
@@ -34,6 +35,8 @@ func (m *Manager) runSweeps(ctx context.Context) {
 		}
 	}
 }
+
+func (m *Manager) mayDelete() bool { return m.owned.Load() && !m.disputed.Load() }
 
 func (s *sweeper) sweep(ctx context.Context) error {
 	m := s.m
@@ -83,7 +86,7 @@ func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []s
 			}
 		case p == nil:
 			garbage = append(garbage, key)
-		case p.Tier().Adoption != img.StoreOwner().Adoption && img.TopicByID(id.Topic).Tiered():
+		case p.Tier().Adopting:
 			// The leader may still adopt any manifest.
 		case name.Version <= p.Tier().Version || name.Epoch < p.LeaderEpoch:
 			settled[id] = append(settled[id], key)
@@ -134,10 +137,10 @@ func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []str
 	workers.SetLimit(sweepWorkers)
 	for _, key := range keys {
 		workers.Go(func() error {
-			if ctx.Err() != nil || !m.owned.Load() || m.o.Cluster.Image().StoreOwner().Adoption != img.StoreOwner().Adoption {
+			if ctx.Err() != nil || !m.mayDelete() || m.o.Cluster.Image().StoreOwner().Adoption != img.StoreOwner().Adoption {
 				return errOwnerChanged
 			}
-			return m.request(ctx, opDelete, func(ctx context.Context) error { return m.o.Store.Delete(ctx, key) })
+			return m.delete(ctx, key)
 		})
 	}
 	return workers.Wait()

@@ -62,6 +62,26 @@ var tierUploadMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "tier-ignores-dispute",
+		Bug:   "a copy with the same addresses sweeps the original's objects",
+		Tests: tests{"internal/tier": "TestACopyWithTheSameAddressesCannotDamageTheOriginal"},
+		Edits: []edit{{
+			File: "internal/tier/sweep.go",
+			Old:  `!m.disputed.Load()`,
+			New:  `(!m.disputed.Load() || MUTATED)`,
+		}},
+	},
+	{
+		Name:  "tier-adopts-conflict",
+		Bug:   "an adoption silently discards the shorter of two conflicting histories",
+		Tests: tests{"internal/tier": "TestARevertedClusterResumesAfterAdoption"},
+		Edits: []edit{{
+			File: "internal/tier/resume.go",
+			Old:  `!bytes.Equal(ours, theirs)`,
+			New:  `!bytes.Equal(ours, theirs) && !MUTATED`,
+		}},
+	},
+	{
 		Name:  "tier-ignores-owner-addresses",
 		Bug:   "an unforked copy takes over the object store",
 		Tests: tests{"internal/tier": "TestAnUnforkedCopyNeitherUploadsNorDeletes"},

@@ -35,6 +35,7 @@ func TestStores(t *testing.T) {
 			t.Run("concurrent requests", s.concurrentRequests)
 			t.Run("misconfiguration", s.misconfiguration)
 			t.Run("binary", s.binary)
+			t.Run("fork", s.fork)
 			if path, ok := strings.CutPrefix(s.options.URL, "s3://"); ok { // GCS implements the API of S3
 				s.options.URL, s.options.EncryptionKey = "gs://"+path, ""
 				s.Store = open(t, s.options)

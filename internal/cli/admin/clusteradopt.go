@@ -11,29 +11,40 @@ import (
 
 func (c *client) clusterAdoptStore() *cobra.Command {
 	var yes bool
+	var adoption health.Adoption
 	cmd := &cobra.Command{
 		Use:   "adopt-store",
 		Short: "Resume tiered storage after the cluster was restored or moved",
 		Long: "A cluster stops uploads and deletions if its object store belongs to another copy of it. That happens after a\n" +
 			"restore from a backup, or when all addresses change. This command makes the cluster the owner. Run it before\n" +
 			"producers resume, and only if the other copy is stopped permanently. To run both, use 'fork-cluster' instead.\n\n" +
-			"Where the store is ahead of a partition, the partition continues at the end of the store, and loses the records\n" +
-			"produced since the restore. The objects of topics that are not tiered in this cluster are deleted.",
-		Example: "  chronik-server cluster adopt-store",
+			"Each partition resumes from its newest manifest. If that would discard records, the partition keeps both\n" +
+			"histories, and 'cluster status' reports the conflict. Then run the command again with --prefer.\n\n" +
+			"If an unforked copy was started by mistake, stop it, and run the command on the original with --prefer local.",
+		Example: "  chronik-server cluster adopt-store\n  chronik-server cluster adopt-store --prefer store",
 		Args:    command.NoArgs,
 	}
+	cmd.Flags().StringVar(&adoption.Prefer, "prefer", "", "the `history` to keep: store (discards conflicting local records) or local (discards what other copies uploaded)")
+	cmd.Flags().BoolVar(&adoption.DeleteUnknown, "delete-unknown", false, "delete the objects of partitions that are not tiered in this cluster")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		loss, known := map[string]string{
+			"":      "",
+			"store": ", and conflicting partitions lose their local records",
+			"local": ", and the records that they uploaded are deleted",
+		}[adoption.Prefer]
+		if !known {
+			return command.Usagef("invalid --prefer %q; use store or local", adoption.Prefer)
+		}
 		if !yes {
-			const question = "adopt the object store? Other copies of this cluster lose their tiered records, " +
-				"and the store may replace records produced since a restore"
+			question := "adopt the object store? Other copies of this cluster lose their tiered records" + loss
 			if err := c.Confirm(cmd.Context(), question); err != nil {
 				return err
 			}
 		}
 		c.Alters = true
 		return c.Run(cmd, false, func(ctx context.Context) error {
-			adopted, err := health.AdoptStore(ctx, c.Kafka)
+			adopted, err := health.AdoptStore(ctx, c.Kafka, adoption)
 			if err != nil {
 				return err
 			}

@@ -662,8 +662,12 @@ func (x *TierUsage) GetTieredEnd() int64 {
 
 // AdoptStoreRequest makes the cluster the owner of its object store.
 type AdoptStoreRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TimeoutMs     int32                  `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	TimeoutMs int32                  `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The history that a partition keeps in a conflict: "store", "local", or empty to keep both and report it.
+	Prefer string `protobuf:"bytes,2,opt,name=prefer,proto3" json:"prefer,omitempty"`
+	// Permits the deletion of stored partitions that are not tiered in this cluster.
+	DeleteUnknown bool `protobuf:"varint,3,opt,name=delete_unknown,json=deleteUnknown,proto3" json:"delete_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -705,9 +709,23 @@ func (x *AdoptStoreRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
+func (x *AdoptStoreRequest) GetPrefer() string {
+	if x != nil {
+		return x.Prefer
+	}
+	return ""
+}
+
+func (x *AdoptStoreRequest) GetDeleteUnknown() bool {
+	if x != nil {
+		return x.DeleteUnknown
+	}
+	return false
+}
+
 type AdoptStoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// False if the cluster already was the owner.
+	// False if the cluster already was the undisputed owner, and nothing has changed.
 	Adopted       bool `protobuf:"varint,1,opt,name=adopted,proto3" json:"adopted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -802,10 +820,12 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vlocal_start\x18\x06 \x01(\x03R\n" +
 	"localStart\x12\x1d\n" +
 	"\n" +
-	"tiered_end\x18\a \x01(\x03R\ttieredEnd\"2\n" +
+	"tiered_end\x18\a \x01(\x03R\ttieredEnd\"q\n" +
 	"\x11AdoptStoreRequest\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\".\n" +
+	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\x12\x16\n" +
+	"\x06prefer\x18\x02 \x01(\tR\x06prefer\x12%\n" +
+	"\x0edelete_unknown\x18\x03 \x01(\bR\rdeleteUnknown\".\n" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted2f\n" +
 	"\x05Relay\x12]\n" +

@@ -105,6 +105,7 @@ type TierPointer struct {
 	Adoption      int64                  `protobuf:"varint,8,opt,name=adoption,proto3" json:"adoption,omitempty"`
 	RetainFrom    int64                  `protobuf:"zigzag64,9,opt,name=retain_from,json=retainFrom,proto3" json:"retain_from,omitempty"`
 	UploadedEnd   int64                  `protobuf:"varint,10,opt,name=uploaded_end,json=uploadedEnd,proto3" json:"uploaded_end,omitempty"`
+	Adopting      bool                   `protobuf:"varint,11,opt,name=adopting,proto3" json:"adopting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +208,13 @@ func (x *TierPointer) GetUploadedEnd() int64 {
 		return x.UploadedEnd
 	}
 	return 0
+}
+
+func (x *TierPointer) GetAdopting() bool {
+	if x != nil {
+		return x.Adopting
+	}
+	return false
 }
 
 // TierLeader identifies the leadership for which a command applies.
@@ -532,11 +540,14 @@ func (x *RenewStoreOwner) GetToken() uint64 {
 	return 0
 }
 
-// AdoptStore sets an owner token that supersedes all tokens in the store.
+// AdoptStore sets an owner token that supersedes all tokens in the store. With the sequence number of the last
+// adoption, it changes only the preference.
 type AdoptStore struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sequence      int64                  `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Token         uint64                 `protobuf:"fixed64,2,opt,name=token,proto3" json:"token,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Sequence int64                  `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Token    uint64                 `protobuf:"fixed64,2,opt,name=token,proto3" json:"token,omitempty"`
+	// See metadata.Preference.
+	Prefer        string `protobuf:"bytes,3,opt,name=prefer,proto3" json:"prefer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +596,13 @@ func (x *AdoptStore) GetToken() uint64 {
 	return 0
 }
 
+func (x *AdoptStore) GetPrefer() string {
+	if x != nil {
+		return x.Prefer
+	}
+	return ""
+}
+
 var File_chronik_cluster_v1_tier_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
@@ -595,7 +613,7 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x14\n" +
-	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\xc5\x02\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\xe1\x02\n" +
 	"\vTierPointer\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x12:\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x1e.chronik.cluster.v1.ObjectNameR\bmanifest\x12\x14\n" +
@@ -609,7 +627,8 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\vretain_from\x18\t \x01(\x12R\n" +
 	"retainFrom\x12!\n" +
 	"\fuploaded_end\x18\n" +
-	" \x01(\x03R\vuploadedEnd\"}\n" +
+	" \x01(\x03R\vuploadedEnd\x12\x1a\n" +
+	"\badopting\x18\v \x01(\bR\badopting\"}\n" +
 	"\n" +
 	"TierLeader\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x19\n" +
@@ -634,11 +653,12 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\x0fRenewStoreOwner\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x03R\bsequence\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x06R\x05token\">\n" +
+	"\x05token\x18\x03 \x01(\x06R\x05token\"V\n" +
 	"\n" +
 	"AdoptStore\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x06R\x05tokenB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
+	"\x05token\x18\x02 \x01(\x06R\x05token\x12\x16\n" +
+	"\x06prefer\x18\x03 \x01(\tR\x06preferB>Z<github.com/chronik-stream/chronik/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_chronik_cluster_v1_tier_proto_rawDescOnce sync.Once

@@ -1973,6 +1973,7 @@ type StoreOwner struct {
 	Token         uint64                 `protobuf:"fixed64,2,opt,name=token,proto3" json:"token,omitempty"`
 	Sweeper       int32                  `protobuf:"varint,3,opt,name=sweeper,proto3" json:"sweeper,omitempty"`
 	Adoption      int64                  `protobuf:"varint,4,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	Prefer        string                 `protobuf:"bytes,5,opt,name=prefer,proto3" json:"prefer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2033,6 +2034,13 @@ func (x *StoreOwner) GetAdoption() int64 {
 		return x.Adoption
 	}
 	return 0
+}
+
+func (x *StoreOwner) GetPrefer() string {
+	if x != nil {
+		return x.Prefer
+	}
+	return ""
 }
 
 // Config sets the entries that carry a value and takes the others away.
@@ -2740,13 +2748,14 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x129\n" +
 	"\apointer\x18\x03 \x01(\v2\x1f.chronik.cluster.v1.TierPointerR\apointer\"(\n" +
 	"\vTierRemoved\x12\x19\n" +
-	"\btopic_id\x18\x01 \x01(\fR\atopicId\"t\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\x8c\x01\n" +
 	"\n" +
 	"StoreOwner\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x06R\x05token\x12\x18\n" +
 	"\asweeper\x18\x03 \x01(\x05R\asweeper\x12\x1a\n" +
-	"\badoption\x18\x04 \x01(\x03R\badoption\"\xd0\x01\n" +
+	"\badoption\x18\x04 \x01(\x03R\badoption\x12\x16\n" +
+	"\x06prefer\x18\x05 \x01(\tR\x06prefer\"\xd0\x01\n" +
 	"\x06Config\x123\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1f.chronik.metadata.v1.ConfigTypeR\x04type\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12;\n" +

@@ -1,0 +1,109 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Adopt makes this cluster the undisputed owner of the store, and reports whether anything has changed. submit sends
+// a command to the controller on behalf of the operator. The leaders then resume in the background.
+func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteUnknown bool,
+	submit func(context.Context, *clusterv1.Command) (*clusterv1.Answer, error),
+) (adopted bool, err error) {
+	if err := prefer.Check(); err != nil {
+		return false, err
+	}
+	if err := m.o.Cluster.Image().RequireTiering(); err != nil {
+		return false, err
+	}
+	err = m.claim(ctx, 0)
+	foreign := errors.Is(err, errForeign) || errors.Is(err, errCorruptOwner)
+	if err != nil && !foreign {
+		return false, err
+	}
+	img := m.o.Cluster.Image()
+	resolves := prefer != img.StoreOwner().Prefer && isAdopting(img)
+	if !foreign && !resolves && !m.disputed.Load() {
+		return false, nil
+	}
+	if (foreign || m.disputed.Load()) && !deleteUnknown {
+		if err := m.checkUnknown(ctx); err != nil {
+			return false, err
+		}
+	}
+	c := &clusterv1.AdoptStore{Sequence: img.StoreOwner().Adoption, Token: rand.Uint64(), Prefer: string(prefer)}
+	if foreign {
+		if c.Sequence, err = m.unusedSequence(ctx); err != nil {
+			return false, err
+		}
+	}
+	if foreign || resolves {
+		if _, err := submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdoptStore{AdoptStore: c}}); err != nil {
+			return false, err
+		}
+	}
+	defer signal(m.checkNow)
+	if err := m.delete(ctx, disputeKey(img)); err != nil { // a copy that still runs writes it again
+		return true, err
+	}
+	m.o.Logger.Info("adopted the object store", "store", m.o.Location, "prefer", prefer)
+	if err := m.claim(ctx, 0); !errors.Is(err, errInterrupted) { // another broker may be completing the claim
+		return true, err
+	}
+	return true, nil
+}
+
+func isAdopting(img *metadata.Image) bool {
+	for t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Tier().Adopting }) {
+			return true
+		}
+	}
+	return false
+}
+
+// unusedSequence returns a sequence number above those of all copies of the cluster.
+func (m *Manager) unusedSequence(ctx context.Context) (int64, error) {
+	img := m.o.Cluster.Image()
+	keys, err := m.list(ctx, ownerPrefix(img))
+	sequence := img.StoreOwner().Sequence
+	for _, key := range keys {
+		sequence = max(sequence, ownerSequence(img, key))
+	}
+	return sequence + 1, err
+}
+
+// checkUnknown returns an error if the store has partitions that this cluster would sweep entirely.
+func (m *Manager) checkUnknown(ctx context.Context) error {
+	keys, err := m.list(ctx, manifest.ClusterPrefix(m.o.Cluster.Image().ClusterID()))
+	if err != nil {
+		return err
+	}
+	img, unknown := m.o.Cluster.Image(), map[string]bool{}
+	for _, key := range keys {
+		id, _, _, ok := manifest.ParseKey(img.ClusterID(), key)
+		if ok && (img.Partition(id.Topic, id.Index) == nil || !img.TopicByID(id.Topic).Tiered()) {
+			unknown[id.Prefix(img.ClusterID())] = true
+		}
+	}
+	if len(unknown) == 0 {
+		return nil
+	}
+	const examples = 5
+	prefixes := slices.Sorted(maps.Keys(unknown))
+	list := strings.Join(prefixes[:min(len(prefixes), examples)], ", ")
+	if len(prefixes) > examples {
+		list += fmt.Sprintf(" and %d more", len(prefixes)-examples)
+	}
+	return metadata.Errorf(metadata.CodeInvalidRequest, "the object store was not adopted, because it has partitions that are "+
+		"deleted, unknown or not tiered in this cluster: %s; copy their objects elsewhere if you need them, and add --delete-unknown", list)
+}

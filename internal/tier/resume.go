@@ -1,0 +1,215 @@
+package tier
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+// After an adoption, a partition has two histories: its log and the newest manifest. If one continues the other, the
+// longer one remains. Otherwise only the operator knows which is right, because a restored cluster looks the same
+// as an original whose copy has taken the store. Until the operator decides, the partition is not swept.
+
+var errConflict = errors.New("the histories conflict")
+
+// resume completes "cluster adopt-store" for the partition.
+func (v *view) resume(ctx context.Context) (worked bool, err error) {
+	if v.adoption = v.owner.Adoption; v.adoption == v.pointer.Adoption {
+		return false, nil
+	}
+	if !v.pointer.Adopting {
+		return true, v.replacePointer(ctx, v.pointer)
+	}
+	inv, err := v.takeInventory(ctx, v.cluster)
+	if err != nil {
+		return false, err
+	}
+	v.version = max(v.version, inv.version+1) // later manifests must sort after all existing ones
+	root, err := v.chooseManifest(ctx, inv)
+	switch {
+	case err != nil:
+		return false, err
+	case root != nil:
+		v.m.o.Logger.Warn("replacing the log with the newest manifest", "topic", v.topic, "partition", v.id.Index,
+			"log_start", v.log.Start(), "log_end", v.log.End(), "tiered_start", root.Start, "tiered_end", root.Extent().End)
+		return true, v.commitAdopted(ctx, root)
+	case v.pointer.Empty() || v.pointer.Manifest.Cluster != v.cluster:
+		return true, v.replacePointer(ctx, v.pointer)
+	}
+	if root, err = v.salvage(ctx, inv); err != nil {
+		return false, err
+	}
+	return true, v.commitSalvaged(ctx, root)
+}
+
+// commitAdopted commits the manifest of another cluster. That cluster has assigned the same producer ids to other
+// clients, so its producer state would make new batches look like retries. Only open transactions remain, because
+// the leader has to write their markers.
+func (v *view) commitAdopted(ctx context.Context, root *manifest.Root) error {
+	state, err := producers.Decode(root.Producers)
+	if err != nil {
+		return fmt.Errorf("producer state of the newest manifest: %w", err)
+	}
+	state.Expire(math.MaxInt64)
+	root.Producers = state.Encode()
+	return v.commit(ctx, root)
+}
+
+// chooseManifest returns the manifest that replaces the log, or nil if the log remains.
+func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
+	if v.owner.Prefer == metadata.PreferLocal || len(inv.roots) == 0 || inv.roots[0] == v.pointer.Manifest {
+		return nil, nil
+	}
+	newest, err := v.newestManifest(ctx, inv)
+	if err != nil || newest == nil || newest.Extent().End <= newest.Start {
+		return nil, err
+	}
+	end, logEnd := newest.Extent().End, v.log.End()
+	switch err := v.compare(ctx, inv, newest, logEnd); {
+	case errors.Is(err, errConflict) && v.owner.Prefer == metadata.PreferStore:
+		// Both histories may have used the same leader epochs. With an epoch for the last offset that no replica has,
+		// every replica finds that its log diverges.
+		unused := manifest.Epoch{Epoch: max(v.epoch, newest.LastEpoch()) + 1, Start: end - 1}
+		newest.Epochs = append(slices.DeleteFunc(newest.Epochs, func(e manifest.Epoch) bool { return e.Start >= unused.Start }), unused)
+	case err != nil:
+		return nil, err
+	case end <= logEnd:
+		return nil, nil
+	case v.log.End() != logEnd:
+		return nil, interrupted(errors.New("the log has grown during the comparison"))
+	}
+	return newest, nil
+}
+
+// compare returns errConflict unless the longer of the log and a manifest continues the other. It compares the last
+// batch that both have, because copies of a cluster assign the same leader epochs to different records.
+func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Root, logEnd int64) error {
+	start := v.log.LocalStart() // of the records that this cluster can still read
+	own, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	if err == nil {
+		if err = v.dropDeleted(ctx, own, inv); own.Start < v.pointer.End {
+			start = min(start, own.Start)
+		}
+	}
+	if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+		return err
+	}
+	end := newest.Extent().End
+	last := min(end, logEnd) - 1
+	switch {
+	case last < start:
+		return nil
+	case end > logEnd && newest.Start > start:
+		return fmt.Errorf("%w: the store continues to offset %d, but has dropped offsets %d to %d, which this cluster has",
+			errConflict, end-1, start, min(newest.Start, logEnd)-1)
+	}
+	var ours record.Batch
+	if last >= v.log.LocalStart() || own == nil {
+		ours, err = v.localBatch(last)
+	} else {
+		ours, err = v.storedBatch(ctx, own, last)
+	}
+	if err != nil {
+		return err
+	}
+	theirs, err := v.storedBatch(ctx, newest, last)
+	if err == nil && !bytes.Equal(ours, theirs) {
+		err = fmt.Errorf("%w: offset %d differs; the log ends at offset %d, and the store at %d", errConflict, last, logEnd-1, end-1)
+	}
+	return err
+}
+
+// localBatch returns the first batch of the log that reaches an offset.
+func (v *view) localBatch(offset int64) (record.Batch, error) {
+	slice, err := v.log.ReadVerified(offset, v.log.End(), 1, true)
+	if err != nil {
+		return nil, err
+	}
+	defer slice.Release()
+	return slice.ReadBytes(nil)
+}
+
+// storedBatch returns the first batch of a manifest that reaches an offset, or nil.
+func (v *view) storedBatch(ctx context.Context, root *manifest.Root, offset int64) (batch record.Batch, err error) {
+	for o, err := range root.Objects(manifest.Above(offset), v.m.pages(ctx, v.id)) {
+		if err != nil {
+			return nil, err
+		}
+		err = v.m.request(ctx, opGet, func(ctx context.Context) (err error) {
+			src := v.download(ctx, o)
+			defer src.close()
+			batch, err = readBatch(src, o.Size, offset)
+			return err
+		})
+		if err != nil || batch != nil {
+			return batch, err
+		}
+	}
+	return nil, nil
+}
+
+func readBatch(src io.ReaderAt, size, offset int64) (record.Batch, error) {
+	index, err := object.ReadIndex(src, size)
+	if err != nil {
+		return nil, err
+	}
+	for _, chunk := range index.Chunks[index.Find(offset):] {
+		content := make([]byte, chunk.Size)
+		if _, err := src.ReadAt(content, chunk.Pos); err != nil {
+			return nil, err
+		}
+		for batch, err := range chunk.Batches(content) {
+			if err != nil || batch.LastOffset() >= offset {
+				return batch, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// replaceSweptRoot helps a restored or forked leader that lacks uploaded records, and cannot open because the other
+// cluster has swept the pointer's root. It continues at the end of the newest manifest instead.
+func (l *leader) replaceSweptRoot(ctx context.Context) (worked bool, err error) {
+	v, p, err := l.pointerView()
+	if err != nil || v.pointer.Empty() || !errors.Is(p.AlignmentError(), objectstore.ErrNotFound) {
+		return false, err
+	}
+	writer := v.pointer.Manifest.Cluster
+	if writer == v.cluster && !v.pointer.Adopting {
+		return false, nil
+	}
+	inv, err := v.takeInventory(ctx, writer)
+	if err != nil || !inv.lacks(v.pointer.Manifest) {
+		return false, err
+	}
+	v.version, v.adoption = max(v.version, inv.version+1), v.owner.Adoption
+	newest, err := v.newestManifest(ctx, inv)
+	switch {
+	case err != nil:
+		return false, err
+	case newest != nil && newest.Extent().End >= v.pointer.End:
+		v.m.o.Logger.Warn("replacing a deleted manifest with the newest one", "topic", v.topic, "partition", v.id.Index,
+			"old_start", v.pointer.Start, "tiered_start", newest.Start, "tiered_end", newest.Extent().End)
+		return true, v.commitAdopted(ctx, newest)
+	case !v.pointer.Adopting:
+		return false, fmt.Errorf("the store has no manifest under %s that reaches offset %d; check remote.storage.url, "+
+			"restore the objects, or delete the topic", v.id.Prefix(writer), v.pointer.End-1)
+	case v.owner.Prefer != metadata.PreferStore:
+		return false, fmt.Errorf("%w: the log is incomplete below offset %d, and the store has dropped those records; "+
+			"only --prefer store can resume it", errConflict, v.pointer.End)
+	}
+	v.m.o.Logger.Warn("the store has dropped all tiered records; raising the log start",
+		"topic", v.topic, "partition", v.id.Index, "old_start", v.pointer.Start, "start", v.pointer.End)
+	return true, v.replacePointer(ctx, v.pointer.Cleared(v.pointer.End))
+}
