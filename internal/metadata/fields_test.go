@@ -72,7 +72,7 @@ func other(fd protoreflect.FieldDescriptor, v protoreflect.Value) protoreflect.V
 		return protoreflect.ValueOfBool(!v.Bool())
 	case protoreflect.Int32Kind, protoreflect.Sint32Kind:
 		return protoreflect.ValueOfInt32(int32(v.Int()) + 1)
-	case protoreflect.Int64Kind:
+	case protoreflect.Int64Kind, protoreflect.Sint64Kind:
 		return protoreflect.ValueOfInt64(v.Int() + 1)
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
 		return protoreflect.ValueOfUint64(v.Uint() + 1)
