@@ -141,7 +141,7 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 		switch {
 		case next > bound:
 			return start, reason
-		case o.RetentionMillis >= 0 && now-s.newest(now, now-o.RetentionMillis) > o.RetentionMillis:
+		case s.expired(&o, now):
 			reason = deletedByTime
 		case o.RetentionBytes >= 0 && over >= size:
 			reason = deletedBySize
@@ -162,6 +162,19 @@ func retained(setting int64) int64 {
 		return 0
 	}
 	return setting
+}
+
+// expired reports whether the segment is older than the log's retention time. A future timestamp does not keep a
+// tiered segment on disk, because its records remain in the object store.
+func (s *logSegment) expired(o *LogOptions, now int64) bool {
+	if o.RetentionMillis < 0 {
+		return false
+	}
+	newest := s.newest(now, now-o.RetentionMillis)
+	if o.Tiered && newest > now {
+		newest = s.written()
+	}
+	return now-newest > o.RetentionMillis
 }
 
 // newest returns the time of the segment's newest record: its greatest timestamp. If there is none, or it is too far in the
@@ -195,7 +208,7 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 	if size == 0 {
 		return false
 	}
-	expired := o.RetentionBytes == 0 || o.RetentionMillis >= 0 && now-s.newest(now, now-o.RetentionMillis) > o.RetentionMillis
+	expired := o.RetentionBytes == 0 || s.expired(o, now)
 	return l.seal(s, now, func() bool { return expired || now-l.begunLocked(s, now) >= o.SegmentMillis })
 }
 

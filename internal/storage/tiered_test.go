@@ -54,6 +54,29 @@ func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
 	wantStarts(t, l, 6, 6)
 }
 
+func TestFutureTimestampsDoNotDelayLocalRetention(t *testing.T) {
+	const minute = 60_000
+	for tiered, wantLocalStart := range map[bool]int64{true: 1, false: 0} {
+		d := memDirectory(t, vfs.NewMem())
+		l := createLog(t, d, "t", LogOptions{Tiered: tiered, RetentionMillis: 5 * minute})
+		now := d.clock.NowMillis()
+		mustAppend(t, l, 0, makeBatch(batchSpec{valueSize: 10, timestamp: now + 50*minute}))
+		mustFlush(t, d)
+		l.SetRetentionBound(l.End())
+		d.retain(t.Context(), now+10*minute)
+		wantStarts(t, l, 0, 0)
+		if tiered {
+			l.SetTiered(0, 1)
+		}
+		mustFlush(t, d) // lets the recovery point reach the new segment
+		if err := l.checkpoint(); err != nil {
+			t.Fatal(err)
+		}
+		d.retain(t.Context(), now+10*minute)
+		wantStarts(t, l, 0, wantLocalStart)
+	}
+}
+
 func TestEvictionKeepsTheEpochsOfRemoteRecordsAcrossACrash(t *testing.T) {
 	for name, evict := range map[string]func(*Directory){
 		"retention": func(d *Directory) { d.retain(t.Context(), d.clock.NowMillis()) },
