@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -152,6 +153,8 @@ func (c *Files) fill(f *File, victims []*File, download DownloadFunc) error {
 		if err = download(c.ctx, io.NewOffsetWriter(data, 0)); err != nil {
 			c.remove(f)
 		}
+	} else {
+		err = cmp.Or(download(c.ctx, failedWriter{err}), err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,6 +165,11 @@ func (c *Files) fill(f *File, victims []*File, download DownloadFunc) error {
 	c.signalFreed()
 	return err
 }
+
+// failedWriter replaces a file that could not be created, so that a DownloadFunc sees and reports every failure.
+type failedWriter struct{ err error }
+
+func (w failedWriter) Write([]byte) (int, error) { return 0, w.err }
 
 func (c *Files) create() (vfs.File, error) {
 	if err := c.o.FS.MkdirAll(c.o.Dir); err != nil {

@@ -85,9 +85,10 @@ func (r *Reader) Problems() (problems []problem.Problem) {
 	}
 	r.failures.mu.Unlock()
 	for _, x := range latest {
-		p := problem.Problem{Kind: problem.Records, Topic: x.topic, Partition: x.index, Detail: fmt.Sprintf("(%v)", x.err)}
+		p := problem.Problem{Kind: problem.ObjectStore, Topic: x.topic, Partition: x.index, Detail: fmt.Sprintf("(%v)", x.err)}
 		if permanent(x.err) {
-			p.Message = "with a missing or corrupt object in the object store; restore the object, or move the consumers past its offsets"
+			p.Message = "with a missing or corrupt object in the object store; restore the object, or delete the records " +
+				"through its offsets with 'chronik-server topic truncate' (this report clears a minute after the last failed read)"
 		} else {
 			p.Warning, p.Message = true, "with failing downloads from the object store; consumers of remote records wait until the cause is fixed"
 		}

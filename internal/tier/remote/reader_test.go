@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -213,7 +214,8 @@ func TestFailuresNameTheirCauseAndHeal(t *testing.T) {
 						r.t.Fatalf("error: %v", err)
 					}
 				}
-				if p, n := r.Problems(), r.store.Count(storetest.Get); len(p) != 1 || !strings.Contains(p[0].Detail, cause) || n > 5 {
+				if p, n := r.Problems(), r.store.Count(storetest.Get); len(p) != 1 || p[0].Kind != problem.ObjectStore ||
+					!strings.Contains(p[0].Detail, cause) || n > 5 {
 					r.t.Errorf("after %d requests: %+v", n, p)
 				}
 				if _, _, err := r.read(l, at(1)); cause == "CRC-32C" && err != nil {
@@ -230,6 +232,18 @@ func TestFailuresNameTheirCauseAndHeal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnUnwritableCacheIsReported(t *testing.T) {
+	withReader(t, nil, func(r *rig) {
+		obstacle, err := r.o.FS.Create(r.o.CacheDir)
+		r.must(err)
+		r.must(obstacle.Close())
+		_, _, err = r.read(r.log(1, r.object(0, run(0, 1, 100))), at(0))
+		if p := r.Problems(); err == nil || len(p) != 1 || !strings.Contains(p[0].Detail, "local cache") {
+			r.t.Errorf("error %v, problems %+v", err, p)
+		}
+	})
 }
 
 func TestBatchTimestampSkipsAbortedRecordsAndOutlivesItsCaller(t *testing.T) {
