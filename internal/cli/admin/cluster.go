@@ -27,7 +27,8 @@ func (c *client) clusterStatus() *cobra.Command {
 		Short: "Show nodes, the metadata quorum and unhealthy partitions",
 		Long: "Shows the nodes, the Raft metadata quorum, and the partitions that are leaderless or under-replicated. Unclean\n" +
 			"leader elections are listed until the responding node restarts.\n\n" +
-			"The exit code is 0 if the cluster is healthy and 3 otherwise.",
+			"The exit code is 0 if the cluster is healthy and 3 otherwise. With --exit-when-healthy, problems of the object\n" +
+			"store are warnings, so that they do not block a rolling restart.",
 		Example: "  chronik-server cluster status --watch\n  chronik-server cluster status --exit-when-healthy --timeout 1m",
 		Args:    command.NoArgs,
 	}
@@ -38,6 +39,9 @@ func (c *client) clusterStatus() *cobra.Command {
 			s, err := health.Check(ctx, c.Kafka, c.Kafka.SeedBrokers(), c.patience())
 			if err != nil {
 				return r, false, err
+			}
+			if w.UntilHealthy {
+				s.TolerateStore()
 			}
 			r = command.Result{Value: s, Table: func(t *command.Table) { statusTable(t, s) }}
 			for _, n := range s.Nodes {

@@ -134,3 +134,13 @@ func (s *Status) judgeReports() {
 	failures, warnings := problem.Summarize(slices.Concat(s.linkProblems(), s.overdueProblems(), s.stuckQueueProblems(), s.reported))
 	s.Problems, s.Warnings = append(s.Problems, failures...), append(s.Warnings, warnings...)
 }
+
+// TolerateStore turns the problems of the object store into warnings. Replicas restart and catch up without the
+// store, and a rolling restart is the remedy for wrong credentials, so these problems must not stop one.
+func (s *Status) TolerateStore() {
+	ofStore := slices.DeleteFunc(slices.Clone(s.reported), func(p problem.Problem) bool { return p.Kind != problem.ObjectStore })
+	failures, _ := problem.Summarize(ofStore)
+	s.Problems = slices.DeleteFunc(s.Problems, func(line string) bool { return slices.Contains(failures, line) })
+	s.Warnings = append(s.Warnings, failures...)
+	s.Healthy = len(s.Problems) == 0
+}
