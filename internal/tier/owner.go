@@ -44,6 +44,7 @@ var (
 // ownerObject is the content of an owner object, in JSON.
 type ownerObject struct {
 	Addresses []string `json:"addresses"`
+	Lineage   []string `json:"lineage,omitempty"`
 }
 
 func decodeOwner(content []byte) (o ownerObject, err error) {
@@ -65,7 +66,7 @@ func ownerKey(img *metadata.Image) string {
 func disputeKey(img *metadata.Image) string { return ownerPrefix(img) + "dispute" }
 
 func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Image) error {
-	content, err := json.Marshal(ownerObject{addresses(img)})
+	content, err := json.Marshal(ownerObject{addresses(img), lineage(img)})
 	if err != nil {
 		return err
 	}
@@ -186,7 +187,11 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	m.disputed.Store(disputed)
 	newest, err := newestOwner(img, keys)
 	if err != nil {
-		if m.owned.Store(false); !disputed {
+		m.owned.Store(false)
+		if err := m.checkSameImport(ctx, img, keys); err != nil && !errors.Is(err, errCorruptOwner) {
+			return false, err
+		}
+		if !disputed {
 			if failed := m.putAddresses(ctx, disputeKey(img), img); failed != nil {
 				err = fmt.Errorf("%w, and the other copy may delete objects (%w)", err, failed)
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -51,6 +52,7 @@ func run(t *testing.T, layout int, test func(*rig)) {
 		last := int32(layout)
 		r := &rig{t: t, a: last - 2, b: last - 1, c: last, Cluster: testcluster.New(t, testcluster.Options{
 			Nodes: layout, Founders: 3, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
+			Store: storetest.NewMem(),
 			Properties: map[string]string{
 				"kafka.import": "true", "peers": "1@node1:5001,2@node2:5001,3@node3:5001", "join": "", "log.retention.check.interval.ms": "100",
 			},

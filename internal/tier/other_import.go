@@ -1,0 +1,39 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// Two imports of one Kafka cluster have the same cluster and topic IDs, but different records from the first import on.
+// Unlike a restored backup, the second must not adopt the store: records that an undo has discarded would replace its own.
+
+var errOtherImport = errors.New("the store holds the objects of a Chronik cluster that is not this import from Kafka")
+
+// lineage returns the directory IDs of the remaining initial voters. Backups keep them, and every import draws new ones.
+func lineage(img *metadata.Image) (ids []string) {
+	for _, f := range img.Founders() {
+		ids = append(ids, metadata.FormatID(f.Directory))
+	}
+	return ids
+}
+
+// checkSameImport returns errOtherImport if this cluster was imported, and the newest owner object has another lineage.
+func (m *Manager) checkSameImport(ctx context.Context, img *metadata.Image, keys []string) error {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return ownerSequence(img, key) == 0 })
+	own := lineage(img)
+	if img.KafkaOrigin() == nil || len(keys) == 0 || len(own) == 0 {
+		return nil
+	}
+	stored, err := load(ctx, m, slices.Max(keys), decodeOwner)
+	if err != nil || len(stored.Lineage) == 0 || slices.ContainsFunc(own, func(id string) bool { return slices.Contains(stored.Lineage, id) }) {
+		return err
+	}
+	return fmt.Errorf("%w; if that cluster was undone or exported, delete all objects under %s; otherwise use another remote.storage.url",
+		errOtherImport, manifest.ClusterPrefix(img.ClusterID()))
+}
