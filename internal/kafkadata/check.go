@@ -24,6 +24,7 @@ type Options struct {
 	Dirs
 	NodeID    int32
 	ClusterID string       // empty accepts any
+	Verify    bool         // also read the flushed segments in full
 	Logger    *slog.Logger // may be nil
 }
 

@@ -121,17 +121,20 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 		l.ID.TopicID = id // this node's copy of the metadata may not have the topic yet
 	}
 	r := &logReader{
-		logPlan: l, flushed: points.of(recoveryPointsName, name),
+		logPlan: l, verify: p.options.Verify, flushed: points.of(recoveryPointsName, name),
 		replicated: len(image.Topics[current].Partitions[partition].Replicas) > 1,
 		compacted:  l.CleanPoint >= 0 || strings.Contains(image.Configs[kraft.Resource{Type: topicResource, Name: topic}]["cleanup.policy"], "compact"),
 	}
 	if p.Clean {
 		r.flushed = segment.NoEnd
 	}
+	listed := l.segments
 	switch err := r.read(ctx); {
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or mirror the topic; "+
 			"in __consumer_offsets, commit or delete the old offsets first")
+	case segment.IsCorrupt(err) && l.replaced(listed):
+		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)
 	case segment.IsCorrupt(err):
 		f.block(name, err.Error(), "if the partition has other replicas, move the log out of the directory; "+
 			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
@@ -143,6 +146,18 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 		f.note(Kept, name, "%d offsets between segments have no records, although the log is not known to be compacted", r.missing)
 	}
 	return l, nil
+}
+
+// replaced reports whether a running Kafka has compacted, truncated or deleted a segment since it was listed. Growth of
+// the active segment does not count.
+func (l *logPlan) replaced(listed []*segmentPlan) bool {
+	for i, s := range listed {
+		now, err := l.fs.Stat(l.path(s, logSuffix))
+		if size := s.files[logSuffix].Size; errors.Is(err, fs.ErrNotExist) || err == nil && (now.Size < size || now.Size > size && i < len(listed)-1) {
+			return true
+		}
+	}
+	return false
 }
 
 // summarize reports the logs that are imported, and those that the metadata expects in vain.

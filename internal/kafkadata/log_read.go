@@ -26,6 +26,7 @@ type logReader struct {
 	*logPlan
 	flushed               int64 // Kafka's recovery point
 	replicated, compacted bool
+	verify                bool // see Options
 
 	saved     []storage.Epoch // Kafka's leader epochs
 	adopted   int             // how many of them have been considered for Epochs
@@ -112,8 +113,9 @@ func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
 	return err
 }
 
-// sample accepts a segment if its first and last batches agree with the indexes and the leader epochs. That also
-// excludes the old message formats in between: Kafka discards the epochs when it appends such a message.
+// sample accepts a segment if its first and last batches agree with the indexes and the leader epochs. That
+// normally excludes the old message formats in between, because Kafka discards the epochs when it appends such a message.
+// However, its crash recovery can rebuild them across one, which only Options.Verify then finds.
 func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 	offsets, offsetsOK := r.indexTail(s, indexSuffix, segment.OffsetEntrySize)
 	times, timesOK := r.indexTail(s, timeIndexSuffix, segment.TimeEntrySize)
@@ -273,7 +275,7 @@ func (r *logReader) chooseSnapshot(ctx context.Context) error {
 		r.snapshots = r.snapshots[:i]
 	}
 	for _, s := range r.segments {
-		if s.indexed && s.end > r.replayFrom { // find corruption before the import has changed anything
+		if s.indexed && (s.end > r.replayFrom || r.verify) { // find corruption before the import has changed anything
 			if err := cmp.Or(ctx.Err(), r.walk(s, segment.Checksums, func(record.Batch, int64) error { return nil })); err != nil {
 				return err
 			}
@@ -294,6 +296,9 @@ func (l *logPlan) walk(s *segmentPlan, mode segment.Mode, visit func(h record.Ba
 	for w.Remaining() > 0 {
 		pos := w.Pos
 		b, err := w.Next()
+		if err != nil && isOldFormat(f, pos) {
+			err = errOldFormat
+		}
 		if err == nil && b.Header.IsControl() {
 			b.Header, err = w.Whole(&b)
 		}

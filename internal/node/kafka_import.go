@@ -26,13 +26,13 @@ func KafkaDirs(cfg *config.Config) kafkadata.Dirs {
 	return kafkadata.Dirs{Data: cfg.DataDir, Metadata: cfg.MetadataLogDir}
 }
 
-// CheckKafka reports what an import with cfg would do. It only reads.
-func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config) (*kafkadata.Plan, error) {
-	return checkKafka(ctx, fsys, cfg, slog.New(slog.DiscardHandler))
+// CheckKafka reports what an import with cfg would do. It only reads. With verify, it reads every batch.
+func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool) (*kafkadata.Plan, error) {
+	return checkKafka(ctx, fsys, cfg, verify, slog.New(slog.DiscardHandler))
 }
 
-func checkKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, log *slog.Logger) (*kafkadata.Plan, error) {
-	plan, err := kafkadata.Check(ctx, fsys, kafkadata.Options{Dirs: KafkaDirs(cfg), NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Logger: log})
+func checkKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool, log *slog.Logger) (*kafkadata.Plan, error) {
+	plan, err := kafkadata.Check(ctx, fsys, kafkadata.Options{Dirs: KafkaDirs(cfg), NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Verify: verify, Logger: log})
 	if err != nil || plan.Metadata == nil {
 		return plan, err
 	}
@@ -80,7 +80,7 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	}
 	defer lock.Close()
 	n.log.Info("checking Kafka's data directory", "path", dirs.Data)
-	plan, err := checkKafka(ctx, n.env.FS, n.cfg, n.loggers.Logger("storage"))
+	plan, err := checkKafka(ctx, n.env.FS, n.cfg, false, n.loggers.Logger("storage"))
 	if err != nil {
 		return err
 	}

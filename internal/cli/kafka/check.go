@@ -21,6 +21,7 @@ type checkResult struct {
 
 func checkCommand(g *command.Globals) *cobra.Command {
 	var format string
+	var verify bool
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check whether a Kafka node can be imported",
@@ -31,8 +32,9 @@ func checkCommand(g *command.Globals) *cobra.Command {
 		Args:    command.NoArgs,
 	}
 	command.FormatVar(cmd.Flags(), &format)
+	cmd.Flags().BoolVar(&verify, "verify", false, "read all segments in full, to find corruption and old message formats anywhere")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		findings, err := check(g, cmd)
+		findings, err := check(g, cmd, verify)
 		if err != nil {
 			return err
 		}
@@ -48,7 +50,7 @@ func checkCommand(g *command.Globals) *cobra.Command {
 	return cmd
 }
 
-func check(g *command.Globals, cmd *cobra.Command) (findings kafkadata.Findings, err error) {
+func check(g *command.Globals, cmd *cobra.Command, verify bool) (findings kafkadata.Findings, err error) {
 	sources, err := g.Sources(cmd, config.ByPeers)
 	if err != nil {
 		return nil, err
@@ -59,7 +61,7 @@ func check(g *command.Globals, cmd *cobra.Command) (findings kafkadata.Findings,
 		return nil, err
 	}
 	if err == nil {
-		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, cfg)
+		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, cfg, verify)
 		if err != nil {
 			return nil, err
 		}
