@@ -161,6 +161,8 @@ const (
 	worldSession   = 10 * time.Second
 	worldRebalance = 20 * time.Second
 	maxShort       = 20 * time.Second // the longest time with too few replicas in sync
+
+	minSteps, maxSteps = 40, 120
 )
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -234,7 +236,9 @@ func (w *world) run() {
 	w.r.Load(0, 1, w.log)
 	live := 0
 	quit := map[int]context.CancelFunc{}
-	for i := range 40 {
+	// The seed does not determine a run, because goroutines draw from w.rnd in the scheduler's order. Overlapping faults
+	// can merge most rebalances, so a run continues until it has seen enough.
+	for i := 0; i < minSteps || i < maxSteps && !w.exercised(); i++ {
 		switch {
 		case len(quit) < 2 || len(quit) < 6 && w.chance(0.5):
 			mctx, stop := context.WithCancel(ctx)
@@ -264,11 +268,17 @@ func (w *world) run() {
 	}
 	members.Wait()
 	w.replayed()
-	if len(w.generations) < 10 || w.acked < 10 {
+	if !w.exercised() {
 		w.t.Errorf("only %d generations and %d commits: the test has tested nothing", len(w.generations), w.acked)
 	}
 	cancel()
 	all.Wait()
+}
+
+func (w *world) exercised() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.generations) >= 10 && w.acked >= 10
 }
 
 // replace lets another coordinator take over. It may not have what was not committed.
