@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -46,11 +50,83 @@ func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
 	return c.seeds.store(seed)
 }
 
-// noteKafkaCaller remembers a node of the same Kafka cluster that calls before the bootstrap, so that newer metadata
-// on a broker stops the import before any client is served. The controller rejects such a broker if it starts later.
-func (c *Cluster) noteKafkaCaller(h *clusterv1.Hello) {
-	if h.GetKafka() != nil && c.ClusterID() == "" && h.GetPresetClusterId() == c.o.ClusterID {
-		c.kafkaCallers.Store(h.GetNodeId(), h)
+// checkKafkaCaller returns Hello.kafka_rejection for a caller. It remembers the nodes of the same Kafka cluster: newer
+// metadata on one of them stops the bootstrap, and is reported as a problem afterward.
+func (c *Cluster) checkKafkaCaller(h *clusterv1.Hello) *string {
+	if h.GetKafka() == nil || h.GetPresetClusterId() != cmp.Or(c.ClusterID(), c.o.ClusterID) {
+		return nil
+	}
+	c.kafkaCallers.Store(h.GetNodeId(), h)
+	img := c.Image()
+	if img.ClusterID() == "" || img.Seeding().Remaining > 0 {
+		return nil
+	}
+	err := controller.CheckKafkaData(img, h.GetNodeId(), h.GetKafka())
+	if err == nil {
+		return new("")
+	}
+	const msg = "cluster lacks Kafka's latest metadata"
+	c.warnings.Warn(c.log, msg, msg, "peer", h.GetNodeId(), "error", err.Message)
+	return &err.Message
+}
+
+// rejectedCallers reports the nodes that have shown the imported metadata to be stale, until they register.
+func (c *Cluster) rejectedCallers() (problems []problem.Problem) {
+	img := c.Image()
+	for _, caller := range c.kafkaCallers.Range {
+		h := caller.(*clusterv1.Hello)
+		if b := img.Broker(h.GetNodeId()); img.KafkaOrigin() == nil || img.KafkaOrigin().GetFinished() || b != nil && !b.Awaited() {
+			continue
+		}
+		if err := controller.CheckKafkaData(img, h.GetNodeId(), h.GetKafka()); err != nil {
+			problems = append(problems, problem.Problem{Kind: problem.Logs, Message: "the imported metadata is stale: " + err.Message})
+		}
+	}
+	return problems
+}
+
+// AwaitKafkaApproval waits until the cluster that a node will join accepts or rejects o.Kafka. It opens no file, so it
+// can precede the conversion. Initial voters need no approval, because they import the newest of their copies.
+func AwaitKafkaApproval(ctx context.Context, o Options) error {
+	if !o.joins() {
+		return nil
+	}
+	c, err := New(o)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer c.peers.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	var seekers sync.WaitGroup
+	defer seekers.Wait()
+	defer cancel()
+	met := make(chan sighting)
+	for _, address := range c.joinAddresses(nil) {
+		seekers.Go(func() { c.seek(ctx, address, met) })
+	}
+	progress := time.NewTicker(logEvery)
+	defer progress.Stop()
+	notImported := errors.New("no controller has imported Kafka's metadata yet")
+	for {
+		select {
+		case m := <-met:
+			if err = m.err; m.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER {
+				err = checkPreset(o.ClusterID, m.hello)
+			}
+			switch {
+			case errors.As(err, new(*FatalError)):
+				return err
+			case m.hello.GetKafkaRejection() != "":
+				return fatalf(ReasonNotMember, "%s", m.hello.GetKafkaRejection())
+			case m.hello != nil && m.hello.KafkaRejection != nil:
+				return nil
+			}
+		case <-progress.C:
+			c.log.Warn("waiting for the controllers before converting Kafka's data", "node", o.NodeID, "error", errorText(cmp.Or(err, notImported)))
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 

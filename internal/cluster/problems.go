@@ -2,9 +2,9 @@ package cluster
 
 import "github.com/chronik-stream/chronik/internal/problem"
 
-// Problems implements problem.Source. Only the controller reports any.
+// Problems implements problem.Source. Except for a stale import, only the controller reports any.
 func (c *Cluster) Problems() (problems []problem.Problem) {
-	problems = c.awaitedBrokers()
+	problems = append(c.rejectedCallers(), c.awaitedBrokers()...)
 	if change := c.pendingVoterChange(); change != "" {
 		problems = append(problems, problem.VoterChange(change))
 	}

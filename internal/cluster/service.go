@@ -30,8 +30,8 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	}
 	s.c.checkGeneration(h)
 	s.c.learnAddress(h)
-	s.c.noteKafkaCaller(h)
 	answer := s.c.hello()
+	answer.KafkaRejection = s.c.checkKafkaCaller(h)
 	answer.Removed, answer.ReplacedBy = s.c.removed(h)
 	for _, b := range s.c.Image().Brokers() {
 		answer.Members = append(answer.Members, &clusterv1.PeerAddress{NodeId: b.ID, RaftAddress: b.RaftAddr})

@@ -21,7 +21,7 @@ func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) 
 			"metadata; stop the controllers, and start them on Kafka's volumes with kafka.import=true", node)
 	case metadata.CompareKafkaPositions(own, imported) > 0:
 		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has newer Kafka metadata (epoch %d, offset %d) than the controllers "+
-			"(epoch %d, offset %d); run 'chronik-server kafka undo' on all nodes, check that the controllers have their current volumes, "+
+			"(epoch %d, offset %d); run 'chronik-server kafka undo' on all converted nodes, check that the controllers have their current volumes, "+
 			"run Kafka until its quorum has a leader, and import again", node, own.GetEpoch(), own.GetOffset(), imported.GetEpoch(), imported.GetOffset())
 	}
 	return nil

@@ -90,10 +90,25 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	for _, f := range plan.Findings {
 		n.log.Info("import finding", "outcome", f.Outcome, "subject", f.Subject, "detail", f.Detail)
 	}
-	if err = plan.Import(ctx); errors.Is(err, context.Canceled) {
+	if err = n.awaitApproval(ctx, plan); err == nil {
+		err = plan.Import(ctx)
+	}
+	if errors.Is(err, context.Canceled) {
 		return errors.New("the import was interrupted; start the node again to resume it")
 	}
 	return err
+}
+
+// awaitApproval is the part of the check that needs the controllers: their metadata must not be older than this node's.
+func (n *Node) awaitApproval(ctx context.Context, plan *kafkadata.Plan) error {
+	o := n.configuredClusterOptions()
+	o.DirectoryID, o.SaveIdentity = newID(), func(cluster.Identity) error { return errors.ErrUnsupported } // it has no directory yet
+	o.ClusterID, o.Kafka = plan.ClusterID, translate.Data(plan.Origin, plan.Metadata)
+	// The quorum state matters only for a static quorum, whose addresses are configured.
+	if quorum, _ := translate.ReadQuorum(plan.Metadata, nil, n.cfg); quorum.Dynamic {
+		useVoters(&o, quorum)
+	}
+	return cluster.AwaitKafkaApproval(ctx, o)
 }
 
 // offerKafkaData adds what the cluster needs to know of a converted directory, until the node has registered once.

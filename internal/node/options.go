@@ -28,30 +28,32 @@ import (
 // These functions derive the options of each part from the configuration. No part sees the configuration itself.
 
 func (n *Node) clusterOptions() cluster.Options {
+	o := n.configuredClusterOptions()
+	o.DirectoryID, o.Identity, o.SaveIdentity = n.dir.id, n.dir.identity(), n.dir.saveIdentity
+	o.NoteEpoch, o.MakeRoom, o.Registerer = n.notes.registered, n.disk.reserve.MakeRoom, n.env.Registry
+	return o
+}
+
+// configuredClusterOptions returns the options that are known before the data directory is claimed.
+func (n *Node) configuredClusterOptions() cluster.Options {
 	c := n.cfg
 	o := cluster.Options{
-		NodeID:       c.NodeID,
-		DirectoryID:  n.dir.id,
-		Incarnation:  n.incarnation,
-		Identity:     n.dir.identity(),
-		SaveIdentity: n.dir.saveIdentity,
-		NoteEpoch:    n.notes.registered,
-		RaftListen:   c.RaftListenAddr(),
-		Network:      n.env.Network,
-		Security:     n.raft,
-		NewNodes:     c.NewNodes(),
-		Version:      n.env.Version,
-		Authorizer:   n.rights.Digest(),
-		FS:           n.env.FS,
-		Path:         filepath.Join(c.DataDir, metadataLog),
-		OpenStores:   n.env.Stores,
-		MakeRoom:     n.disk.reserve.MakeRoom,
-		Quotas:       n.quotas,
-		Clock:        n.env.Clock,
-		Logger:       n.loggers.Logger("cluster"),
-		Registerer:   n.env.Registry,
-		Health:       n.health,
-		Problems:     n.problems,
+		NodeID:      c.NodeID,
+		Incarnation: n.incarnation,
+		RaftListen:  c.RaftListenAddr(),
+		Network:     n.env.Network,
+		Security:    n.raft,
+		NewNodes:    c.NewNodes(),
+		Version:     n.env.Version,
+		Authorizer:  n.rights.Digest(),
+		FS:          n.env.FS,
+		Path:        filepath.Join(c.DataDir, metadataLog),
+		OpenStores:  n.env.Stores,
+		Quotas:      n.quotas,
+		Clock:       n.env.Clock,
+		Logger:      n.loggers.Logger("cluster"),
+		Health:      n.health,
+		Problems:    n.problems,
 
 		UncleanElection: c.UncleanLeaderElection, MinInsyncReplicas: c.MinInsyncReplicas, ReplicationFactor: int32(c.DefaultReplicationFactor),
 		LogEnd: n.logEnd, HighWatermark: n.highWatermark, Backlogs: n.answerBacklogs, DiskUsage: n.diskUsage, CopyRate: n.copyRate,

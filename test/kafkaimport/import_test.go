@@ -185,9 +185,16 @@ func TestBrokerWithNewerMetadata(t *testing.T) {
 		run(t, dedicated, func(r *rig) {
 			r.healthy()
 			r.writeMetadata(1, append(r.log, topic("late", inSync(r.a))...), r.Node(r.a))
+			before := r.files(r.a, testcluster.DataDir)
+			defer func() {
+				if after := r.files(r.a, testcluster.DataDir); after != before {
+					r.t.Errorf("the rejected broker has changed its files to %q", after)
+				}
+			}()
 			if !early {
-				r.start(1, 2, 3)
+				r.start(1, 2, 3, r.b)
 				r.expectExit(r.a, newer)
+				r.awaitStatus("the imported metadata is stale: "+newer, atLeastOnce)
 				return
 			}
 			r.Start()
@@ -204,6 +211,22 @@ func TestBrokerWithNewerMetadata(t *testing.T) {
 			})
 		})
 	}
+}
+
+// files returns the names and contents of the files in a tree, except for the lock.
+func (r *rig) files(node int32, dir string) (all string) {
+	entries, err := r.Node(node).Files().ReadDir(dir)
+	r.check(err)
+	for _, e := range entries {
+		if name := dir + "/" + e.Name; e.IsDir {
+			all += name + r.files(node, name)
+		} else if e.Name != ".lock" {
+			data, err := vfs.ReadFile(r.Node(node).Files(), name)
+			r.check(err)
+			all += name + string(data)
+		}
+	}
+	return all
 }
 
 func TestControllersWithoutTheirVolumes(t *testing.T) {

@@ -169,6 +169,10 @@ func (r *rig) writeLog(topic string, partition int, letters string, nodes ...int
 			segment, offset = append(segment, batch...), offset+1
 		}
 	}
+	r.writeSegment(topic, partition, segment, checkpoint, nodes...)
+}
+
+func (r *rig) writeSegment(topic string, partition int, segment []byte, checkpoint string, nodes ...int32) {
 	dir := fmt.Sprintf("%s/%s-%d/", testcluster.DataDir, topic, partition)
 	for _, node := range nodes {
 		r.write(node, dir+"00000000000000000000.log", string(segment))
@@ -265,6 +269,8 @@ func (r *rig) expectExit(node int32, text string) {
 	}
 }
 
+const atLeastOnce = -1
+
 // awaitStatus waits until a text appears so many times in the problems and warnings of "cluster status".
 func (r *rig) awaitStatus(text string, times int) {
 	r.t.Helper()
@@ -272,9 +278,12 @@ func (r *rig) awaitStatus(text string, times int) {
 		k := r.client()
 		defer k.Close()
 		s, err := health.CheckOver(r.t.Context(), r.Net.Host("client"), k, k.SeedBrokers(), time.Second)
-		if err == nil && strings.Count(fmt.Sprint(s.Problems, s.Warnings), text) != times {
+		if err != nil {
+			return err
+		}
+		if n := strings.Count(fmt.Sprint(s.Problems, s.Warnings), text); n != times && (times != atLeastOnce || n == 0) {
 			return fmt.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
 		}
-		return err
+		return nil
 	})
 }

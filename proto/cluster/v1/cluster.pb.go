@@ -979,9 +979,12 @@ type Hello struct {
 	Roles           Roles      `protobuf:"varint,20,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	Kafka           *KafkaData `protobuf:"bytes,21,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	// The sender has initial metadata that the cluster has yet to load.
-	HasSeed       bool `protobuf:"varint,22,opt,name=has_seed,json=hasSeed,proto3" json:"has_seed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HasSeed bool `protobuf:"varint,22,opt,name=has_seed,json=hasSeed,proto3" json:"has_seed,omitempty"`
+	// In a response to a caller with Kafka's data: why the cluster rejects that data, or empty if it accepts it. Absent
+	// until the sender has the cluster's metadata.
+	KafkaRejection *string `protobuf:"bytes,23,opt,name=kafka_rejection,json=kafkaRejection,proto3,oneof" json:"kafka_rejection,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -1166,6 +1169,13 @@ func (x *Hello) GetHasSeed() bool {
 		return x.HasSeed
 	}
 	return false
+}
+
+func (x *Hello) GetKafkaRejection() string {
+	if x != nil && x.KafkaRejection != nil {
+		return *x.KafkaRejection
+	}
+	return ""
 }
 
 type Ping struct {
@@ -8132,7 +8142,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06age_ms\x18\x02 \x01(\x12R\x05ageMs\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xba\x06\n" +
+	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\"\xfc\x06\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12\x1d\n" +
@@ -8162,7 +8172,9 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x11preset_cluster_id\x18\x13 \x01(\tR\x0fpresetClusterId\x12/\n" +
 	"\x05roles\x18\x14 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
 	"\x05kafka\x18\x15 \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\x12\x19\n" +
-	"\bhas_seed\x18\x16 \x01(\bR\ahasSeed\"\xe8\x01\n" +
+	"\bhas_seed\x18\x16 \x01(\bR\ahasSeed\x12,\n" +
+	"\x0fkafka_rejection\x18\x17 \x01(\tH\x00R\x0ekafkaRejection\x88\x01\x01B\x12\n" +
+	"\x10_kafka_rejection\"\xe8\x01\n" +
 	"\x04Ping\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x19.chronik.cluster.v1.HelloR\x05hello\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x1b\n" +
@@ -9035,6 +9047,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	file_chronik_cluster_v1_balance_proto_init()
 	file_chronik_cluster_v1_import_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
+	file_chronik_cluster_v1_cluster_proto_msgTypes[11].OneofWrappers = []any{}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
