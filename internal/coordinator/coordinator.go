@@ -77,6 +77,9 @@ type Record struct {
 	Position Position
 	// Transaction is nil for a record outside any transaction.
 	Transaction *Transaction
+	// Imported is set for the records of __transaction_state that Apache Kafka wrote. The Log loads all of them, also
+	// those that a later record replaces.
+	Imported bool
 }
 
 // recordOverhead bounds the bytes that a record takes in a batch beside key and value: length, attributes, deltas, two lengths

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -46,6 +47,16 @@ func (m *imports) load() (err error) {
 		}
 	}
 	return nil
+}
+
+// ImportedEnd returns the offset below which Kafka may have written the records, or at most 0.
+func (l *Log) ImportedEnd() int64 { return l.importedEnd }
+
+// ImportedTransaction is producers.State.UnmarkedBelow for the records that Kafka wrote.
+func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, marker int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.producers.UnmarkedBelow(producerID, l.importedEnd)
 }
 
 func (l *Log) hasImported() bool { return l.importedEnd > 0 && (*l.segments.Load())[0].imported() }

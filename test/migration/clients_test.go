@@ -111,3 +111,31 @@ func TestRunningClients(t *testing.T) {
 		})
 	}
 }
+
+// Every partition has an unclean election. The releases use transaction versions 1 and 2.
+func TestKilledCluster(t *testing.T) {
+	for _, r := range []release{"3.9.1", latest} {
+		t.Run(string(r), func(t *testing.T) {
+			c := newCluster(t, r, 3)
+			c.format()
+			c.startKafka()
+			c.workload("").start()
+			w := c.workload("spanning-")
+			w.create(ledger, 1)
+			k := c.client(kgo.TransactionalID("spanning"), kgo.TransactionTimeout(time.Hour), kgo.DefaultProduceTopic(w.prefix+ledger))
+			check(t, k.BeginTransaction())
+			check(t, k.ProduceSync(c.ctx, kgo.StringRecord("on Kafka")).FirstErr())
+			want := c.observe()
+			c.awaitLogStarts()
+
+			c.stop(syscall.SIGKILL)
+			report := c.offline(c.nodes[0], "check")
+			c.startImport()
+			c.expect(want, report)
+			check(t, k.ProduceSync(c.ctx, kgo.StringRecord("on Chronik")).FirstErr())
+			check(t, k.EndTransaction(c.ctx, kgo.TryCommit))
+			w.awaitCommitted(ledger, "on Chronik", "on Kafka")
+			c.workload("").finish()
+		})
+	}
+}

@@ -117,8 +117,8 @@ func testSkippedMarker(t *testing.T, rec recording) {
 	k := c.client(kgo.TransactionalID(prepared))
 	check(t, k.BeginTransaction())
 	check(t, k.ProduceSync(c.ctx, &kgo.Record{Topic: prepared, Partition: 1, Value: []byte("third")}).FirstErr())
-	check(t, k.EndTransaction(c.ctx, kgo.TryCommit))
-	c.workload("").awaitCommitted(prepared, "first", "second", "third")
+	check(t, k.EndTransaction(c.ctx, kgo.TryAbort))
+	c.workload("").awaitCommitted(prepared, "first", "second")
 }
 
 func (c *cluster) tearLastBatch(log string) {

@@ -39,7 +39,11 @@ func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordin
 		return logError(err)
 	}
 	end := offsets.End
-	if err := replay(ctx, p, l.deltas, offsets.Start, p.HighWatermark(), end, apply); err != nil {
+	start, err := replayImported(ctx, p, epoch, offsets, apply)
+	if err != nil {
+		return err
+	}
+	if err := replay(ctx, p, l.deltas, start, p.HighWatermark(), end, apply); err != nil {
 		return err
 	}
 	w := make(flushed, 1)
@@ -100,7 +104,6 @@ type batchSource interface {
 func replay(
 	ctx context.Context, log batchSource, deltas compaction.Deltas, start, highWatermark, end int64, apply func(coordinator.Record) error,
 ) error {
-	var buf []byte
 	position := coordinator.Committed
 	last := newLatestByKey(latestKeys, func(r coordinator.Record) error {
 		r.Position = position
@@ -116,28 +119,39 @@ func replay(
 		}
 		return last.add(offset, r)
 	}
-	for offset := start; offset < end; {
+	if _, err := readRecords(ctx, log, start, end, end, add); err != nil {
+		return err
+	}
+	return last.flush()
+}
+
+// readRecords calls add with the records from start on, at least up to until and at most up to end. It returns the
+// next offset.
+func readRecords(ctx context.Context, log batchSource, start, until, end int64, add func(int64, coordinator.Record) error) (int64, error) {
+	var buf []byte
+	offset := start
+	for offset < until {
 		if err := ctx.Err(); err != nil {
-			return err
+			return offset, err
 		}
 		slice, err := log.Read(offset, end, loadBytes, true)
 		if err != nil {
-			return logError(err)
+			return offset, logError(err)
 		}
 		buf, err = slice.ReadBytes(buf[:0])
 		slice.Release()
 		if err != nil {
-			return logError(err)
+			return offset, logError(err)
 		}
 		if len(buf) == 0 {
 			break // compaction has left no record up to the end
 		}
 		if offset, err = replayBatches(buf, offset, start, add); err != nil {
 			log.Suspect(offset) // another replica may have it whole
-			return err
+			return offset, err
 		}
 	}
-	return last.flush()
+	return offset, nil
 }
 
 // replayBatches calls add with the records from start on of whole batches, of which the first holds the offset next. It returns the offset after the last,

@@ -35,28 +35,36 @@ type markerTarget struct {
 func (t *Transactions) startMarkers(m *txn.Markers) (cancel func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	t.writers.Go(func() {
-		left := make([]markerTarget, len(m.Partitions))
-		for i, p := range m.Partitions {
-			left[i].Partition = p
+		for _, earlier := range m.Earlier {
+			t.deliver(ctx, earlier)
 		}
-		for began := time.Now(); ; {
-			var err error
-			if left, err = t.sendMarkers(ctx, m, left); len(left) == 0 {
-				if err = t.complete(ctx, m); err == nil {
-					return
-				}
-			}
-			failing := time.Since(began)
-			if clock.Sleep(ctx, clock.Backoff(failing, shortestPause, longestPause)) != nil {
-				return
-			}
-			if failing > overdue {
-				const msg = "cannot write transaction markers, retrying"
-				t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", m.ID, "partitions", len(left), "error", err)
-			}
-		}
+		t.deliver(ctx, m)
 	})
 	return cancel
+}
+
+// deliver retries until the markers are written and the machine knows it, or until ctx is done.
+func (t *Transactions) deliver(ctx context.Context, m *txn.Markers) {
+	left := make([]markerTarget, len(m.Partitions))
+	for i, p := range m.Partitions {
+		left[i].Partition = p
+	}
+	for began := time.Now(); ctx.Err() == nil; {
+		var err error
+		if left, err = t.sendMarkers(ctx, m, left); len(left) == 0 {
+			if err = t.complete(ctx, m); err == nil {
+				return
+			}
+		}
+		failing := time.Since(began)
+		if clock.Sleep(ctx, clock.Backoff(failing, shortestPause, longestPause)) != nil {
+			return
+		}
+		if failing > overdue {
+			const msg = "cannot write transaction markers, retrying"
+			t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", m.ID, "partitions", len(left), "error", err)
+		}
+	}
 }
 
 // complete tells the machine that the markers are written.
@@ -128,6 +136,9 @@ func markerRequest(img *metadata.Image, m *txn.Markers, partitions []markerTarge
 		ProducerId: m.Producer.ID, ProducerEpoch: int32(m.Producer.Epoch), Version2: m.Version2,
 		Kind: &txnv1.Request_WriteMarkers{WriteMarkers: &txnv1.WriteMarkers{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}},
 	}
+	if at := m.Imported; at != nil {
+		req.GetWriteMarkers().Imported = &txnv1.Period{StartMillis: at.StartMillis, EndMillis: at.EndMillis}
+	}
 	for _, p := range partitions {
 		topic := img.TopicByName(p.Topic)
 		req.Partitions = append(req.Partitions, &txnv1.Partition{
@@ -152,7 +163,11 @@ func (t *Transactions) serveMarkers(ctx context.Context, req *txnv1.Request, err
 			// version 1 it would now end the producer's next transaction.
 			err = p.CheckLeader(at.GetLeaderEpoch())
 		}
-		if errs[i] = err; err == nil {
+		marker, needed := marker, true
+		if period := req.GetWriteMarkers().GetImported(); period != nil && err == nil {
+			marker, needed, err = t.missingMarker(p, at.GetLeaderEpoch(), marker, period)
+		}
+		if errs[i] = err; err == nil && needed {
 			marker.Overrides = at.GetOverrides()
 			writes, positions = append(writes, replica.MarkerWrite{Partition: p, Marker: marker}), append(positions, i)
 		}

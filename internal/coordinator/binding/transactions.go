@@ -100,6 +100,11 @@ func (t *Transactions) Handle(ctx context.Context, r txn.Request) (txn.Producer,
 		return m.Handle(now, r, done)
 	}
 	p, err := await(ctx, t.SubmitWrite, r.TransactionalID(), handle)
+	if unchecked, ok := errors.AsType[txn.UncheckedError](err); ok {
+		end := r.(txn.End)
+		end.Checked, end.CheckErr = true, t.checkRecords(ctx, end.Transaction, unchecked)
+		return t.Handle(ctx, end)
+	}
 	if errors.Is(err, txn.ErrNoRoom) {
 		t.makeRoom(ctx)
 		if p, err = await(ctx, t.SubmitWrite, r.TransactionalID(), handle); errors.Is(err, txn.ErrNoRoom) {
@@ -182,6 +187,10 @@ func (t *Transactions) Serve(ctx context.Context, req *txnv1.Request) []*txnv1.R
 		t.serveVerify(ctx, req, errs)
 	case *txnv1.Request_WriteMarkers:
 		t.serveMarkers(ctx, req, errs)
+	case *txnv1.Request_FindRecords:
+		for i, at := range req.GetPartitions() {
+			errs[i] = t.findRecords(ctx, req, at)
+		}
 	default:
 		fill(errs, errors.ErrUnsupported)
 	}

@@ -24,7 +24,10 @@ func (m *Machine) change(now coordinator.Now, id string) *change {
 // handle answers a request or lets it wait.
 func (c *change) handle(p pending) {
 	d := p.request.decide(c.md, c.m.now.Millis)
-	if d.next != nil {
+	if d.err == nil {
+		d.err = c.m.imports.check(p.request, c.md)
+	}
+	if d.next != nil && d.err == nil {
 		if d.err = c.admit(d.next); d.err == nil {
 			c.set(d.next)
 		}

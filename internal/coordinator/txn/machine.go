@@ -40,6 +40,10 @@ type Markers struct {
 	// Version2 is set if the decision bumped the producer epoch.
 	Version2   bool
 	Partitions Partitions
+	// Imported is set if Kafka has completed the transaction. Only the markers that are missing are written.
+	Imported *Period
+	// Earlier are imported markers that must be written first.
+	Earlier []*Markers
 }
 
 const (
@@ -72,6 +76,7 @@ type Machine struct {
 	committed coordinator.Position
 	// inherited is set if some loaded records were above the high watermark.
 	inherited bool
+	imports   imports
 
 	loaded bool
 	now    coordinator.Now // of the latest event
@@ -129,11 +134,13 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	}
 	if r.Value == nil {
 		m.remove(id)
+		m.imports.forget(id)
 	} else {
 		md, err := ParseValue(r.Value)
 		if err != nil {
 			return err
 		}
+		m.imports.apply(id, m.metadata(id), &md, r.Imported)
 		m.store(id, md, r.Position)
 	}
 	m.publish()
@@ -214,6 +221,7 @@ func (m *Machine) Committed(upTo coordinator.Position) {
 		c.markers = &Markers{
 			ID: c.id, Producer: md.Producer, CoordinatorEpoch: m.now.Epoch,
 			Commit: md.State == PrepareCommit, Version2: md.Version2, Partitions: md.Partitions,
+			Earlier: m.imports.unsent(c.id, md.Partitions),
 		}
 		c.cancel = m.o.WriteMarkers(c.markers)
 	}
@@ -238,6 +246,7 @@ func (m *Machine) Loaded(now coordinator.Now) coordinator.Result {
 			m.awaitCommit(e.id, loadedAt)
 		}
 	}
+	m.imports.resend(now.Epoch, m.o.WriteMarkers)
 	m.Committed(m.committed)
 	m.o.Usage.join(&m.share)
 	m.publish()
@@ -254,6 +263,7 @@ func (m *Machine) Unload() (replies []coordinator.Reply) {
 			replies = append(replies, p.reply(NoProducer, ErrConcurrent))
 		}
 	}
+	m.imports.cancel()
 	m.o.Usage.leave(&m.share)
 	return replies
 }
@@ -284,6 +294,10 @@ func CheckID(id string) error {
 
 // MarkersWritten completes a transaction, and handles the requests that waited for that.
 func (m *Machine) MarkersWritten(now coordinator.Now, markers *Markers) coordinator.Result {
+	if markers.Imported != nil {
+		m.imports.written(markers)
+		return coordinator.Result{}
+	}
 	done := m.completions[markers.ID]
 	if done == nil || done.markers != markers {
 		return coordinator.Result{} // they are those of a machine that this one replaced

@@ -33,7 +33,7 @@ func TestTransaction(t *testing.T) {
 				after = next(p)
 			}
 			r.returns(r.end("a", p, version2, outcome), after)
-			want := []*Markers{{"a", after, 1, outcome, version2, Partitions{p0, p1}}}
+			want := []*Markers{{ID: "a", Producer: after, CoordinatorEpoch: 1, Commit: outcome, Version2: version2, Partitions: Partitions{p0, p1}}}
 			if !reflect.DeepEqual(r.written, want) {
 				t.Errorf("got markers %+v, want %+v", r.written[0], want[0])
 			}

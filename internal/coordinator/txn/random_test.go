@@ -33,7 +33,7 @@ func TestRandomHistories(t *testing.T) {
 			case n < 9:
 				outcome := rng.IntN(3) > 0
 				r.nextID++
-				unanswered = append(unanswered, sent{r.send(End{Transaction{"a", as.ID, as.Epoch, v2}, outcome, r.nextID}), as, outcome})
+				unanswered = append(unanswered, sent{r.send(End{Transaction: Transaction{"a", as.ID, as.Epoch, v2}, Commit: outcome, UnusedID: r.nextID}), as, outcome})
 			case n < 14:
 				r.commit()
 			case n < 17:

@@ -196,7 +196,9 @@ func (r *rig) add(id string, p Producer, version2 bool, partitions ...Partition)
 }
 
 func (r *rig) end(id string, p Producer, version2, commit bool) *answer {
-	return r.call(func(unused int64) Request { return End{Transaction{id, p.ID, p.Epoch, version2}, commit, unused} })
+	return r.call(func(unused int64) Request {
+		return End{Transaction: Transaction{id, p.ID, p.Epoch, version2}, Commit: commit, UnusedID: unused}
+	})
 }
 
 func (r *rig) ok(a *answer) Producer {

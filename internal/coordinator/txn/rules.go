@@ -120,6 +120,9 @@ func checkProducer(md *Metadata, p Producer) error {
 type End struct {
 	Transaction
 	Commit bool
+	// Checked is set after an UncheckedError, and CheckErr is then the reason to reject the commit, if any.
+	Checked  bool
+	CheckErr error
 	// UnusedID is NoProducerID, except after ErrNeedsProducerID.
 	UnusedID int64
 }

@@ -219,7 +219,10 @@ func (s *State) checkUnknown(b record.Batch, rules Rules) error {
 	case waits && a.epoch == b.ProducerEpoch() && a.sequence < first:
 		expected = a.sequence
 	case s.limited || !s.tooEarly(id, first):
-		return nil
+		if !b.IsTransactional() || !s.lostInKafka(rules) {
+			return nil
+		}
+		reason = ErrOutOfOrderSequence // the transaction must not commit without its earlier batches
 	case s.lastOffset < 0 && id >= s.newFrom:
 		reason = ErrOutOfOrderSequence
 	}

@@ -18,16 +18,23 @@ var ErrLostMarker = fmt.Errorf("%w: the partition may have lost the marker of an
 // consecutive transactions share an epoch.
 func (s *State) LostTail(offset int64) { s.lostFrom = offset }
 
+// lostInKafka reports whether the batches that may be lost are those that Kafka had not flushed before an import.
+func (s *State) lostInKafka(rules Rules) bool {
+	return s.lostFrom > 0 && s.lostFrom == rules.ImportedEnd
+}
+
 // checkLostMarker checks a transactional batch or a marker. p may be nil.
 func (s *State) checkLostMarker(p *producer, b record.Batch, rules Rules) error {
 	if p == nil || p.txnStart < 0 {
 		return nil
 	}
-	// Kafka 4.4 skips the markers of partitions that its shutdown has left without a leader, and then lets the
-	// producer's next transaction continue the open one. A rejection would abort what it has usually committed.
-	if s.lostFrom <= p.txnStart && p.txnStart < rules.ImportedEnd {
+	// The coordinator ends the transactions that Kafka has completed before it lets their producers continue. If it
+	// cannot identify one whose marker Kafka skipped, the next transaction covers it, as in Kafka.
+	if p.txnStart < rules.ImportedEnd && s.lostFrom <= p.txnStart {
 		return nil
 	}
+	// So the election that follows a crash of Kafka does not make an open transaction of the same epoch suspect.
+	suspect := p.txnStart < s.lostFrom && !s.lostInKafka(rules)
 	epoch := b.ProducerEpoch()
 	if b.IsControl() {
 		if m, _, err := b.Marker(); err != nil || !m.Commit {
@@ -37,8 +44,29 @@ func (s *State) checkLostMarker(p *producer, b record.Batch, rules Rules) error 
 			epoch-- // the commit has bumped it
 		}
 	}
-	if epoch > p.epoch || !b.IsControl() && !rules.Version2 && p.txnStart < s.lostFrom {
+	if epoch > p.epoch || !b.IsControl() && !rules.Version2 && suspect {
 		return fmt.Errorf("%w, which producer %d opened at offset %d; abort the current transaction", ErrLostMarker, b.ProducerID(), p.txnStart)
 	}
 	return nil
+}
+
+// Unmarked describes the records of a producer that no marker follows.
+type Unmarked struct {
+	Epoch         int16
+	LastTimestamp int64
+	// LostTail is set if the log may have lost batches after the first of them.
+	LostTail bool
+}
+
+// UnmarkedBelow returns a producer's open transaction if that starts below an offset, and otherwise nil. It also
+// returns the offset of the producer's last marker, or -1.
+func (s *State) UnmarkedBelow(id, offset int64) (open *Unmarked, marker int64) {
+	p := s.byID[id]
+	if p == nil {
+		return nil, -1
+	}
+	if p.txnStart >= 0 && p.txnStart < offset {
+		open = &Unmarked{Epoch: p.epoch, LastTimestamp: p.lastTimestamp, LostTail: p.txnStart < s.lostFrom}
+	}
+	return open, p.marker
 }

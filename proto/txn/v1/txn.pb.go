@@ -202,6 +202,7 @@ type Request struct {
 	//
 	//	*Request_Verify
 	//	*Request_WriteMarkers
+	//	*Request_FindRecords
 	Kind          isRequest_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -297,6 +298,15 @@ func (x *Request) GetWriteMarkers() *WriteMarkers {
 	return nil
 }
 
+func (x *Request) GetFindRecords() *FindRecords {
+	if x != nil {
+		if x, ok := x.Kind.(*Request_FindRecords); ok {
+			return x.FindRecords
+		}
+	}
+	return nil
+}
+
 type isRequest_Kind interface {
 	isRequest_Kind()
 }
@@ -309,19 +319,27 @@ type Request_WriteMarkers struct {
 	WriteMarkers *WriteMarkers `protobuf:"bytes,7,opt,name=write_markers,json=writeMarkers,proto3,oneof"`
 }
 
+type Request_FindRecords struct {
+	FindRecords *FindRecords `protobuf:"bytes,8,opt,name=find_records,json=findRecords,proto3,oneof"`
+}
+
 func (*Request_Verify) isRequest_Kind() {}
 
 func (*Request_WriteMarkers) isRequest_Kind() {}
+
+func (*Request_FindRecords) isRequest_Kind() {}
 
 type Partition struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Index   int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	// Only for markers: the leader epoch in which the recipient must lead the partition.
+	// Except for Verify: the leader epoch in which the recipient must lead the partition.
 	LeaderEpoch int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
 	// Only for markers: a Result.fenced_by after which the sender has proven that it is still the coordinator. That
 	// epoch is therefore not a successor's, and does not fence this marker.
-	Overrides     int32 `protobuf:"varint,4,opt,name=overrides,proto3" json:"overrides,omitempty"`
+	Overrides int32 `protobuf:"varint,4,opt,name=overrides,proto3" json:"overrides,omitempty"`
+	// Only for FindRecords: when Kafka sent the marker of the previous transaction with this producer epoch, or 0.
+	MarkedMillis  int64 `protobuf:"varint,5,opt,name=marked_millis,json=markedMillis,proto3" json:"marked_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +402,13 @@ func (x *Partition) GetOverrides() int32 {
 	return 0
 }
 
+func (x *Partition) GetMarkedMillis() int64 {
+	if x != nil {
+		return x.MarkedMillis
+	}
+	return 0
+}
+
 // Verify asks a coordinator whether the partitions belong to the producer's transaction. In version 2 it adds them.
 type Verify struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -436,8 +461,10 @@ type WriteMarkers struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Commit           bool                   `protobuf:"varint,1,opt,name=commit,proto3" json:"commit,omitempty"`
 	CoordinatorEpoch int32                  `protobuf:"varint,2,opt,name=coordinator_epoch,json=coordinatorEpoch,proto3" json:"coordinator_epoch,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Set if Apache Kafka has completed the transaction. The leader writes only the markers that are missing.
+	Imported      *Period `protobuf:"bytes,3,opt,name=imported,proto3" json:"imported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WriteMarkers) Reset() {
@@ -484,6 +511,104 @@ func (x *WriteMarkers) GetCoordinatorEpoch() int32 {
 	return 0
 }
 
+func (x *WriteMarkers) GetImported() *Period {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
+}
+
+// Period is the lifetime of a transaction, by its coordinator's clock.
+type Period struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartMillis   int64                  `protobuf:"varint,1,opt,name=start_millis,json=startMillis,proto3" json:"start_millis,omitempty"`
+	EndMillis     int64                  `protobuf:"varint,2,opt,name=end_millis,json=endMillis,proto3" json:"end_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Period) Reset() {
+	*x = Period{}
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Period) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Period) ProtoMessage() {}
+
+func (x *Period) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Period.ProtoReflect.Descriptor instead.
+func (*Period) Descriptor() ([]byte, []int) {
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Period) GetStartMillis() int64 {
+	if x != nil {
+		return x.StartMillis
+	}
+	return 0
+}
+
+func (x *Period) GetEndMillis() int64 {
+	if x != nil {
+		return x.EndMillis
+	}
+	return 0
+}
+
+// FindRecords asks the partitions' leader whether they have records of the producer's ongoing transaction. The status
+// of a partition without any is STATUS_NOT_IN_TRANSACTION.
+type FindRecords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindRecords) Reset() {
+	*x = FindRecords{}
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindRecords) ProtoMessage() {}
+
+func (x *FindRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindRecords.ProtoReflect.Descriptor instead.
+func (*FindRecords) Descriptor() ([]byte, []int) {
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{7}
+}
+
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -495,7 +620,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_chronik_txn_v1_txn_proto_msgTypes[6]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -507,7 +632,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_txn_v1_txn_proto_msgTypes[6]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -520,7 +645,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{6}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Response) GetId() uint64 {
@@ -550,7 +675,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_chronik_txn_v1_txn_proto_msgTypes[7]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +687,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_txn_v1_txn_proto_msgTypes[7]
+	mi := &file_chronik_txn_v1_txn_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +700,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{7}
+	return file_chronik_txn_v1_txn_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Result) GetStatus() Status {
@@ -608,7 +733,7 @@ const file_chronik_txn_v1_txn_proto_rawDesc = "" +
 	"\brequests\x18\x01 \x03(\v2\x17.chronik.txn.v1.RequestR\brequests\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\"C\n" +
 	"\tResponses\x126\n" +
-	"\tresponses\x18\x01 \x03(\v2\x18.chronik.txn.v1.ResponseR\tresponses\"\xb7\x02\n" +
+	"\tresponses\x18\x01 \x03(\v2\x18.chronik.txn.v1.ResponseR\tresponses\"\xf9\x02\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -619,18 +744,26 @@ const file_chronik_txn_v1_txn_proto_rawDesc = "" +
 	"partitions\x18\x05 \x03(\v2\x19.chronik.txn.v1.PartitionR\n" +
 	"partitions\x120\n" +
 	"\x06verify\x18\x06 \x01(\v2\x16.chronik.txn.v1.VerifyH\x00R\x06verify\x12C\n" +
-	"\rwrite_markers\x18\a \x01(\v2\x1c.chronik.txn.v1.WriteMarkersH\x00R\fwriteMarkersB\x06\n" +
-	"\x04kind\"}\n" +
+	"\rwrite_markers\x18\a \x01(\v2\x1c.chronik.txn.v1.WriteMarkersH\x00R\fwriteMarkers\x12@\n" +
+	"\ffind_records\x18\b \x01(\v2\x1b.chronik.txn.v1.FindRecordsH\x00R\vfindRecordsB\x06\n" +
+	"\x04kind\"\xa2\x01\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1c\n" +
-	"\toverrides\x18\x04 \x01(\x05R\toverrides\"3\n" +
+	"\toverrides\x18\x04 \x01(\x05R\toverrides\x12#\n" +
+	"\rmarked_millis\x18\x05 \x01(\x03R\fmarkedMillis\"3\n" +
 	"\x06Verify\x12)\n" +
-	"\x10transactional_id\x18\x01 \x01(\fR\x0ftransactionalId\"S\n" +
+	"\x10transactional_id\x18\x01 \x01(\fR\x0ftransactionalId\"\x87\x01\n" +
 	"\fWriteMarkers\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\bR\x06commit\x12+\n" +
-	"\x11coordinator_epoch\x18\x02 \x01(\x05R\x10coordinatorEpoch\"L\n" +
+	"\x11coordinator_epoch\x18\x02 \x01(\x05R\x10coordinatorEpoch\x122\n" +
+	"\bimported\x18\x03 \x01(\v2\x16.chronik.txn.v1.PeriodR\bimported\"J\n" +
+	"\x06Period\x12!\n" +
+	"\fstart_millis\x18\x01 \x01(\x03R\vstartMillis\x12\x1d\n" +
+	"\n" +
+	"end_millis\x18\x02 \x01(\x03R\tendMillis\"\r\n" +
+	"\vFindRecords\"L\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\aresults\x18\x02 \x03(\v2\x16.chronik.txn.v1.ResultR\aresults\"o\n" +
@@ -663,7 +796,7 @@ func file_chronik_txn_v1_txn_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_txn_v1_txn_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_txn_v1_txn_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronik_txn_v1_txn_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chronik_txn_v1_txn_proto_goTypes = []any{
 	(Status)(0),          // 0: chronik.txn.v1.Status
 	(*Requests)(nil),     // 1: chronik.txn.v1.Requests
@@ -672,24 +805,28 @@ var file_chronik_txn_v1_txn_proto_goTypes = []any{
 	(*Partition)(nil),    // 4: chronik.txn.v1.Partition
 	(*Verify)(nil),       // 5: chronik.txn.v1.Verify
 	(*WriteMarkers)(nil), // 6: chronik.txn.v1.WriteMarkers
-	(*Response)(nil),     // 7: chronik.txn.v1.Response
-	(*Result)(nil),       // 8: chronik.txn.v1.Result
+	(*Period)(nil),       // 7: chronik.txn.v1.Period
+	(*FindRecords)(nil),  // 8: chronik.txn.v1.FindRecords
+	(*Response)(nil),     // 9: chronik.txn.v1.Response
+	(*Result)(nil),       // 10: chronik.txn.v1.Result
 }
 var file_chronik_txn_v1_txn_proto_depIdxs = []int32{
-	3, // 0: chronik.txn.v1.Requests.requests:type_name -> chronik.txn.v1.Request
-	7, // 1: chronik.txn.v1.Responses.responses:type_name -> chronik.txn.v1.Response
-	4, // 2: chronik.txn.v1.Request.partitions:type_name -> chronik.txn.v1.Partition
-	5, // 3: chronik.txn.v1.Request.verify:type_name -> chronik.txn.v1.Verify
-	6, // 4: chronik.txn.v1.Request.write_markers:type_name -> chronik.txn.v1.WriteMarkers
-	8, // 5: chronik.txn.v1.Response.results:type_name -> chronik.txn.v1.Result
-	0, // 6: chronik.txn.v1.Result.status:type_name -> chronik.txn.v1.Status
-	1, // 7: chronik.txn.v1.Transactions.Exchange:input_type -> chronik.txn.v1.Requests
-	2, // 8: chronik.txn.v1.Transactions.Exchange:output_type -> chronik.txn.v1.Responses
-	8, // [8:9] is the sub-list for method output_type
-	7, // [7:8] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	3,  // 0: chronik.txn.v1.Requests.requests:type_name -> chronik.txn.v1.Request
+	9,  // 1: chronik.txn.v1.Responses.responses:type_name -> chronik.txn.v1.Response
+	4,  // 2: chronik.txn.v1.Request.partitions:type_name -> chronik.txn.v1.Partition
+	5,  // 3: chronik.txn.v1.Request.verify:type_name -> chronik.txn.v1.Verify
+	6,  // 4: chronik.txn.v1.Request.write_markers:type_name -> chronik.txn.v1.WriteMarkers
+	8,  // 5: chronik.txn.v1.Request.find_records:type_name -> chronik.txn.v1.FindRecords
+	7,  // 6: chronik.txn.v1.WriteMarkers.imported:type_name -> chronik.txn.v1.Period
+	10, // 7: chronik.txn.v1.Response.results:type_name -> chronik.txn.v1.Result
+	0,  // 8: chronik.txn.v1.Result.status:type_name -> chronik.txn.v1.Status
+	1,  // 9: chronik.txn.v1.Transactions.Exchange:input_type -> chronik.txn.v1.Requests
+	2,  // 10: chronik.txn.v1.Transactions.Exchange:output_type -> chronik.txn.v1.Responses
+	10, // [10:11] is the sub-list for method output_type
+	9,  // [9:10] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chronik_txn_v1_txn_proto_init() }
@@ -700,6 +837,7 @@ func file_chronik_txn_v1_txn_proto_init() {
 	file_chronik_txn_v1_txn_proto_msgTypes[2].OneofWrappers = []any{
 		(*Request_Verify)(nil),
 		(*Request_WriteMarkers)(nil),
+		(*Request_FindRecords)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -707,7 +845,7 @@ func file_chronik_txn_v1_txn_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_txn_v1_txn_proto_rawDesc), len(file_chronik_txn_v1_txn_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,137 @@
+package binding
+
+import (
+	"context"
+	"errors"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
+)
+
+// This file reconciles the partitions of an imported cluster with Kafka's transaction log; see txn/imports.go.
+
+// replayImported replays the part of a transaction log that Kafka wrote, and perhaps a few more batches. It returns
+// the offset of the rest.
+func replayImported(ctx context.Context, p *replica.Partition, epoch int32, o replica.Offsets, apply func(coordinator.Record) error) (int64, error) {
+	if p.Topic != txn.Topic {
+		return o.Start, nil
+	}
+	log, _, err := p.LeaderLog(epoch)
+	if err != nil {
+		return 0, logError(err)
+	}
+	if log.ImportedEnd() <= o.Start {
+		return o.Start, nil
+	}
+	end, highWatermark := min(log.ImportedEnd(), o.End), p.HighWatermark()
+	add := func(offset int64, r coordinator.Record) error {
+		r.Imported, r.Position = offset < end, coordinator.Committed
+		if offset >= highWatermark {
+			r.Position = coordinator.Inherited
+		}
+		return apply(r)
+	}
+	return readRecords(ctx, p, o.Start, end, o.End, add)
+}
+
+// missingMarker returns the marker that a partition still needs for a transaction that Kafka has completed.
+func (t *Transactions) missingMarker(p *replica.Partition, leaderEpoch int32, m replica.Marker, period *txnv1.Period) (_ replica.Marker, needed bool, _ error) {
+	log, _, err := p.LeaderLog(leaderEpoch)
+	if err != nil {
+		return m, false, err
+	}
+	open, marker := log.ImportedTransaction(m.ProducerID)
+	switch {
+	case marker >= p.HighWatermark():
+		return m, false, unavailable("the producer's last marker is not committed yet")
+	case open == nil || open.Epoch > m.ProducerEpoch:
+		return m, false, nil
+	case belongs(open, m, period):
+	case open.LostTail && !m.Version2: // the outcome is unknown, and the producer's next commit would cover the records
+		m.Commit = false
+	default:
+		return m, false, nil
+	}
+	t.o.Logger.Warn("writing missing marker of imported transaction", "topic", p.Topic, "partition", p.Index,
+		"producer_id", m.ProducerID, "commit", m.Commit)
+	return m, true, nil
+}
+
+// belongs reports whether open records are those of the marker's transaction. They are a later one's if the
+// transaction log has lost its tail, and may be an earlier one's if the partition has. In version 1, only their
+// timestamp shows that.
+func belongs(open *producers.Unmarked, m replica.Marker, period *txnv1.Period) bool {
+	if m.Version2 {
+		return open.Epoch == m.ProducerEpoch-1
+	}
+	return open.LastTimestamp <= period.GetEndMillis() && (!open.LostTail || open.LastTimestamp >= period.GetStartMillis())
+}
+
+// checkRecords returns the error for the commit of an imported transaction, unless all partitions have records of it.
+func (t *Transactions) checkRecords(ctx context.Context, of txn.Transaction, unchecked txn.UncheckedError) error {
+	img := t.Image()
+	byLeader := map[int32][]*txnv1.Partition{}
+	for _, at := range unchecked.Partitions {
+		topic := img.TopicByName(at.Topic)
+		if topic == nil || img.Partition(topic.ID, at.Index) == nil {
+			continue // deleted
+		}
+		p := topic.Partitions[at.Index]
+		if p.Leader == metadata.NoLeader {
+			return txn.ErrConcurrent
+		}
+		byLeader[p.Leader] = append(byLeader[p.Leader], &txnv1.Partition{
+			TopicId: topic.ID[:], Index: at.Index, LeaderEpoch: p.LeaderEpoch, MarkedMillis: unchecked.MarkedMillis[at],
+		})
+	}
+	for leader, led := range byLeader {
+		req := &txnv1.Request{
+			ProducerId: of.ProducerID, ProducerEpoch: int32(of.ProducerEpoch), Partitions: led,
+			Kind: &txnv1.Request_FindRecords{FindRecords: &txnv1.FindRecords{}},
+		}
+		for i, err := range t.call(ctx, leader, req) {
+			if err == nil {
+				continue
+			}
+			if !errors.Is(err, txn.ErrNotInTransaction) {
+				return txn.ErrConcurrent
+			}
+			const msg = "rejecting commit of imported transaction whose records are missing"
+			t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", of.ID, "topic", img.TopicByID(topicID(led[i])).Name, "partition", led[i].GetIndex())
+			if !of.Version2 { // these clients may not know TRANSACTION_ABORTABLE
+				return txn.ErrInvalidState
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// findRecords serves one partition of a FindRecords request.
+func (t *Transactions) findRecords(ctx context.Context, req *txnv1.Request, at *txnv1.Partition) error {
+	p, err := t.o.Replicas.ByID(topicID(at), at.GetIndex())
+	if err != nil {
+		return err
+	}
+	log, _, err := p.LeaderLog(at.GetLeaderEpoch())
+	if err != nil {
+		return err
+	}
+	if !log.InTransaction(req.GetProducerId(), int16(req.GetProducerEpoch())) {
+		return txn.ErrNotInTransaction
+	}
+	open, _ := log.ImportedTransaction(req.GetProducerId())
+	if open == nil || !open.LostTail || at.GetMarkedMillis() == 0 {
+		return nil
+	}
+	// If Kafka's part of the log ends before the previous marker was sent, the open records are an earlier transaction's.
+	found, err := p.OffsetForTime(ctx, at.GetMarkedMillis())
+	if err == nil && (found.Offset < 0 || found.Offset >= log.ImportedEnd()) {
+		return txn.ErrNotInTransaction
+	}
+	return err
+}

@@ -1,0 +1,156 @@
+package txn
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// The partitions of an imported cluster may disagree with Kafka's transaction log in two ways:
+//
+//   - A completed transaction may lack markers. Kafka 4.4 treats a partition without a leader as deleted
+//     (KRaftMetadataCache.getPartitionLeaderEndpoint), which is common during a shutdown. So the machine resends the
+//     last marker of each partition before the producer may write there again.
+//   - An ongoing transaction may lack records, because Kafka does not flush. So its commit is checked.
+
+// resendWindow is how long before Kafka's last record a transaction may have ended for its markers to be resent.
+const resendWindow = time.Hour
+
+// Period is the lifetime of a transaction.
+type Period struct{ StartMillis, EndMillis int64 }
+
+// UncheckedError asks the caller to check that partitions have records of the transaction, and to repeat End with the
+// result. Clients never see it.
+type UncheckedError struct {
+	Partitions Partitions
+	// MarkedMillis is when Kafka sent a partition the marker of the previous transaction with the same epoch.
+	MarkedMillis map[Partition]int64
+}
+
+func (UncheckedError) Error() string { return "the records of an imported transaction must be checked" }
+
+// ongoingImport is a transaction that was open at the import.
+type ongoingImport struct {
+	startMillis int64
+	unchecked   UncheckedError
+}
+
+// imports tracks Kafka's last transactions by transactional id. The zero value has none.
+type imports struct {
+	ongoing map[string]ongoingImport
+	// last has the latest completed transaction of each partition, while the log is loading.
+	last      map[string]map[Partition]*Markers
+	endMillis int64 // of Kafka's last record
+	// resending has the markers that are being written, each with its cancel function.
+	resending map[string]map[*Markers]func()
+}
+
+// apply follows a change of state. before may be nil.
+func (s *imports) apply(id string, before, md *Metadata, imported bool) {
+	if md.State != Ongoing || md.StartMillis != s.ongoing[id].startMillis {
+		delete(s.ongoing, id)
+	}
+	// In version 1, a marker would also end a later transaction of the same epoch.
+	if !imported {
+		maps.DeleteFunc(s.last[id], func(_ Partition, m *Markers) bool { return !m.Version2 })
+		return
+	}
+	marked := s.ongoing[id].unchecked.MarkedMillis
+	if marked == nil {
+		marked = map[Partition]int64{}
+	}
+	for _, p := range md.Partitions {
+		if m := s.last[id][p]; m != nil && !m.Version2 && m.Producer == md.Producer {
+			marked[p] = m.Imported.EndMillis
+			delete(s.last[id], p)
+		}
+	}
+	if s.last == nil {
+		s.ongoing, s.last = map[string]ongoingImport{}, map[string]map[Partition]*Markers{}
+	}
+	s.endMillis = md.UpdateMillis
+	switch {
+	case md.State == Ongoing:
+		s.ongoing[id] = ongoingImport{md.StartMillis, UncheckedError{md.Partitions, marked}}
+	case before != nil && before.State.preparing() && !md.State.open(): // only the decision lists the partitions
+		m := &Markers{
+			ID: id, Producer: before.Producer, Commit: before.State == PrepareCommit, Version2: before.Version2,
+			Imported: &Period{before.StartMillis, md.UpdateMillis},
+		}
+		if s.last[id] == nil {
+			s.last[id] = map[Partition]*Markers{}
+		}
+		for _, p := range before.Partitions {
+			s.last[id][p] = m
+		}
+	}
+}
+
+func (s *imports) forget(id string) {
+	delete(s.ongoing, id)
+	delete(s.last, id)
+}
+
+// resend starts the markers of the loaded transactions.
+func (s *imports) resend(coordinatorEpoch int32, write func(*Markers) (cancel func())) {
+	s.resending = map[string]map[*Markers]func(){}
+	for id, last := range s.last {
+		recent := map[*Markers]func(){}
+		for _, p := range slices.SortedFunc(maps.Keys(last), comparePartitions) {
+			if m := last[p]; s.endMillis-m.Imported.EndMillis <= resendWindow.Milliseconds() {
+				m.Partitions, m.CoordinatorEpoch = append(m.Partitions, p), coordinatorEpoch
+				recent[m], s.resending[id] = nil, recent
+			}
+		}
+		for m := range recent {
+			recent[m] = write(m)
+		}
+	}
+	s.last = nil
+}
+
+func (s *imports) written(m *Markers) {
+	pending := s.resending[m.ID]
+	if cancel := pending[m]; cancel != nil {
+		cancel()
+	}
+	if delete(pending, m); len(pending) == 0 {
+		delete(s.resending, m.ID)
+	}
+}
+
+func (s *imports) cancel() {
+	for _, pending := range s.resending {
+		for _, cancel := range pending {
+			cancel()
+		}
+	}
+}
+
+// unsent returns the markers that any of the partitions may still need.
+func (s *imports) unsent(id string, partitions []Partition) (unsent []*Markers) {
+	for m := range s.resending[id] {
+		if slices.ContainsFunc(partitions, m.Partitions.Contains) {
+			unsent = append(unsent, m)
+		}
+	}
+	return unsent
+}
+
+// check returns an error if a request that is valid in the state md may not take effect.
+func (s *imports) check(r Request, md *Metadata) error {
+	switch r := r.(type) {
+	case Add:
+		if len(s.unsent(r.ID, r.Partitions)) > 0 {
+			return ErrConcurrent
+		}
+	case End:
+		if imported, ok := s.ongoing[r.ID]; ok && r.Commit && md.State == Ongoing {
+			if !r.Checked {
+				return imported.unchecked
+			}
+			return r.CheckErr
+		}
+	}
+	return nil
+}
