@@ -33,6 +33,7 @@ func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
 	}
 	if m.img.Load().IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
+		o.HoldImported = name == metadata.TransactionStateTopic // replaced records name the partitions that may lack a marker
 		if name == metadata.ShareGroupStateTopic {
 			o.Deltas = compaction.ShareUpdates
 		}

@@ -94,6 +94,9 @@ func (l *Log) sealForCleaning(now int64) (sealed bool) {
 // takeDirty adds a segment of the dirty part, unless it is too young. The age of the dirty part is that of its first segment.
 func (p *cleaningPlan) takeDirty(s *logSegment, first bool) bool {
 	o := &p.options
+	if o.HoldImported && s.imported() && p.now < s.log.dir.imports.heldUntil {
+		return false
+	}
 	if o.MinCompactionLagMillis > 0 && s.newest(p.now, p.now-o.MinCompactionLagMillis) > p.now-o.MinCompactionLagMillis {
 		return false
 	}

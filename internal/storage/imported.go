@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -20,8 +21,9 @@ import (
 
 // imports is what a directory knows about its imported logs.
 type imports struct {
-	ends   *offsetFile
-	linked bool // the originals existed at the start
+	ends      *offsetFile
+	linked    bool  // the originals existed at the start
+	heldUntil int64 // when HoldImported ends
 }
 
 func newImports(d *Directory) imports {
@@ -37,6 +39,9 @@ func (m *imports) load() (err error) {
 	d := m.ends.dir
 	if m.linked, err = vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName)); err != nil {
 		return err
+	}
+	if m.linked {
+		m.heldUntil = d.clock.NowMillis() + time.Hour.Milliseconds()
 	}
 	if err := m.ends.load("all existing segments count as imported from Kafka"); err != nil {
 		return err

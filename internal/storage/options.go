@@ -68,6 +68,8 @@ type LogOptions struct {
 	// records stay until segment.bytes or segment.ms has sealed their segment, which readers may rely on.
 	CompactActiveFrom int64
 	Deltas            compaction.Deltas
+	// HoldImported delays the compaction of Kafka's segments for an hour after each start, until the import is finished.
+	HoldImported bool
 
 	Internal bool // an internal topic: on a full disk it may use a part of the reserve, and a batch larger than a segment is one by itself
 

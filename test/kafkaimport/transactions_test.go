@@ -82,6 +82,21 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
+// The cleaner has time to run, and the coordinator reloads its log, before the partition has a leader.
+func TestSkippedMarkerOfALateBroker(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		first := len(r.log)
+		p := r.writeHistories([]history{{name: "late", onKafka: "a+", lost: 1, onChronik: "b-", want: "a"}}, true)[0]
+		copy(r.log[first:], topic(p.name, inSync(r.c)))
+		r.writeMetadata(1, r.log, r.Nodes...)
+		r.start(1, 2, 3, r.a, r.b)
+		time.Sleep(20 * time.Second)
+		r.check(r.Stop())
+		r.start(1, 2, 3, r.a, r.b, r.c)
+		p.resume()
+	})
+}
+
 // producer acts out a history.
 type producer struct {
 	history
@@ -186,7 +201,8 @@ func (p *producer) resume() {
 		versions = kversion.V4_0_0()
 	}
 	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3) // later versions are for brokers
-	k := r.Client("client", kgo.MaxVersions(versions), kgo.ConsumeTopics(p.name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	k := r.Client("client", kgo.SeedBrokers(r.Node(r.b).Addr()), kgo.MaxVersions(versions),
+		kgo.ConsumeTopics(p.name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer k.Close()
 	var got, rejected string
 	for _, step := range []byte(p.onChronik) {

@@ -2,6 +2,36 @@ package mutants
 
 var kafkaMetadataMutants = []mutant{
 	{
+		Name:  "import-commits-lost-records",
+		Bug:   "an imported transaction commits although a partition has lost its records",
+		Tests: tests{"test/kafkaimport": "TestTransactions"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/imports.go",
+			Old:  `ok && r.Commit &&`,
+			New:  `ok && !MUTATED && r.Commit &&`,
+		}},
+	},
+	{
+		Name:  "import-skips-missing-marker",
+		Bug:   "records whose marker Kafka skipped get the next transaction's outcome",
+		Tests: tests{"test/kafkaimport": "TestTransactions"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/imports.go",
+			Old:  `case before != nil &&`,
+			New:  `case !MUTATED && before != nil &&`,
+		}},
+	},
+	{
+		Name:  "import-converts-newer-broker",
+		Bug:   "a broker with newer metadata than the controllers converts its directory",
+		Tests: tests{"test/kafkaimport": "TestBrokerWithNewerMetadata"},
+		Edits: []edit{{
+			File: "internal/cluster/kafka_import.go",
+			Old:  `if !o.joins() {`,
+			New:  `if MUTATED || !o.joins() {`,
+		}},
+	},
+	{
 		Name:  "import-prefers-longest-log",
 		Bug:   "an import takes the longest of Kafka's metadata logs, whatever its epoch",
 		Tests: tests{"test/kafkaimport": "TestDynamicQuorum"},
