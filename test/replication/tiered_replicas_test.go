@@ -98,6 +98,28 @@ func (c *tieredReplicas) wantKeys(from int64, want []string) {
 	}
 }
 
+// wantMarker checks a producer's first marker. Reading its records does not, because objects list their aborted transactions.
+func (c *tieredReplicas) wantMarker(producer *kgo.Client, want kgo.TransactionEndTry) {
+	c.t.Helper()
+	id, _, err := producer.ProducerID(c.ctx)
+	c.must(err)
+	k := c.Client("markers", kgo.KeepControlRecords(), kgo.ConsumeTopics("t"))
+	defer k.Close()
+	ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+	defer cancel()
+	for ctx.Err() == nil {
+		for r := range k.PollFetches(ctx).RecordsAll() {
+			if r.Attrs.IsControl() && r.ProducerID == id {
+				if commits := r.Key[3] == 1; commits != bool(want) { // the key is a version and a type
+					c.t.Errorf("the marker of producer %d commits: %t, want %t", id, commits, want)
+				}
+				return
+			}
+		}
+	}
+	c.t.Errorf("producer %d has no marker", id)
+}
+
 func (c *tieredReplicas) wantSameState(a, b *testcluster.Node) {
 	c.t.Helper()
 	describe := func(l *storage.Log) string {
@@ -224,6 +246,8 @@ func TestTheStoreWinsAnUncleanElection(t *testing.T) {
 				heal()
 				c.fill(1)
 				c.wantKeys(0, c.values)
+				c.wantMarker(txns[0], kgo.TryCommit)
+				c.wantMarker(txns[1], kgo.TryAbort)
 				c.rejoin(leader)
 				c.wantSameState(leader, stale)
 			})
