@@ -47,7 +47,8 @@ func isProperty(name string) bool {
 		"linger.ms", "partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
-	return isFeature || name == metadata.ELRVersion || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
+	const onlyInKafka3 = "message.format.version"
+	return isFeature || name == onlyInKafka3 || name == metadata.ELRVersion || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
 }
 
 // isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.

@@ -22,12 +22,16 @@ func TestHeadlineFiguresMatchTheBenchmarks(t *testing.T) {
 		cells, _, _ := strings.Cut(rest, " |\n")
 		return strings.Split(cells, " | ")
 	}
-	const load = "100 partitions, full speed"
-	columns, ours, kafka := row("Load | Broker"), row(load+" | Chronik"), row(load+" | Kafka 4.4.0")
-	table := "|---|\n"
-	for _, column := range []string{"MB/s", "CPU-s/GB", "p99 ms", "Resident MB", "Disk writes"} {
-		i := slices.Index(columns, column)
-		table += "| " + column + " | " + ours[i] + " | " + kafka[i] + " |\n"
+	columns, shown := row("Load | Broker"), []string{"p50 ms", "p99 ms", "MB/s", "CPU-s/GB", "Resident MB", "Disk writes"}
+	table := strings.Join(shown, " | ") + " |\n|---|" + strings.Repeat("---|", len(shown)) + "\n"
+	for _, load := range []string{"One record at a time", "12 partitions, 1 MB/s", "100 partitions, full speed"} {
+		ours, kafka := row(load+" | Chronik"), row(load+" | Kafka 4.4.0")
+		table += "| " + load + " |"
+		for _, column := range shown {
+			i := slices.Index(columns, column)
+			table += " " + ours[i] + " / " + kafka[i] + " |"
+		}
+		table += "\n"
 	}
 	killed, _, _ := strings.Cut(row("kill -9")[0], " (")
 	silent, _, _ := strings.Cut(row("Network partition")[0], " (")
