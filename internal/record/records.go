@@ -49,6 +49,19 @@ func (h Headers) All() iter.Seq[Header] {
 	}
 }
 
+// Last returns the value of the last header with a key. It is nil if there is no such header, or if its value is null.
+func (h Headers) Last(key string) (value []byte) {
+	i := 0
+	for range h.count {
+		var k, v []byte
+		k, i = sized(h.bytes, i)
+		if v, i = sized(h.bytes, i); string(k) == key {
+			value = v
+		}
+	}
+	return value
+}
+
 // errStop ends a Walk whose consumer wants no more.
 var errStop = errors.New("record: stop")
 

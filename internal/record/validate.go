@@ -57,6 +57,25 @@ func (b Batch) CheckRecords(p []byte, l Limits, keys bool) (int64, error) {
 	return greatest, nil
 }
 
+// CheckEach returns a *RejectedError that names the records for which check returns a reason, or nil if there are none. p is
+// the result of Open. An error of check ends the walk, and is returned.
+func (b Batch) CheckEach(p []byte, check func(Record) (why string, err error)) error {
+	var rejected *RejectedError
+	index := int32(0)
+	err := b.walk(p, func(r Record, _ []byte) error {
+		why, err := check(r)
+		if why != "" {
+			rejected = rejected.add(index, why, ErrInvalidRecord)
+		}
+		index++
+		return err
+	})
+	if err == nil && rejected != nil {
+		return rejected
+	}
+	return err
+}
+
 // refuses returns why a record is not allowed, if it is not.
 func (l *Limits) refuses(ts int64, keyless bool) (why string, kind error) {
 	switch {
