@@ -7,19 +7,26 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/avro"
 )
 
-func (s *Schema) compileAvro(references []reference) error {
-	root, err := parseAvro(s.Source, references)
+func (s *Schema) compileAvro(references []schema.Dependency) error {
+	parsed, err := avro.ParseLax(s.Source, references)
+	if err != nil {
+		return err
+	}
+	root := parsed.Root()
 	s.Format = Avro
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
-		if framed && root.Type == "bytes" { // Confluent's serializers omit the length
+		if framed && root.Kind == avro.Bytes { // Confluent's serializers omit the length
 			payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 		}
 		plain := transcodeAvro(root, payload, false)
@@ -31,7 +38,7 @@ func (s *Schema) compileAvro(references []reference) error {
 		}
 		return p, plain.err
 	}
-	return err
+	return nil
 }
 
 // avroTranscoder converts Avro's binary encoding directly to JSON. Decoding to Go values first would lose the branch
@@ -45,12 +52,12 @@ type avroTranscoder struct {
 	hasReadable bool  // whether the two differ
 }
 
-func transcodeAvro(root *avroType, payload []byte, readable bool) *avroTranscoder {
+func transcodeAvro(root *avro.Type, payload []byte, readable bool) *avroTranscoder {
 	t := &avroTranscoder{in: payload, readable: readable, limit: 1<<20 + 128*len(payload)}
 	t.value(root, 0)
 	switch {
 	case t.err != nil || len(t.in) == 0:
-	case root.isRecord(): // the writer's schema may have more fields
+	case root.Kind == avro.Record: // the writer's schema may have more fields
 		t.out = t.out[:len(t.out)-1]
 		t.key("#rest")
 		t.undecoded(ops.Plural(len(t.in), "byte")+" left over after the last field of the schema", t.in)
@@ -82,86 +89,92 @@ func (t *avroTranscoder) take(n int64) (data []byte) {
 	return data
 }
 
-func (t *avroTranscoder) value(of *avroType, depth int) {
+func (t *avroTranscoder) value(of *avro.Type, depth int) {
 	if depth > maxDepth || len(t.out) > t.limit {
 		t.fail(errors.New("the decoded value is too large or too deeply nested"))
 	}
 	if t.err != nil {
 		return
 	}
-	switch of.Type {
-	case "null":
+	switch of.Kind {
+	case avro.Null:
 		t.raw("null")
-	case "boolean":
+	case avro.Boolean:
 		if b := t.take(1); t.err == nil && b[0] <= 1 {
 			t.out = strconv.AppendBool(t.out, b[0] == 1)
 		} else {
 			t.fail(errors.New("invalid boolean"))
 		}
-	case "int", "long":
+	case avro.Int, avro.Long:
 		t.integer(of, t.long())
-	case "float":
+	case avro.Float:
 		if b := t.take(4); t.err == nil {
 			t.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32)
 		}
-	case "double":
+	case avro.Double:
 		if b := t.take(8); t.err == nil {
 			t.float(math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
 		}
-	case "string":
+	case avro.String:
 		t.text(t.take(t.long()))
-	case "bytes":
+	case avro.Bytes:
 		t.bytes(of, t.take(t.long()))
-	case "fixed":
+	case avro.Fixed:
 		t.bytes(of, t.take(int64(of.Size)))
-	case "enum":
+	case avro.Enum:
 		if i := t.long(); i >= 0 && i < int64(len(of.Symbols)) {
 			t.string(of.Symbols[i])
 		} else {
-			t.undecodedNumber("enum "+of.Name+" has no symbol at this index", i)
+			t.undecodedNumber("enum "+of.Name[strings.LastIndexByte(of.Name, '.')+1:]+" has no symbol at this index", i)
 		}
-	case "array":
+	case avro.Array:
 		t.raw("[")
-		t.blocks(t.comma, of.children[0], depth)
+		t.blocks(t.comma, of.Element, depth)
 		t.raw("]")
-	case "map":
+	case avro.Map:
 		t.raw("{")
-		t.blocks(t.mapKey, of.children[0], depth)
+		t.blocks(t.mapKey, of.Element, depth)
 		t.raw("}")
-	case "union":
+	case avro.Union:
 		t.union(of, depth)
 	default:
 		t.record(of, false, depth)
 	}
 }
 
-func (t *avroTranscoder) union(of *avroType, depth int) {
+func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	switch i := t.long(); {
-	case i < 0 || i >= int64(len(of.children)):
+	case i < 0 || i >= int64(len(of.Branches)):
 		t.fail(fmt.Errorf("a union has no branch %d", i))
-	case of.ambiguous && of.children[i].isRecord():
+	case of.Branches[i].Kind == avro.Record && hasSeveralRecords(of):
 		t.hasReadable = true
-		t.record(of.children[i], t.readable, depth)
+		t.record(of.Branches[i], t.readable, depth)
 	default:
-		t.value(of.children[i], depth)
+		t.value(of.Branches[i], depth)
 	}
 }
 
-func (t *avroTranscoder) record(of *avroType, named bool, depth int) {
+// hasSeveralRecords reports whether the JSON of a union's value may not reveal its branch.
+func hasSeveralRecords(union *avro.Type) bool {
+	isRecord := func(t *avro.Type) bool { return t.Kind == avro.Record }
+	return slices.ContainsFunc(union.Branches[slices.IndexFunc(union.Branches, isRecord)+1:], isRecord)
+}
+
+func (t *avroTranscoder) record(of *avro.Type, named bool, depth int) {
 	t.raw("{")
 	if named {
 		t.key("@type")
-		t.string(fullName(of.Namespace, of.Name))
+		t.string(of.Name)
 	}
-	for i, field := range of.children {
-		t.key(of.Fields[i].Name)
-		t.value(field, depth+1)
+	for _, field := range of.Fields {
+		t.key(field.Name)
+		t.value(field.Type, depth+1)
 	}
 	t.raw("}")
 }
 
 // blocks writes the elements of an array or map, each after a call of prefix.
-func (t *avroTranscoder) blocks(prefix func(), element *avroType, depth int) {
+func (t *avroTranscoder) blocks(prefix func(), element *avro.Type, depth int) {
 	for n := t.long(); n != 0; n = t.long() {
 		if n < 0 {
 			n = -n
@@ -182,12 +195,12 @@ func (t *avroTranscoder) mapKey() {
 	t.key(string(key))
 }
 
-func (t *avroTranscoder) integer(of *avroType, n int64) {
-	if of.Type == "int" && n != int64(int32(n)) {
+func (t *avroTranscoder) integer(of *avro.Type, n int64) {
+	if of.Kind == avro.Int && n != int64(int32(n)) {
 		t.undecodedNumber("the number is too large for an int", n)
 		return
 	}
-	at, layout := avroTime(of.logical, n)
+	at, layout := avroTime(of.Logical, n)
 	if layout != "" && at.Year() >= 1 && at.Year() <= 9999 {
 		if t.hasReadable = true; t.readable {
 			t.string(at.Format(layout))
@@ -223,11 +236,11 @@ func avroTime(logical string, n int64) (at time.Time, layout string) {
 	return at.UTC(), layout
 }
 
-func (t *avroTranscoder) bytes(of *avroType, data []byte) {
+func (t *avroTranscoder) bytes(of *avro.Type, data []byte) {
 	if t.err != nil {
 		return
 	}
-	switch of.logical {
+	switch of.Logical {
 	case "decimal":
 		t.decimal(data, int64(of.Scale))
 	case "big-decimal":

@@ -3,11 +3,12 @@ package serde
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Decoder selects and applies the schemas of records. The zero value decodes nothing. It is safe for concurrent use.
@@ -56,7 +57,7 @@ func (d *Decoder) Key(ctx context.Context, r *kgo.Record) Payload {
 	if d.keyAs != "" {
 		return d.keyAs.apply(r.Key)
 	}
-	return d.decode(ctx, d.Keys, origin{r.Topic, "__key_schema_id"}, r.Key, r.Headers)
+	return d.decode(ctx, d.Keys, origin{r.Topic, schema.KeyHeader}, r.Key, r.Headers)
 }
 
 // Value decodes the value of a record.
@@ -64,7 +65,7 @@ func (d *Decoder) Value(ctx context.Context, r *kgo.Record) Payload {
 	if d.valueAs != "" {
 		return d.valueAs.apply(r.Value)
 	}
-	return d.decode(ctx, d.Values, origin{r.Topic, "__value_schema_id"}, r.Value, r.Headers)
+	return d.decode(ctx, d.Values, origin{r.Topic, schema.ValueHeader}, r.Value, r.Headers)
 }
 
 // origin identifies the keys or the values of a topic.
@@ -78,14 +79,10 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	if data == nil || local == nil && d.Registry == nil {
 		return Payload{Data: data}
 	}
-	key, body, inHeader := frameInHeader(headers, from.header, data)
-	framed := inHeader
-	if id, ok := SchemaID(data); ok && !inHeader {
-		key, body, framed = schemaKey{id: id}, data[headerSize:], true
-	}
+	frame, body, framed := findFrame(headers, from.header, data)
 	if local != nil {
 		p := local.apply(data, data, false)
-		if framed && (inHeader || p.Err != nil || p.Warning != nil) {
+		if framed && (frame.InHeader || p.Err != nil || p.Warning != nil) {
 			return local.apply(data, body, true)
 		}
 		return p
@@ -93,45 +90,36 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	if !framed {
 		return Payload{Data: data}
 	}
-	s, err := d.Registry.schema(ctx, key, from)
+	s, err := d.Registry.schema(ctx, frame.Key, from)
 	p := Payload{Data: data, Err: err}
 	if err == nil {
 		p = s.apply(data, body, true)
 	}
-	if problem := cmp.Or(p.Err, p.Warning); problem != nil && len(data) == 8 && !inHeader {
+	if problem := cmp.Or(p.Err, p.Warning); problem != nil && len(data) == 8 && !frame.InHeader {
 		return Payload{Data: data, Schema: s, Err: fmt.Errorf("%w; if these 8 bytes are an integer, select the int decoder", problem)}
 	}
 	return p
 }
 
-// headerSize is the size of the zero byte and the schema id that start Confluent's wire format.
-const headerSize = 5
-
 // SchemaID returns the id in data that looks like Confluent's wire format. Ids are positive, which excludes small
 // big-endian integers.
 func SchemaID(data []byte) (id int, ok bool) {
-	if len(data) < headerSize || data[0] != 0 {
-		return 0, false
-	}
-	id = int(int32(binary.BigEndian.Uint32(data[1:])))
-	return id, id > 0
+	f, _, _ := schema.ParseFrame(nil, data)
+	return int(f.ID), f.ID != 0
 }
 
-// frameInHeader finds the schema in the last header of a name. It moves a Protobuf message index from there to the
-// front of the body, where a prefix has it.
-func frameInHeader(headers []kgo.RecordHeader, name string, data []byte) (key schemaKey, body []byte, ok bool) {
-	const guidMagic, guidEnd = 1, 17
-	var frame []byte
+// findFrame finds the schema in the last header of a name, or else in a prefix with an id. Too much binary data starts like
+// a prefix with a GUID. It moves Protobuf's message indexes from a header to the front of the body, where a prefix has them.
+func findFrame(headers []kgo.RecordHeader, name string, data []byte) (f schema.Frame, body []byte, ok bool) {
+	var header []byte
 	for _, h := range headers {
 		if h.Key == name {
-			frame = h.Value
+			header = h.Value
 		}
 	}
-	if id, ok := SchemaID(frame); ok {
-		return schemaKey{id: id}, slices.Concat(frame[headerSize:], data), true
+	if f, _, err := schema.ParseFrame(header, nil); err == nil {
+		return f, slices.Concat(f.Indexes, data), true
 	}
-	if len(frame) >= guidEnd && frame[0] == guidMagic {
-		return schemaKey{guid: formatUUID(frame[1:guidEnd])}, slices.Concat(frame[guidEnd:], data), true
-	}
-	return schemaKey{}, nil, false
+	f, body, _ = schema.ParseFrame(nil, data)
+	return f, body, f.ID != 0
 }

@@ -94,9 +94,6 @@ func TestDecoding(t *testing.T) {
 	if p := compile(t, afterMap).apply(nil, []byte("\x04\x00\x02"), true); p.Warning == nil {
 		t.Errorf("an ambiguous index yields %s without a warning", p.Data)
 	}
-	for name := range builtinDeclarations {
-		compile(t, `import "`+name+`"; message M {}`)
-	}
 }
 
 func FuzzDecode(f *testing.F) {

@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/bufbuild/protocompile/linker"
-	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 // maxProtoDepth is the nesting that Protobuf's Java and C++ parsers accept.
@@ -19,12 +20,11 @@ const maxProtoDepth = 100
 // compileProtobuf compiles a file for the named message. Without a name, a framed payload selects the message, and
 // other payloads are of the first one.
 func (s *Schema) compileProtobuf(message string, readImport func(string) (string, error)) error {
-	files := protoFiles{read: readImport, imported: map[string]linker.File{}}
-	file, err := files.compile(s.Name, s.Source)
+	file, err := protobuf.Compile(s.Name, s.Source, readImport)
 	if err != nil {
 		return err
 	}
-	chosen := messageAt(file, []int{0}, true)
+	chosen, _, _ := protobuf.Indexes(nil).Find(file) // nil if there is no message
 	if message != "" {
 		found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(message)),
 			file.FindDescriptorByName(file.Package()+"."+protoreflect.FullName(message)))
@@ -39,7 +39,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 		if !framed {
 			return d.decode(payload, chosen)
 		}
-		index, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, maxProtoDepth)
+		index, payload, err := protobuf.SplitIndexes(payload)
 		switch {
 		case err != nil:
 			return Payload{}, err
@@ -51,39 +51,20 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	return nil
 }
 
-// messageAt follows a path of indexes through nested messages. It returns nil unless that leads to a declared message.
-func messageAt(file protoreflect.FileDescriptor, index []int, countMapEntries bool) (m protoreflect.MessageDescriptor) {
-	list := file.Messages()
-	for _, i := range index {
-		for j := 0; !countMapEntries && j <= i && i < list.Len(); j++ {
-			if list.Get(j).IsMapEntry() {
-				i++
-			}
-		}
-		if i < 0 || i >= list.Len() || list.Get(i).IsMapEntry() {
-			return nil
-		}
-		m = list.Get(i)
-		list = m.Messages()
-	}
-	return m
-}
-
 // protoDecoder decodes the messages of one schema.
 type protoDecoder struct {
 	file  protoreflect.FileDescriptor
 	types linker.Resolver
 }
 
-// decodeIndexed decodes the message at an index. Most serializers count the synthetic entry types of map fields, but
-// Java's skips them in a normalized schema. Where the two readings differ, the data decides.
-func (d protoDecoder) decodeIndexed(payload []byte, index []int) (Payload, error) {
-	usual, normalized := messageAt(d.file, index, true), messageAt(d.file, index, false)
-	if usual == nil && normalized == nil {
-		return Payload{}, fmt.Errorf("the schema has no message at index %v", index)
+// decodeIndexed decodes the message that indexes select. If they have two readings, the data decides.
+func (d protoDecoder) decodeIndexed(payload []byte, index protobuf.Indexes) (Payload, error) {
+	usual, normalized, err := index.Find(d.file)
+	if err != nil {
+		return Payload{}, err
 	}
-	if usual == nil || normalized == nil || usual == normalized {
-		return d.decode(payload, cmp.Or(usual, normalized))
+	if normalized == nil {
+		return d.decode(payload, usual)
 	}
 	p, err := d.decode(payload, usual)
 	other, otherErr := d.decode(payload, normalized)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 const (
@@ -27,14 +28,6 @@ const (
 	maxSchemas  = 1000
 )
 
-// schemaKey names a schema by its id or by its GUID.
-type schemaKey struct {
-	id   int
-	guid string
-}
-
-func (k schemaKey) String() string { return "schema " + cmp.Or(k.guid, strconv.Itoa(k.id)) }
-
 // Registry is a caching client of a schema registry.
 type Registry struct {
 	client *sr.Client
@@ -43,8 +36,8 @@ type Registry struct {
 	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
 
 	mu       sync.Mutex
-	schemas  map[schemaKey]*Schema
-	failures map[schemaKey]error
+	schemas  map[schema.Key]*Schema
+	failures map[schema.Key]error
 	misses   map[origin]int
 	down     error     // applies to all ids that are not cached
 	retryAt  time.Time // when failures, misses and down expire
@@ -64,11 +57,11 @@ func NewRegistry(address string) (*Registry, error) {
 	}
 	client, err := sr.NewClient(append(opts, sr.URLs(strings.TrimRight(u.String(), "/")))...)
 	return &Registry{
-		client: client, host: u.Host, schemas: map[schemaKey]*Schema{}, failures: map[schemaKey]error{}, misses: map[origin]int{},
+		client: client, host: u.Host, schemas: map[schema.Key]*Schema{}, failures: map[schema.Key]error{}, misses: map[origin]int{},
 	}, err
 }
 
-func (r *Registry) schema(ctx context.Context, id schemaKey, from origin) (*Schema, error) {
+func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Schema, error) {
 	if s, err := r.cached(id, from); s != nil || err != nil {
 		return s, err
 	}
@@ -96,7 +89,7 @@ func (r *Registry) schema(ctx context.Context, id schemaKey, from origin) (*Sche
 }
 
 // cached returns neither a schema nor an error if the id needs a lookup.
-func (r *Registry) cached(id schemaKey, from origin) (*Schema, error) {
+func (r *Registry) cached(id schema.Key, from origin) (*Schema, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.schemas[id]; s != nil {
@@ -108,12 +101,12 @@ func (r *Registry) cached(id schemaKey, from origin) (*Schema, error) {
 		r.down = nil
 	}
 	if r.misses[from] >= maxFailures && r.failures[id] == nil {
-		return nil, fmt.Errorf("%v was not requested from the registry, after %d failed lookups for similar data within %v", id, maxFailures, retryAfter)
+		return nil, fmt.Errorf("schema %v was not requested from the registry, after %d failed lookups for similar data within %v", id, maxFailures, retryAfter)
 	}
 	return nil, cmp.Or(r.failures[id], r.down)
 }
 
-func (r *Registry) recordFailure(id schemaKey, err error) error {
+func (r *Registry) recordFailure(id schema.Key, err error) error {
 	if len(r.failures) == 0 {
 		r.retryAt = time.Now().Add(retryAfter)
 	}
@@ -124,62 +117,49 @@ func (r *Registry) recordFailure(id schemaKey, err error) error {
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its text may be a proxy's whole page
 		err = fmt.Errorf("HTTP %d %s", response.StatusCode, cmp.Or(response.Message, http.StatusText(response.StatusCode)))
 	}
-	r.failures[id] = fmt.Errorf("cannot load %v from the registry at %s: %w", id, r.host, err)
+	r.failures[id] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", id, r.host, err)
 	return r.failures[id]
 }
 
-func (r *Registry) lookup(ctx context.Context, key schemaKey) (sr.Schema, error) {
-	if key.guid == "" {
-		return r.client.SchemaByID(ctx, key.id)
+func (r *Registry) lookup(ctx context.Context, key schema.Key) (sr.Schema, error) {
+	if key.ID != 0 {
+		return r.client.SchemaByID(ctx, int(key.ID))
 	}
-	found, err := r.client.SchemaByGUID(ctx, key.guid)
+	found, err := r.client.SchemaByGUID(ctx, key.GUID.String())
 	return found.Schema, err
 }
 
-func (r *Registry) fetch(ctx context.Context, id schemaKey) (*Schema, error) {
+func (r *Registry) fetch(ctx context.Context, id schema.Key) (*Schema, error) {
 	stored, err := r.lookup(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{Name: id.String(), Source: stored.Schema}
+	s := &Schema{Name: "schema " + id.String(), Source: stored.Schema}
 	if stored.Type == sr.TypeJSON {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
 	}
-	references, err := r.references(ctx, stored, map[string]bool{})
+	references, err := r.dependencies(ctx, stored)
 	if err != nil {
 		return nil, err
 	}
 	if stored.Type == sr.TypeAvro {
 		return s, s.compileAvro(references)
 	}
-	return s, s.compileProtobuf("", func(name string) (string, error) {
-		for _, ref := range references {
-			if ref.name == name {
-				return ref.source, nil
-			}
-		}
-		return "", fmt.Errorf("the schema has no reference to %s", name)
+	return s, s.compileProtobuf("", protobuf.Imports(references))
+}
+
+func (r *Registry) dependencies(ctx context.Context, s sr.Schema) ([]schema.Dependency, error) {
+	return schema.Resolve(referencesOf(s), func(subject string, version int) (string, []schema.Reference, error) {
+		// Old records may need a version that has since been soft-deleted.
+		used, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), subject, version)
+		return used.Schema.Schema, referencesOf(used.Schema), err
 	})
 }
 
-// references returns the schemas that s uses directly or indirectly, each after those that it uses.
-func (r *Registry) references(ctx context.Context, s sr.Schema, seen map[string]bool) (list []reference, _ error) {
+func referencesOf(s sr.Schema) (list []schema.Reference) {
 	for _, ref := range s.References {
-		if seen[ref.Name] {
-			continue
-		}
-		seen[ref.Name] = true
-		// Old records may need a version that has since been soft-deleted.
-		used, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
-		if err != nil {
-			return nil, err
-		}
-		nested, err := r.references(ctx, used.Schema, seen)
-		if err != nil {
-			return nil, err
-		}
-		list = append(append(list, nested...), reference{ref.Name, used.Schema.Schema})
+		list = append(list, schema.Reference(ref))
 	}
-	return list, nil
+	return list
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const (
@@ -89,7 +91,7 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 		t.Errorf("%d lookups, want %d", n, maxFailures)
 	}
 	server.Close()
-	if _, err := withRegistry(t, address).Registry.schema(t.Context(), schemaKey{id: 1}, origin{}); err == nil || strings.Contains(err.Error(), "s3cret") {
+	if _, err := withRegistry(t, address).Registry.schema(t.Context(), schema.Key{ID: 1}, origin{}); err == nil || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -54,6 +54,8 @@ var levels = map[string]int{
 
 	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 
+	"internal/schema/input": 0, "internal/schema/avro": 1, "internal/schema/protobuf": 1, "internal/schema/jsonschema": 1, "internal/schema": 2,
+
 	"internal/ops/serde": 2, "internal/ops/replay": 4,
 
 	"internal/problem": 0, "internal/testutil/wait": 0, "proto/admin/v1": 0,
@@ -77,6 +79,7 @@ var testOnly = []string{"internal/objectstore/storetest", "internal/testutil/wai
 // same lists the few imports within one level, each with its reason.
 var same = map[string]string{
 	"internal/config -> internal/objectstore": "the settings hold the options of the store",
+	"internal/ops/serde -> internal/schema":   "decoding uses the registry's wire format and references",
 	"proto/cluster/v1 -> proto/metadata/v1":   "an answer may carry a record",
 	"proto/metadata/v1 -> proto/cluster/v1":   "a stored result of a command is the answer that was given",
 }
@@ -92,12 +95,15 @@ var outside = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
 	{"google.golang.org/grpc", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/"}},
+	{"github.com/jhump/", []string{"internal/schema/protobuf"}},
+	{"github.com/dlclark/", []string{"internal/schema/jsonschema"}},
+	{"github.com/santhosh-tekuri/", nil}, // its initialization delays every start, so only tests use it
 	{"github.com/minio/", []string{"internal/objectstore/s3"}},
 	{"github.com/Azure/", []string{"internal/objectstore/azure"}},
 	{module + "internal/objectstore/s3", []string{"cmd/"}},

@@ -12,7 +12,7 @@ import (
 // from folders of lower layers.
 var layers = [][]string{
 	{"platform"},
-	{"delivery", "objectstore", "problem", "record", "security"},
+	{"delivery", "objectstore", "problem", "record", "schema", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"kafkadata", "peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
 	{"controller", "coordinator", "ops", "replication", "tier"},

@@ -1,4 +1,4 @@
-package serde
+package protobuf
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
 
 	// These register the well-known types that schemas import.
 	_ "google.golang.org/protobuf/types/known/anypb"
@@ -21,45 +23,65 @@ import (
 	_ "google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// protoFiles compiles a .proto file with its imports. It calls the stages of protocompile directly, because that
+// Compile compiles a file to decode its messages, and reads its imports with a function. Unlike Parse, it ignores custom
+// options, which other registries store without their declarations.
+func Compile(name, text string, read func(name string) (string, error)) (linker.File, error) {
+	c := compiler{read: read, lax: true, imported: map[string]linker.File{}}
+	return c.compile(name, text)
+}
+
+// Imports returns a function that reads imports from the dependencies of a schema.
+func Imports(dependencies []input.Dependency) func(name string) (string, error) {
+	return func(name string) (string, error) {
+		for _, d := range dependencies {
+			if d.Name == name {
+				return d.Text, nil
+			}
+		}
+		return "", errors.New("the schema has no reference with that name")
+	}
+}
+
+// compiler compiles a .proto file with its imports. It calls the stages of protocompile directly, because that
 // module's root package builds descriptors when it is initialized, which would delay the start of every node.
-type protoFiles struct {
+type compiler struct {
 	read     func(name string) (string, error)
+	lax      bool
 	symbols  linker.Symbols
 	imported map[string]linker.File // nil while the file is being compiled
 }
 
-func (p *protoFiles) compile(name, source string) (_ linker.File, err error) {
+func (c *compiler) compile(name, source string) (_ linker.Result, err error) {
 	defer func() { // as protocompile.Compiler does: a registry's schemas are untrusted input
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("cannot compile %s: %v", name, cause)
 		}
 	}()
 	handler := reporter.NewHandler(nil)
-	parsed, err := parseProto(name, source, handler)
+	parsed, err := c.parse(name, source, handler)
 	if err != nil {
 		return nil, err
 	}
 	var imports linker.Files
 	for _, dependency := range parsed.FileDescriptorProto().GetDependency() {
-		file, err := p.load(dependency)
+		file, err := c.load(dependency)
 		if err != nil {
-			return nil, fmt.Errorf("cannot import %s: %w", dependency, err)
+			return nil, fmt.Errorf("cannot import %.200s: %w", dependency, err)
 		}
 		imports = append(imports, file)
 	}
-	linked, err := linker.Link(parsed, imports, &p.symbols, handler)
+	linked, err := linker.Link(parsed, imports, &c.symbols, handler)
 	if err == nil {
 		_, err = options.InterpretOptions(linked, handler)
 	}
 	if err == nil {
-		err = linked.ValidateOptions(handler, &p.symbols)
+		err = linked.ValidateOptions(handler, &c.symbols)
 	}
 	return linked, err
 }
 
-func (p *protoFiles) load(name string) (linker.File, error) {
-	if file, seen := p.imported[name]; file != nil {
+func (c *compiler) load(name string) (linker.File, error) {
+	if file, seen := c.imported[name]; file != nil {
 		return file, nil
 	} else if seen {
 		return nil, errors.New("the imports form a cycle")
@@ -67,14 +89,18 @@ func (p *protoFiles) load(name string) (linker.File, error) {
 	if known, err := protoregistry.GlobalFiles.FindFileByPath(name); err == nil && strings.HasPrefix(name, "google/protobuf/") {
 		return linker.NewFileRecursive(known)
 	}
-	source, err := p.read(name)
-	if builtin, ok := builtinProto(name); ok && err != nil {
-		source, err = builtin, nil
+	source, err := c.read(name)
+	if text, ok := builtin(name); ok && err != nil {
+		source, err = text, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.imported[name] = nil
-	p.imported[name], err = p.compile(name, source)
-	return p.imported[name], err
+	c.imported[name] = nil
+	file, err := c.compile(name, source)
+	if err != nil {
+		return nil, err
+	}
+	c.imported[name] = file
+	return file, nil
 }

@@ -1,4 +1,4 @@
-package serde
+package protobuf
 
 import (
 	"fmt"
@@ -6,15 +6,26 @@ import (
 	"strings"
 )
 
-// builtinProto returns a file for which Confluent's serializers register no reference. The declarations are kept as
+// builtin returns a file for which Confluent's serializers register no reference. The declarations are kept as
 // text, because generated packages would register their descriptors at the start of every node.
-func builtinProto(name string) (source string, ok bool) {
+func builtin(name string) (source string, ok bool) {
 	declarations, ok := builtinDeclarations[name]
 	return fmt.Sprintf(`syntax = "proto3"; package %s; %s`, strings.ReplaceAll(path.Dir(name), "/", "."), declarations), ok
 }
 
+// metaFile declares Confluent's custom options.
+const metaFile = "confluent/meta.proto"
+
 var builtinDeclarations = map[string]string{
-	"confluent/meta.proto":          "", // declares only custom options
+	metaFile: `import "google/protobuf/descriptor.proto";
+		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
+		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+
 	"confluent/type/decimal.proto":  `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
 	"confluent/type/variant.proto":  `message Variant { bytes metadata = 1; bytes value = 2; }`,
 	"confluent/types/decimal.proto": `import public "confluent/type/decimal.proto";`,

@@ -1,0 +1,194 @@
+package jsonschema
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
+)
+
+// Compare records why s may reject documents that writer accepts, with the verdicts of Confluent. Like Confluent, it does not
+// compare if, then, else, contains, propertyNames and the unevaluated keywords.
+func (s *Schema) Compare(writer *Schema, in *input.Comparison) {
+	c := comparer{Comparison: in, memo: input.Memo[shape]{}, parts: map[shape][]shape{}}
+	c.reads(s.root, writer.root)
+}
+
+type comparer struct {
+	*input.Comparison
+	matcher
+	memo  input.Memo[shape]
+	parts map[shape][]shape
+}
+
+func all(verdicts ...bool) bool { return !slices.Contains(verdicts, false) }
+
+func (c *comparer) reads(reader, writer *node) bool {
+	return c.covers(c.shapeOf(reader), c.shapeOf(writer))
+}
+
+func (c *comparer) readsAt(segment string, reader, writer *node) bool {
+	return c.At(segment, func() bool { return c.reads(reader, writer) })
+}
+
+// narrows records a keyword with which the reader accepts less.
+func (c *comparer) narrows(keyword, kind string) bool {
+	return c.At(keyword, func() bool { return c.Conflict(kind, "accepts less than {writer}", "") })
+}
+
+func (c *comparer) covers(reader, writer shape) bool {
+	const steps = 4 // a pair takes more memory than in the other formats
+	return c.Spend(steps) && c.memo.Check(c.Comparison, reader, writer, func() bool { return c.compare(reader, writer) })
+}
+
+func (c *comparer) tryAt(segment string, reader, writer shape) bool {
+	return c.Try(func() bool { return c.At(segment, func() bool { return c.covers(reader, writer) }) })
+}
+
+func (c *comparer) compare(reader, writer shape) bool {
+	r, w := reader.node, writer.node
+	isNumber := func(s shape) bool { return s.aspect == "number" || s.aspect == "integer" }
+	switch {
+	case reader.aspect == anything || writer.aspect == nothing:
+		return true
+	case reader.criterion() != "" && writer.criterion() != "":
+		return c.combinations(reader, writer)
+	case c.coversPart(reader, writer):
+		return true
+	case isNumber(reader) && isNumber(writer):
+		return all(c.numbers(r.numberRules, w.numberRules),
+			reader.aspect == "number" || writer.aspect == "integer" || c.Conflict("TYPE_NARROWED", "accepts only integers, unlike {writer}", ""))
+	case reader.aspect != writer.aspect:
+		// Kafka Connect's converter has written decimals both as strings and as numbers.
+		return r.source.Get("connect.type").Text() == "bytes" && w.source.Get("connect.type").Text() == "bytes" ||
+			c.Conflict("TYPE_CHANGED", "has another type than {writer}", "")
+	}
+	switch reader.aspect {
+	case "string":
+		return c.strings(r.stringRules, w.stringRules)
+	case "array":
+		return c.arrays(r.arrayRules, w.arrayRules)
+	case "object":
+		return c.objects(r.objectRules, w.objectRules)
+	case "enum":
+		return c.values("enum", r.enum, w.enum)
+	case "const":
+		return c.values("const", r.constant, w.constant)
+	case "not":
+		return c.tryAt("not", c.shapeOf(w.not), c.shapeOf(r.not)) || c.narrows("not", "NOT_TYPE_EXTENDED")
+	}
+	return true
+}
+
+// coversPart handles a pair of which one side is a combination. One alternative of the reader, or one condition of the writer,
+// is enough.
+func (c *comparer) coversPart(reader, writer shape) bool {
+	if parts := c.partsOf(reader); len(parts) == 1 || reader.criterion() != "allOf" && parts != nil {
+		return slices.ContainsFunc(parts, func(part shape) bool { return c.tryAt(reader.criterion(), part, writer) })
+	}
+	parts := c.partsOf(writer)
+	return (len(parts) == 1 || writer.criterion() == "allOf") &&
+		slices.ContainsFunc(parts, func(part shape) bool { return c.tryAt(writer.criterion(), reader, part) })
+}
+
+func (c *comparer) combinations(reader, writer shape) bool {
+	readers, writers := c.partsOf(reader), c.partsOf(writer)
+	to, from := reader.criterion(), writer.criterion()
+	widens := to == from || to == "anyOf" || len(writers) == 1 && (len(readers) == 1 || to == "oneOf") || len(readers) == 1 && from == "allOf"
+	if !c.Spend(len(readers)+len(writers)) || !widens {
+		return c.Conflict("COMBINED_TYPE_CHANGED", "combines subschemas in another way than {writer}", "")
+	}
+	pairs := match(len(writers), len(readers), func(i, j int) bool { return c.tryAt(from, readers[j], writers[i]) }, func() bool { return c.Spend(1) })
+	return all(
+		len(readers) <= len(writers) || to != "allOf" || c.Conflict("PRODUCT_TYPE_EXTENDED", "has more conditions than {writer}", ""),
+		len(readers) >= len(writers) || from == "allOf" || c.Conflict("SUM_TYPE_NARROWED", "has fewer alternatives than {writer}", ""),
+		pairs == min(len(readers), len(writers)) || c.Conflict("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "has no compatible subschema for one of {writer}", ""))
+}
+
+func (c *comparer) values(keyword string, reader, writer map[string]bool) bool {
+	shared := 0
+	for key := range writer {
+		if c.Spend(1+len(key)/64) && reader[key] {
+			shared++
+		}
+	}
+	switch shared {
+	case len(writer):
+		return true
+	case len(reader):
+		return c.narrows(keyword, "ENUM_ARRAY_NARROWED")
+	}
+	return c.narrows(keyword, "ENUM_ARRAY_CHANGED")
+}
+
+// unbounded is the span without keywords.
+var unbounded = span{-1, -1}
+
+// span compares the keywords "min" and "max" + noun.
+func (c *comparer) span(noun string, reader, writer span) bool {
+	bound := func(end string, reader, writer int, tighter bool, change string) bool {
+		if writer < 0 {
+			change = "ADDED"
+		}
+		return reader < 0 || writer >= 0 && !tighter || c.narrows(end+noun, strings.ToUpper(end+"_"+noun+"_"+change))
+	}
+	return all(bound("max", reader.max, writer.max, reader.max < writer.max, "DECREASED"),
+		bound("min", reader.min, writer.min, reader.min > writer.min, "INCREASED"))
+}
+
+func (c *comparer) strings(reader, writer *stringRules) bool {
+	if reader == nil {
+		return true
+	}
+	if writer == nil {
+		writer = &stringRules{length: unbounded}
+	}
+	ok := c.span("Length", reader.length, writer.length)
+	switch {
+	case reader.pattern == nil:
+	case writer.pattern == nil:
+		return c.narrows("pattern", "PATTERN_ADDED")
+	case reader.pattern.text != writer.pattern.text:
+		return c.narrows("pattern", "PATTERN_CHANGED")
+	}
+	return ok
+}
+
+func (c *comparer) numbers(reader, writer *numberRules) bool {
+	if reader == nil {
+		return true
+	}
+	if writer == nil {
+		writer = &numberRules{}
+	}
+	bound := func(keyword, kind string, reader, writer *number) bool {
+		switch lower := strings.HasSuffix(kind, "MINIMUM"); {
+		case reader == nil:
+		case writer == nil:
+			return c.narrows(keyword, kind+"_ADDED")
+		case lower && reader.rounded > writer.rounded:
+			return c.narrows(keyword, kind+"_INCREASED")
+		case !lower && reader.rounded < writer.rounded:
+			return c.narrows(keyword, kind+"_DECREASED")
+		}
+		return true
+	}
+	return all(
+		bound("maximum", "MAXIMUM", reader.maximum, writer.maximum),
+		bound("minimum", "MINIMUM", reader.minimum, writer.minimum),
+		bound("exclusiveMaximum", "EXCLUSIVE_MAXIMUM", reader.exclusiveMaximum, writer.exclusiveMaximum),
+		bound("exclusiveMinimum", "EXCLUSIVE_MINIMUM", reader.exclusiveMinimum, writer.exclusiveMinimum),
+		c.multiples(reader.multipleOf, writer.multipleOf))
+}
+
+func (c *comparer) multiples(reader, writer *number) bool {
+	switch {
+	case reader == nil || writer != nil && c.Spend(16) && divides(reader.exact, writer.exact):
+		return true
+	case writer == nil:
+		return c.narrows("multipleOf", "MULTIPLE_OF_ADDED")
+	case divides(writer.exact, reader.exact):
+		return c.narrows("multipleOf", "MULTIPLE_OF_EXPANDED")
+	}
+	return c.narrows("multipleOf", "MULTIPLE_OF_CHANGED")
+}

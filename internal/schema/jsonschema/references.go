@@ -1,0 +1,197 @@
+package jsonschema
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
+)
+
+const maxURL = 2048
+
+// resource is a document, or a subschema with an $id.
+type resource struct {
+	url     *url.URL
+	source  *input.Value
+	draft   draft
+	anchors map[string]*node
+	dynamic map[string]*node // $recursiveAnchor is the anchor ""
+}
+
+// link is a reference whose target may not be compiled yet.
+type link struct {
+	from    *node
+	to      string
+	dynamic bool
+}
+
+// Parse compiles a schema. A $ref resolves only within the schema and its dependencies, whatever its scheme.
+func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
+	c := compiler{nodes: map[*input.Value]*node{}, byURL: map[string]*resource{}, byName: map[string]*resource{}, patterns: map[string]*pattern{}}
+	root := c.document(text, &resource{url: &url.URL{Scheme: "registry", Path: "/"}, draft: draft7}, "")
+	if c.err != nil {
+		return nil, c.err
+	}
+	for _, d := range dependencies {
+		dependency := c.document(d.Text, root.resource, d.Name)
+		if c.err != nil {
+			return nil, fmt.Errorf("reference %.200s: %w", d.Name, c.err)
+		}
+		c.byName[strings.TrimPrefix(d.Name, "./")] = dependency.resource
+	}
+	for i := 0; i < len(c.links) && c.err == nil; i++ { // a target can add links
+		c.resolve(c.links[i])
+	}
+	if c.err == nil && hasCycle(c.nodes) {
+		c.err = errors.New("a $ref leads back to itself without descending into a property or an item")
+	}
+	if c.err != nil {
+		return nil, c.err
+	}
+	return &Schema{root: root, text: string(root.source.Append(nil, false))}, nil
+}
+
+func (c *compiler) document(text string, parent *resource, name string) *node {
+	source, err := input.ParseJSON([]byte(text))
+	if err != nil {
+		c.fail(err)
+		return nil
+	}
+	location := parent.url
+	if relative, err := url.Parse(name); err == nil { // otherwise, only its name leads to it
+		location = location.ResolveReference(relative)
+	}
+	return c.schema(source, c.addResource(location, source, draftOf(source, parent.draft)), "a document")
+}
+
+func (c *compiler) addResource(location *url.URL, source *input.Value, d draft) *resource {
+	r := &resource{source: source, draft: d, anchors: map[string]*node{}, dynamic: map[string]*node{}}
+	c.locate(r, location)
+	return r
+}
+
+// locate sets the base URL of a resource. Earlier URLs still lead to it, and the first resource with a URL keeps it.
+func (c *compiler) locate(r *resource, location *url.URL) {
+	r.url = location
+	if address := location.String(); len(address) > maxURL {
+		c.fail(input.Exceeded("an $id or the name of a reference is longer than %d bytes", maxURL))
+	} else if c.byURL[address] == nil {
+		c.byURL[address] = r
+	}
+}
+
+// identify applies the $id and the anchors of a schema.
+func (c *compiler) identify(n *node) {
+	v, keyword := n.source, "$id"
+	if n.resource.draft == draft4 {
+		keyword = "id"
+	}
+	location, anchor, _ := strings.Cut(v.Get(keyword).Text(), "#")
+	if n.ignoresSiblings() && v != n.resource.source {
+		return
+	}
+	if relative, err := url.Parse(location); location != "" && err == nil {
+		if location := n.resource.url.ResolveReference(relative); v == n.resource.source {
+			c.locate(n.resource, location)
+		} else {
+			n.resource = c.addResource(location, v, draftOf(v, n.resource.draft))
+		}
+	}
+	r := n.resource
+	if r.draft >= draft2019 {
+		anchor = v.Get("$anchor").Text()
+	}
+	if anchor != "" {
+		r.anchors[anchor] = n
+	}
+	if anchor := v.Get("$dynamicAnchor").Text(); anchor != "" && r.draft >= draft2020 {
+		r.anchors[anchor], r.dynamic[anchor] = n, n
+	}
+	if v.Get("$recursiveAnchor").Literal() == "true" && r.draft == draft2019 && v == r.source {
+		r.dynamic[""] = n
+	}
+}
+
+// ignoresSiblings reports whether the schema is nothing but a $ref, as it is up to draft 7.
+func (n *node) ignoresSiblings() bool {
+	return n.resource.draft < draft2019 && n.source.Get("$ref") != nil
+}
+
+func (c *compiler) resolve(l link) {
+	location, fragment, _ := strings.Cut(l.to, "#")
+	r := l.from.resource
+	if location != "" {
+		base := r.url
+		r = c.byName[strings.TrimPrefix(location, "./")]
+		if relative, err := url.Parse(location); err == nil {
+			r = cmp.Or(c.byURL[base.ResolveReference(relative).String()], r)
+		}
+	}
+	if r == nil {
+		c.fail(fmt.Errorf("$ref %.200q is not among the schema's references; register its target, and add a reference with that name", l.to))
+		return
+	}
+	if decoded, err := url.PathUnescape(fragment); err == nil {
+		fragment = decoded
+	}
+	target := r.anchors[fragment]
+	if v, within := c.follow(r, fragment); v != nil {
+		target = c.schema(v, within, "the target of a $ref")
+	}
+	switch {
+	case target == nil:
+		c.fail(fmt.Errorf("$ref %.200q points to nothing", l.to))
+	case l.dynamic:
+		l.from.dynamicRef, l.from.dynamicAnchor, l.from.rebinds = target, fragment, r.dynamic[fragment] == target
+	default:
+		l.from.ref = target
+	}
+}
+
+// follow returns the value at a JSON pointer, or nil, and the resource that contains it.
+func (c *compiler) follow(r *resource, pointer string) (*input.Value, *resource) {
+	v, tokens := r.source, strings.Split(pointer, "/")
+	if tokens[0] != "" {
+		return nil, nil
+	}
+	for _, token := range tokens[1:] {
+		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(v.Items()) {
+			v = v.Items()[i]
+		} else {
+			v = v.Get(strings.ReplaceAll(strings.ReplaceAll(token, "~1", "/"), "~0", "~"))
+		}
+		if n := c.nodes[v]; n != nil {
+			r = n.resource
+		}
+	}
+	return v, r
+}
+
+// hasCycle reports whether a schema applies itself to the same value, which would never end.
+func hasCycle(nodes map[*input.Value]*node) bool {
+	finished := map[*node]bool{} // false while a node is being visited
+	var visit func(n *node) bool
+	visit = func(n *node) bool {
+		if done, seen := finished[n]; seen || n == nil {
+			return seen && !done
+		}
+		finished[n] = false
+		next := slices.Concat(n.allOf, n.anyOf, n.oneOf, []*node{n.ref, n.not, n.condition, n.then, n.otherwise})
+		if !n.rebinds {
+			next = append(next, n.dynamicRef)
+		}
+		if n.objectRules != nil {
+			next = slices.AppendSeq(next, maps.Values(n.dependentSchemas))
+		}
+		found := slices.ContainsFunc(next, visit)
+		finished[n] = true
+		return found
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Values(nodes)), visit)
+}

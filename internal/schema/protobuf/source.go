@@ -1,0 +1,131 @@
+package protobuf
+
+import (
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// parse parses a file in any form that clients send: as a base64 descriptor, or as text that protoc may reject for its
+// explicit map entries and for Confluent's options without their import.
+func (c *compiler) parse(name, source string, handler *reporter.Handler) (parser.Result, error) {
+	if serialized, err := base64.StdEncoding.DecodeString(strings.TrimSpace(source)); err == nil {
+		return parseDescriptor(name, serialized)
+	}
+	if err := checkText(source); err != nil {
+		return nil, err
+	}
+	tree, err := parser.Parse(name, strings.NewReader(source), handler)
+	if err != nil {
+		return nil, err
+	}
+	entries := takeMapEntryOptions(tree)
+	parsed, err := parser.ResultFromAST(tree, false, handler)
+	if err != nil {
+		return nil, err
+	}
+	file, needsMeta := parsed.FileDescriptorProto(), false
+	if err := checkNames(file); err != nil {
+		return nil, err
+	}
+	// Validation builds the full name of every element, so it follows the check of their length.
+	if parsed, err = parser.ResultFromAST(tree, true, handler); err != nil {
+		return nil, err
+	}
+	file = parsed.FileDescriptorProto()
+	eachMessage(file.ProtoReflect(), func(m protoreflect.Message) {
+		switch part := m.Interface().(type) {
+		case *descriptorpb.DescriptorProto:
+			if entries[parsed.MessageNode(part)] {
+				part.Options = &descriptorpb.MessageOptions{MapEntry: new(true)}
+			}
+		case *descriptorpb.UninterpretedOption_NamePart:
+			option, ok := strings.CutPrefix(strings.TrimPrefix(part.GetNamePart(), "."), "confluent.")
+			needsMeta = needsMeta || ok && strings.HasSuffix(option, "_meta")
+		}
+		if c.lax {
+			dropCustomOptions(m)
+		}
+	})
+	if needsMeta = needsMeta && file.GetPackage() != "confluent" && !slices.Contains(file.GetDependency(), metaFile); needsMeta {
+		file.Dependency = append(file.Dependency, metaFile)
+	}
+	if len(entries) > 0 || needsMeta { // the linker accepts explicit map entries only in a descriptor
+		return parser.ResultWithoutAST(file), nil
+	}
+	return parsed, nil
+}
+
+func parseDescriptor(name string, serialized []byte) (parser.Result, error) {
+	if nestedBeyond(serialized, maxNesting) {
+		return nil, errNesting
+	}
+	file := new(descriptorpb.FileDescriptorProto)
+	if proto.Unmarshal(serialized, file) != nil {
+		return nil, errors.New("expected the text of a .proto file, or a FileDescriptorProto in base64")
+	}
+	file.Name, file.SourceCodeInfo = &name, nil
+	err := checkNames(file)
+	eachMessage(file.ProtoReflect(), func(m protoreflect.Message) {
+		if _, ok := m.Interface().(*descriptorpb.UninterpretedOption); ok {
+			err = errors.New("the descriptor has uninterpreted options; send the descriptor of a compiled file")
+		}
+	})
+	return parser.ResultWithoutAST(file), err
+}
+
+// takeMapEntryOptions removes the option map_entry, and returns its value for the messages that had it.
+func takeMapEntryOptions(tree *ast.FileNode) map[ast.Node]bool {
+	entries := map[ast.Node]bool{}
+	_ = ast.Walk(tree, &ast.SimpleVisitor{DoVisitMessageNode: func(message *ast.MessageNode) error { // never fails
+		message.Decls = slices.DeleteFunc(message.Decls, func(element ast.MessageElement) bool {
+			option, ok := element.(*ast.OptionNode)
+			if ok = ok && option.Name.Parts[0].Value() == "map_entry"; ok {
+				entries[message] = option.Val.Value() == ast.Identifier("true")
+			}
+			return ok
+		})
+		return nil
+	}})
+	return entries
+}
+
+// dropCustomOptions removes options such as (confluent.field_meta), which do not affect decoding.
+func dropCustomOptions(m protoreflect.Message) {
+	field := m.Descriptor().Fields().ByName("uninterpreted_option")
+	if field == nil {
+		return
+	}
+	list, kept := m.Mutable(field).List(), 0
+	for i := range list.Len() {
+		if option := list.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption); !option.GetName()[0].GetIsExtension() {
+			list.Set(kept, list.Get(i))
+			kept++
+		}
+	}
+	list.Truncate(kept)
+}
+
+// eachMessage visits a part of a descriptor, and then all parts within it.
+func eachMessage(m protoreflect.Message, visit func(protoreflect.Message)) {
+	visit(m)
+	for field, value := range m.Range {
+		switch {
+		case field.Message() == nil:
+		case field.IsList():
+			for i := range value.List().Len() {
+				eachMessage(value.List().Get(i).Message(), visit)
+			}
+		default:
+			eachMessage(value.Message(), visit)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package schema
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
+)
+
+// Reference points to a registered version. Its name is an Avro type, a Protobuf import or the URL of a JSON $ref.
+type Reference struct {
+	Name    string
+	Subject string
+	Version int
+}
+
+// Dependency is the text of a referenced schema, under the name of the reference.
+type Dependency = input.Dependency
+
+// Lookup returns the text and the references of a registered version.
+type Lookup func(subject string, version int) (text string, references []Reference, err error)
+
+// Resolve returns the schemas that references lead to, directly or indirectly, each after those that it uses. Among
+// references with one name, the first wins. An error of lookup is returned as it is; other errors match ErrInvalid.
+func Resolve(references []Reference, lookup Lookup) ([]Dependency, error) {
+	r := resolver{lookup: lookup, seen: map[string]bool{}, open: map[Reference]bool{}}
+	if err := r.visit(references); err != nil {
+		return nil, err
+	}
+	return r.found, nil
+}
+
+type resolver struct {
+	lookup Lookup
+	seen   map[string]bool
+	open   map[Reference]bool // the versions that are being visited, without names
+	found  []Dependency
+	size   int
+}
+
+func (r *resolver) visit(references []Reference) error {
+	for _, ref := range references {
+		version := Reference{Subject: ref.Subject, Version: ref.Version}
+		switch {
+		case ref.Name == "" || ref.Subject == "":
+			return fmt.Errorf("%w: a reference needs a name, a subject and a version", ErrInvalid)
+		case r.open[version]:
+			return fmt.Errorf("%w: version %d of subject %q refers to itself", ErrInvalid, ref.Version, ref.Subject)
+		case r.seen[ref.Name]:
+			continue
+		}
+		r.seen[ref.Name] = true
+		text, nested, err := r.lookup(ref.Subject, ref.Version)
+		if err != nil {
+			return err
+		}
+		r.size += len(text)
+		if err := checkTotals(len(r.seen), r.size); err != nil {
+			return err
+		}
+		r.open[version] = true
+		if err := r.visit(nested); err != nil {
+			return err
+		}
+		delete(r.open, version)
+		r.found = append(r.found, Dependency{Name: ref.Name, Text: text})
+	}
+	return nil
+}
+
+func checkSize(text string, dependencies []Dependency) error {
+	size := len(text)
+	if size > MaxSize {
+		return fmt.Errorf("%w: %w", ErrInvalid, input.Exceeded("the schema is larger than %d bytes", MaxSize))
+	}
+	for _, d := range dependencies {
+		size += len(d.Text)
+	}
+	return checkTotals(len(dependencies), size)
+}
+
+func checkTotals(references, size int) error {
+	switch {
+	case references > MaxReferences:
+		return fmt.Errorf("%w: %w", ErrInvalid, input.Exceeded("the schema has more than %d direct and indirect references", MaxReferences))
+	case size > MaxTotalSize:
+		return fmt.Errorf("%w: %w", ErrInvalid, input.Exceeded("the schema and its references are larger than %d bytes", MaxTotalSize))
+	}
+	return nil
+}

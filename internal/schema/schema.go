@@ -1,0 +1,158 @@
+// Package schema parses, identifies and compares Avro, Protobuf and JSON schemas as Confluent Schema Registry does, and
+// validates payloads against them. It opens no file and no connection, and all of its work is bounded.
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema/avro"
+	"github.com/chronik-stream/chronik/internal/schema/input"
+	"github.com/chronik-stream/chronik/internal/schema/jsonschema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
+)
+
+// Type is a schema format, spelled as in the registry's API.
+type Type string
+
+// The supported formats.
+const (
+	Avro     Type = "AVRO"
+	JSON     Type = "JSON"
+	Protobuf Type = "PROTOBUF"
+)
+
+// ParseType returns the format with a name. The empty name means Avro.
+func ParseType(name string) (Type, error) {
+	switch t := Type(name); t {
+	case "":
+		return Avro, nil
+	case Avro, JSON, Protobuf:
+		return t, nil
+	}
+	return "", fmt.Errorf("%w: unknown schema type %.40q; use AVRO, JSON or PROTOBUF", ErrInvalid, name)
+}
+
+// The limits of a schema.
+const (
+	MaxSize       = 1 << 20 // bytes of one schema's text
+	MaxTotalSize  = 4 << 20 // bytes of a schema and all of its dependencies
+	MaxReferences = 1000    // direct and indirect
+)
+
+var (
+	// ErrInvalid matches every error that rejects a schema or its references.
+	ErrInvalid = errors.New("invalid schema")
+	// ErrLimit also matches if a schema, a comparison or a payload exceeds a limit of size, nesting or work.
+	ErrLimit = input.ErrLimit
+)
+
+// Schema is a parsed schema. It is immutable and safe for concurrent use.
+type Schema struct {
+	kind   Type
+	parsed parsed
+}
+
+// parsed is what the formats have in common.
+type parsed interface {
+	Text() string
+	Normalized() string
+}
+
+// Parse compiles a schema. Protobuf may be text or a base64 descriptor. The dependencies are those that Resolve returns.
+// Every error matches ErrInvalid.
+func Parse(t Type, text string, dependencies []Dependency) (*Schema, error) {
+	if err := checkSize(text, dependencies); err != nil {
+		return nil, err
+	}
+	text = strings.TrimPrefix(text, "\uFEFF")
+	if strings.TrimSpace(text) == "" {
+		return nil, fmt.Errorf("%w: the schema is empty", ErrInvalid)
+	}
+	s, err := &Schema{kind: t}, error(nil)
+	switch t {
+	case Avro:
+		s.parsed, err = avro.Parse(text, dependencies)
+	case Protobuf:
+		s.parsed, err = protobuf.Parse(text, dependencies)
+	case JSON:
+		s.parsed, err = jsonschema.Parse(text, dependencies)
+	default:
+		err = fmt.Errorf("unknown schema type %.40q", t)
+	}
+	if err == nil && len(s.Text()) > MaxSize { // stored text must parse again
+		err = input.Exceeded("the formatted schema is larger than %d bytes", MaxSize)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return s, nil
+}
+
+// Type returns the format of the schema.
+func (s *Schema) Type() Type { return s.kind }
+
+// Text returns the canonical text, which a registry stores and returns. Two schemas of one type and with the same
+// references are identical if their texts are equal. Parsing the text yields the same text.
+func (s *Schema) Text() string { return s.parsed.Text() }
+
+// Normalized returns the text that replaces Text if a client requests normalization: the order of properties, imports,
+// options and Protobuf fields no longer matters. Parsing it yields a schema whose Text and Normalized both equal it.
+func (s *Schema) Normalized() string { return s.parsed.Normalized() }
+
+// Format returns the schema as the API's parameter "format" selects it. "serialized" is the base64 descriptor of a
+// Protobuf schema, and "resolved" is an Avro schema with its references inlined. Anything else yields Text.
+func (s *Schema) Format(format string) string {
+	switch p := s.parsed.(type) {
+	case *protobuf.Schema:
+		if strings.EqualFold(format, "serialized") {
+			return p.Serialized()
+		}
+	case *avro.Schema:
+		if strings.EqualFold(format, "resolved") {
+			return p.Resolved()
+		}
+	}
+	return s.Text()
+}
+
+// RecordName returns the name that the record name strategies put into a subject: the full name of an Avro type, the
+// title of a JSON schema, or the full name of the Protobuf message that body selects. The body is what ParseFrame returns.
+// RecordName does not allocate.
+func (s *Schema) RecordName(f Frame, body []byte) (string, error) {
+	switch p := s.parsed.(type) {
+	case *avro.Schema:
+		return p.Root().FullName(), nil
+	case *protobuf.Schema:
+		indexes, _, err := f.splitIndexes(body)
+		if err != nil {
+			return "", err
+		}
+		return p.MessageName(indexes)
+	}
+	if title := s.parsed.(*jsonschema.Schema).Title(); title != "" {
+		return title, nil
+	}
+	return "", errors.New("the JSON schema has no title, which a record name strategy needs")
+}
+
+// Validate returns an error unless body, which ParseFrame returns, is exactly one value of the schema. Its time and memory
+// are linear in the size of the body. It does not allocate for valid Avro and Protobuf payloads, and does not retain body.
+// Errors name fields, but do not quote the payload.
+func (s *Schema) Validate(f Frame, body []byte) error {
+	switch p := s.parsed.(type) {
+	case *avro.Schema:
+		if p.Root().Kind == avro.Bytes { // Confluent's serializers omit the length
+			return nil
+		}
+		return p.Validate(body)
+	case *protobuf.Schema:
+		indexes, payload, err := f.splitIndexes(body)
+		if err != nil {
+			return err
+		}
+		return p.Validate(indexes, payload)
+	}
+	return s.parsed.(*jsonschema.Schema).Validate(body)
+}
