@@ -148,6 +148,7 @@ type Settings struct {
 	RemoteCopyLagBytes       int64         // log.remote.copy.lag.bytes
 
 	Tiering Tiering
+	Backup  Backup
 
 	ReplicaLagTimeMax            time.Duration // replica.lag.time.max.ms
 	ReplicaFetchMaxBytes         int32         // replica.fetch.max.bytes
@@ -238,6 +239,8 @@ type Topic struct {
 
 	// The items of these two lists, if IndexThrottled was called.
 	LeaderThrottledSet, FollowerThrottledSet map[string]struct{}
+
+	BackupExclude bool // backup.exclude
 
 	RemoteStorageEnable      bool  // remote.storage.enable
 	RemoteLogCopyDisable     bool  // remote.log.copy.disable

@@ -39,6 +39,7 @@ var sections = []struct {
 	{"Topic creation", creationProperties},
 	{"Retention", retentionProperties},
 	{"Tiered storage", concat(storeProperties, uploadProperties, remoteReadProperties)},
+	{"Backup", backupProperties},
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},

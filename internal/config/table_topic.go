@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// topicProperties declares every topic configuration of Kafka 4.4, and Chronik's own: write.caching, produce.validation.
+// topicProperties declares every topic configuration of Kafka 4.4, and Chronik's own.
 func topicProperties() []Property {
 	return slices.Concat(topicRecordProperties(), topicSegmentProperties(), topicRetentionProperties(), topicReplicaProperties())
 }
@@ -220,6 +220,11 @@ func topicReplicaProperties() []Property {
 			Doc: "The age at which a closed segment of a tiered topic is uploaded, unless the lag in bytes is reached first; -1 " +
 				"means the local retention time.",
 			topic: func(t *Topic) any { return &t.RemoteCopyLagMillis }, from: func(s *Settings) any { return &s.RemoteCopyLagMillis },
+		},
+		{
+			Name: "backup.exclude", Type: Boolean, Default: "false", Own: true,
+			Doc:   "Whether restore points omit the topic's records. The topic is then restored empty, at its end offsets.",
+			topic: func(t *Topic) any { return &t.BackupExclude },
 		},
 		{
 			Name: "remote.log.copy.disable", Type: Boolean, Default: "false",

@@ -26,6 +26,7 @@ func TestWhatPropertiesPromiseIsRead(t *testing.T) {
 		return m
 	}
 	settings, topics := names(&s), names(&topic)
+	maps.Copy(settings, names(&s.Backup))
 	maps.Copy(settings, names(&s.Tiering))
 	maps.Copy(settings, names(&s.Tiering.Options))
 	through := map[string][]*Property{} // the topic properties that take their default from a field

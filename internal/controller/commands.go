@@ -94,6 +94,10 @@ var commands = map[reflect.Type]Traits{
 		Class: ClassBroker, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetRenewStoreOwner().GetBrokerId() },
 	},
+	kind[clusterv1.Command_CommitBackup](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetCommitBackup().GetBrokerId() },
+	},
 
 	// Commands that the controller issues, on its own or for a registration, heartbeat or membership RPC.
 	kind[clusterv1.Command_RegisterBroker]():     {Class: ClassBroker},

@@ -93,6 +93,9 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 	if err != nil {
 		return err
 	}
+	if err := d.checkBackup(config.KindTopic, t.GetName(), nil, configs); err != nil {
+		return err
+	}
 	if err := d.checkTiering(t.GetName(), nil, configs); err != nil {
 		return err
 	}

@@ -120,6 +120,8 @@ func (d *Draft) apply(r *Record) {
 		d.removeTier(toID(k.TierRemoved.GetTopicId()))
 	case *metadatav1.Record_StoreOwner:
 		d.setStoreOwner(k.StoreOwner)
+	case *metadatav1.Record_Backup:
+		d.setBackup(k.Backup)
 	case *metadatav1.Record_Config:
 		d.changeConfig(k.Config)
 	case *metadatav1.Record_ClientQuota:

@@ -20,6 +20,8 @@ type Delta struct {
 	ClientQuotas bool
 	// ACLs: one was added or removed.
 	ACLs bool
+	// Backup: the backup state has changed.
+	Backup bool
 
 	brokers   map[int32]struct{}
 	topics    map[ID]*TopicDelta
@@ -41,7 +43,7 @@ type TopicDelta struct {
 
 // Empty reports whether nothing was touched.
 func (d *Delta) Empty() bool {
-	return !d.Cluster && !d.Controller && !d.ProducerIDs && !d.ClientQuotas && !d.ACLs && len(d.brokers) == 0 && len(d.topics) == 0 && len(d.resources) == 0 && len(d.users) == 0
+	return !d.Cluster && !d.Controller && !d.ProducerIDs && !d.ClientQuotas && !d.ACLs && !d.Backup && len(d.brokers) == 0 && len(d.topics) == 0 && len(d.resources) == 0 && len(d.users) == 0
 }
 
 // HasResource reports whether settings of the resource, which is not a topic, were touched.
@@ -107,6 +109,7 @@ func (d *Delta) Merge(next *Delta) {
 	d.Cluster = d.Cluster || next.Cluster
 	d.Controller = d.Controller || next.Controller
 	d.ProducerIDs = d.ProducerIDs || next.ProducerIDs
+	d.Backup = d.Backup || next.Backup
 	d.ClientQuotas = d.ClientQuotas || next.ClientQuotas
 	d.ACLs = d.ACLs || next.ACLs
 	for id := range next.brokers {
@@ -182,6 +185,7 @@ func Diff(from, to *Image) *Delta {
 		Cluster:      from.clusterDigest() != to.clusterDigest(),
 		Controller:   from.controller != to.controller || from.term != to.term,
 		ProducerIDs:  from.nextProducerID != to.nextProducerID,
+		Backup:       from.backup != to.backup,
 		ClientQuotas: from.quotasDigest != to.quotasDigest,
 		ACLs:         from.aclsDigest != to.aclsDigest,
 	}

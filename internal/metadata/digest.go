@@ -205,6 +205,9 @@ func (i *Image) clusterDigest() uint64 {
 		c.str(22, string(marshal(i.kafkaOrigin)))
 	}
 	c.storeOwner(52, i.storeOwner)
+	if i.backup != (BackupState{}) {
+		c.str(70, string(marshal(i.backup.Message())))
+	}
 	return c.sum()
 }
 

@@ -67,6 +67,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: MembershipVersion, Max: 1},
 		{Name: StorageVersion, Max: 2},
 		{Name: TieredVersion, Max: 1},
+		{Name: BackupVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

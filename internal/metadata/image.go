@@ -28,6 +28,7 @@ type Image struct {
 	seeding     Seeding
 	kafkaOrigin *metadatav1.KafkaOrigin
 	storeOwner  StoreOwner
+	backup      BackupState
 
 	controller int32
 	term       uint64

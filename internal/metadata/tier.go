@@ -152,15 +152,19 @@ func (i *Image) HasTiering() bool { return i.FeatureLevel(TieredVersion) >= 1 }
 
 // RequireTiering returns nil if the cluster has the feature level, and all brokers have the same object store.
 func (i *Image) RequireTiering() *Error {
-	brokers := i.DataBrokers()
 	if err := i.RequireFeature("tiered topics", TieredVersion, 1); err != nil {
 		return &Error{Code: CodeInvalidConfig, Message: err.Message}
 	}
+	return i.requireStore("remote.storage.enable=true")
+}
+
+func (i *Image) requireStore(what string) *Error {
+	brokers := i.DataBrokers()
 	for _, b := range brokers {
 		switch first := brokers[0]; {
 		case b.Store == "":
-			return Errorf(CodeInvalidConfig, "remote.storage.enable=true requires an object store, and broker %d has none: %s",
-				b.ID, cmp.Or(b.StoreError, "set remote.storage.url on all brokers"))
+			return Errorf(CodeInvalidConfig, "%s requires an object store, and broker %d has none: %s",
+				what, b.ID, cmp.Or(b.StoreError, "set remote.storage.url on all brokers"))
 		case b.Store != first.Store:
 			return Errorf(CodeInvalidConfig, "broker %d uses the object store %s, but broker %d uses %s; "+
 				"set the same remote.storage.url on all brokers", first.ID, first.Store, b.ID, b.Store)

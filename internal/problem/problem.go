@@ -18,11 +18,12 @@ const (
 	Transactions  Kind = "transactions"
 	Queues        Kind = "queues"
 	ObjectStore   Kind = "object-store"
+	Backup        Kind = "backup" // restore points are overdue, or a restore fails
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore}
+	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup}
 }
 
 // Problem is a condition that needs an operator's attention.

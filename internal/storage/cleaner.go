@@ -182,6 +182,7 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	if !l.hasRun(p.segments) {
 		return errLogChanged // a repair may have lowered the clean point
 	}
+	l.cleaning.reach.Store(max(l.cleaning.reach.Load(), p.to))
 	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.o.BufferBytes/2)}
 	if err := r.prepare(); err != nil {
 		return err

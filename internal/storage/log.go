@@ -53,6 +53,7 @@ type Log struct {
 		holes  atomic.Bool  // the clean point is durable: recovery expects missing offsets between batches
 		empty  atomic.Bool  // a read has found a batch without records
 		failed atomic.Bool  // see Uncleanable
+		reach  atomic.Int64 // see CompactionReach
 
 		// See purges.go.
 		purged    atomic.Int64 // bounds the purges of this log's cleaner

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -32,14 +33,19 @@ type Snapshot struct {
 	Gaps bool
 	// PurgeOffset is Log.PurgeOffset.
 	PurgeOffset int64
+	// Omitted is the size of the segments that the limit of SnapshotRecords has left out.
+	Omitted int64
 }
 
 // SnapshotSegment is a segment of a Snapshot. The checksums of its batches have not been verified.
 type SnapshotSegment struct {
 	segment.Reader
 	End int64 // the offset after its last batch
+	// Skipped is the size of the batches below the start of a SnapshotRecords. Verify starts after them.
+	Skipped int64
 
-	file *snapshotFile
+	afterSkipped int64
+	file         *snapshotFile
 }
 
 // Snapshot captures the whole batches from one offset up to, but excluding, another. It limits the range to the
@@ -49,6 +55,38 @@ type SnapshotSegment struct {
 // If below is less than the high watermark, compaction may have removed records in favor of later ones that the
 // snapshot lacks.
 func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
+	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error {
+		if err := snap.captureRecords(l, segments, from, below, math.MaxInt64); err != nil {
+			return err
+		}
+		return snap.captureState(l, segments, committed)
+	})
+}
+
+// SnapshotRecords is Snapshot without the producer state and the aborted transactions, so its cost does not depend on
+// the size of the segments. It ends early, with a segment, when those after the first one have reached maxBytes.
+func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
+	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, _ int64) (err error) {
+		if err := snap.captureRecords(l, segments, from, below, maxBytes); err != nil {
+			return err
+		}
+		switch first := &snap.Segments[0]; {
+		case first.Size == 0 || from <= first.Base:
+		case from >= first.End:
+			first.Skipped, first.afterSkipped = first.Size, first.End
+		default:
+			size, _, view := segments[0].indexed()
+			first.Skipped, first.afterSkipped, err = segments[0].boundary(first.file.handle, view, size, from)
+		}
+		return err
+	})
+}
+
+// CompactionReach returns an offset at and above which no record or marker has caused compaction to remove another one,
+// unless that happened before the log was opened. It rises before the records disappear.
+func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
+
+func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error) (*Snapshot, error) {
 	l.maint.Lock() // excludes truncation, retention and the cleaner's replacements
 	defer l.maint.Unlock()
 	if err := l.Err(); err != nil {
@@ -60,26 +98,36 @@ func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
 		return nil, &OutOfRangeError{Offset: from, Start: start, End: below}
 	}
 	snap := &Snapshot{Gaps: l.cleaning.point.Load() >= 0, PurgeOffset: l.PurgeOffset()}
-	if err := snap.capture(l, from, below, committed); err != nil {
+	segments := *l.segments.Load()
+	if err := capture(snap, segments[findSegment(segments, from):], from, below, committed); err != nil {
 		snap.Release()
 		return nil, fmt.Errorf("snapshot of %s: %w", l.id, err)
 	}
 	return snap, nil
 }
 
-func (snap *Snapshot) capture(l *Log, from, below, committed int64) error {
-	segments := *l.segments.Load()
-	segments = segments[findSegment(segments, from):]
-	for _, s := range segments[:findSegment(segments, below-1)+1] {
+func (snap *Snapshot) captureRecords(l *Log, segments []*logSegment, from, below, maxBytes int64) error {
+	for i, s := range segments[:findSegment(segments, below-1)+1] {
+		if maxBytes <= 0 && i > 0 {
+			size, _ := s.extent()
+			snap.Omitted += size
+			continue
+		}
 		part, err := s.snapshot(below)
 		if err != nil {
 			return err
+		}
+		if i > 0 {
+			maxBytes -= part.Size
 		}
 		snap.Segments, snap.End = append(snap.Segments, part), part.End
 	}
 	snap.Start = min(from, snap.End)
 	snap.Epochs = cutEpochs(trimEpochs(*l.epochs.Load(), snap.Start), snap.End)
+	return nil
+}
 
+func (snap *Snapshot) captureState(l *Log, segments []*logSegment, committed int64) error {
 	atBase, err := l.producersAt(segments[0].base)
 	if err != nil {
 		return err
@@ -121,9 +169,7 @@ func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.En
 
 // snapshot opens the segment's batches that end below an offset. The caller holds maint.
 func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
-	s.mu.Lock()
-	size, end, view := s.size, s.end, s.index.view()
-	s.mu.Unlock()
+	size, end, view := s.indexed()
 	s.doubtsTimes() // Indexes needs the result, and the segment may be deleted by then
 	f := &snapshotFile{source: s, truncations: s.log.tail.truncations.Load()}
 	if size > 0 { // an empty segment may have no file
@@ -140,6 +186,13 @@ func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
 		f.handle = h
 	}
 	return SnapshotSegment{Reader: segment.Reader{Base: s.base, File: io.NewSectionReader(f, 0, size), Size: size}, End: end, file: f}, nil
+}
+
+// indexed returns the extent and the index of the same moment.
+func (s *logSegment) indexed() (size, end int64, v indexView) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.size, s.end, s.index.view()
 }
 
 // boundary returns the position and the offset after the last batch that ends below an offset of the segment.
@@ -168,7 +221,11 @@ func (s SnapshotSegment) Indexes() ([]segment.OffsetEntry, []segment.TimeEntry, 
 
 // Verify returns a verifier for the batches of one of the snapshot's segments. The caller closes it.
 func (snap *Snapshot) Verify(s SnapshotSegment) *segment.Verifier {
-	return s.Verify(segment.Expected{End: s.End, Sparse: snap.Gaps, EpochAt: s.file.source.log.certainEpochAt})
+	v := s.Verify(segment.Expected{End: s.End, Sparse: snap.Gaps, EpochAt: s.file.source.log.certainEpochAt})
+	if s.Skipped > 0 {
+		v.MoveTo(s.Skipped, s.afterSkipped)
+	}
+	return v
 }
 
 // Release closes the snapshot's files. No read may be in progress, and later reads return ErrClosed.

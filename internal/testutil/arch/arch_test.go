@@ -66,6 +66,8 @@ var levels = map[string]int{
 
 	"internal/tier/object": 1, "internal/tier/cache": 1, "internal/tier/manifest": 2, "internal/tier/remote": 4, "internal/tier": 4,
 
+	"proto/backup/v1": 0, "internal/backup/point": 3, "internal/backup/archive": 4,
+
 	"chroniktest": 7,
 
 	"internal/cli": 9,
@@ -80,6 +82,7 @@ var testOnly = []string{"internal/objectstore/storetest", "internal/testutil/wai
 var same = map[string]string{
 	"internal/config -> internal/objectstore": "the settings hold the options of the store",
 	"internal/ops/serde -> internal/schema":   "decoding uses the registry's wire format and references",
+	"proto/backup/v1 -> proto/cluster/v1":     "a point has the name and the tier pointers that the metadata has",
 	"proto/cluster/v1 -> proto/metadata/v1":   "an answer may carry a record",
 	"proto/metadata/v1 -> proto/cluster/v1":   "a stored result of a command is the answer that was given",
 }
@@ -95,7 +98,7 @@ var outside = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
 	{"google.golang.org/grpc", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
@@ -116,7 +119,7 @@ var outside = []struct {
 	{"github.com/go-jose/go-jose/", []string{"internal/security/oauth"}},
 	{"github.com/golang-jwt/jwt/", []string{"internal/security/oauth"}},
 	{"github.com/pavlo-v-chernykh/keystore-go/", []string{"internal/security/certs"}},
-	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/admin"}},
+	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/admin", "internal/backup/point"}},
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text"}},
 	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/platform/socket", "internal/listener", "internal/rpc", "internal/cli"}},

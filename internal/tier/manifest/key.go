@@ -3,6 +3,7 @@ package manifest
 import (
 	"encoding/base64"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -37,6 +38,12 @@ func ClusterPrefix(cluster string) string {
 		}
 	}
 	return string(append(prefix, '/'))
+}
+
+// ParseClusterPrefix is the inverse of ClusterPrefix. It returns false for all other strings.
+func ParseClusterPrefix(prefix string) (cluster string, ok bool) {
+	cluster, err := url.PathUnescape(strings.ReplaceAll(strings.TrimSuffix(prefix, "/"), "=", "%"))
+	return cluster, err == nil && cluster != "" && ClusterPrefix(cluster) == prefix
 }
 
 // Prefix returns the prefix of the keys that a cluster writes for the partition.

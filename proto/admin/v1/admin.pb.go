@@ -36,6 +36,10 @@ type Request struct {
 	//	*Request_DescribeTier
 	//	*Request_AdoptStore
 	//	*Request_FinishImport
+	//	*Request_BackupStatus
+	//	*Request_CreateBackup
+	//	*Request_ListBackups
+	//	*Request_DeleteBackup
 	Operation     isRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -114,6 +118,42 @@ func (x *Request) GetFinishImport() *FinishImportRequest {
 	return nil
 }
 
+func (x *Request) GetBackupStatus() *BackupStatusRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_BackupStatus); ok {
+			return x.BackupStatus
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetCreateBackup() *CreateBackupRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_CreateBackup); ok {
+			return x.CreateBackup
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListBackups() *ListBackupsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ListBackups); ok {
+			return x.ListBackups
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDeleteBackup() *DeleteBackupRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DeleteBackup); ok {
+			return x.DeleteBackup
+		}
+	}
+	return nil
+}
+
 type isRequest_Operation interface {
 	isRequest_Operation()
 }
@@ -134,6 +174,22 @@ type Request_FinishImport struct {
 	FinishImport *FinishImportRequest `protobuf:"bytes,20,opt,name=finish_import,json=finishImport,proto3,oneof"`
 }
 
+type Request_BackupStatus struct {
+	BackupStatus *BackupStatusRequest `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
+}
+
+type Request_CreateBackup struct {
+	CreateBackup *CreateBackupRequest `protobuf:"bytes,70,opt,name=create_backup,json=createBackup,proto3,oneof"`
+}
+
+type Request_ListBackups struct {
+	ListBackups *ListBackupsRequest `protobuf:"bytes,71,opt,name=list_backups,json=listBackups,proto3,oneof"`
+}
+
+type Request_DeleteBackup struct {
+	DeleteBackup *DeleteBackupRequest `protobuf:"bytes,72,opt,name=delete_backup,json=deleteBackup,proto3,oneof"`
+}
+
 func (*Request_ListProblems) isRequest_Operation() {}
 
 func (*Request_DescribeTier) isRequest_Operation() {}
@@ -141,6 +197,14 @@ func (*Request_DescribeTier) isRequest_Operation() {}
 func (*Request_AdoptStore) isRequest_Operation() {}
 
 func (*Request_FinishImport) isRequest_Operation() {}
+
+func (*Request_BackupStatus) isRequest_Operation() {}
+
+func (*Request_CreateBackup) isRequest_Operation() {}
+
+func (*Request_ListBackups) isRequest_Operation() {}
+
+func (*Request_DeleteBackup) isRequest_Operation() {}
 
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -152,6 +216,9 @@ type Response struct {
 	//	*Response_ListProblems
 	//	*Response_DescribeTier
 	//	*Response_AdoptStore
+	//	*Response_BackupStatus
+	//	*Response_CreateBackup
+	//	*Response_ListBackups
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -235,6 +302,33 @@ func (x *Response) GetAdoptStore() *AdoptStoreResponse {
 	return nil
 }
 
+func (x *Response) GetBackupStatus() *BackupStatusResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_BackupStatus); ok {
+			return x.BackupStatus
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetCreateBackup() *CreateBackupResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_CreateBackup); ok {
+			return x.CreateBackup
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetListBackups() *ListBackupsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ListBackups); ok {
+			return x.ListBackups
+		}
+	}
+	return nil
+}
+
 type isResponse_Result interface {
 	isResponse_Result()
 }
@@ -251,11 +345,29 @@ type Response_AdoptStore struct {
 	AdoptStore *AdoptStoreResponse `protobuf:"bytes,5,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
 }
 
+type Response_BackupStatus struct {
+	BackupStatus *BackupStatusResponse `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
+}
+
+type Response_CreateBackup struct {
+	CreateBackup *CreateBackupResponse `protobuf:"bytes,70,opt,name=create_backup,json=createBackup,proto3,oneof"`
+}
+
+type Response_ListBackups struct {
+	ListBackups *ListBackupsResponse `protobuf:"bytes,71,opt,name=list_backups,json=listBackups,proto3,oneof"`
+}
+
 func (*Response_ListProblems) isResponse_Result() {}
 
 func (*Response_DescribeTier) isResponse_Result() {}
 
 func (*Response_AdoptStore) isResponse_Result() {}
+
+func (*Response_BackupStatus) isResponse_Result() {}
+
+func (*Response_CreateBackup) isResponse_Result() {}
+
+func (*Response_ListBackups) isResponse_Result() {}
 
 // ListProblemsRequest requests the problems that a node detects.
 type ListProblemsRequest struct {
@@ -772,14 +884,18 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\"\xc8\x02\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\"\xfd\x04\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
 	"\vadopt_store\x18\x03 \x01(\v2#.chronik.admin.v1.AdoptStoreRequestH\x00R\n" +
 	"adoptStore\x12L\n" +
-	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImportB\v\n" +
-	"\toperation\"\xbf\x02\n" +
+	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImport\x12L\n" +
+	"\rbackup_status\x18E \x01(\v2%.chronik.admin.v1.BackupStatusRequestH\x00R\fbackupStatus\x12L\n" +
+	"\rcreate_backup\x18F \x01(\v2%.chronik.admin.v1.CreateBackupRequestH\x00R\fcreateBackup\x12I\n" +
+	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
+	"\rdelete_backup\x18H \x01(\v2%.chronik.admin.v1.DeleteBackupRequestH\x00R\fdeleteBackupB\v\n" +
+	"\toperation\"\xa9\x04\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -787,7 +903,10 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rlist_problems\x18\x03 \x01(\v2&.chronik.admin.v1.ListProblemsResponseH\x00R\flistProblems\x12M\n" +
 	"\rdescribe_tier\x18\x04 \x01(\v2&.chronik.admin.v1.DescribeTierResponseH\x00R\fdescribeTier\x12G\n" +
 	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
-	"adoptStoreB\b\n" +
+	"adoptStore\x12M\n" +
+	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
+	"\rcreate_backup\x18F \x01(\v2&.chronik.admin.v1.CreateBackupResponseH\x00R\fcreateBackup\x12J\n" +
+	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackupsB\b\n" +
 	"\x06result\"?\n" +
 	"\x13ListProblemsRequest\x12\x1c\n" +
 	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
@@ -856,24 +975,38 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*TierUsage)(nil),            // 8: chronik.admin.v1.TierUsage
 	(*AdoptStoreRequest)(nil),    // 9: chronik.admin.v1.AdoptStoreRequest
 	(*AdoptStoreResponse)(nil),   // 10: chronik.admin.v1.AdoptStoreResponse
+	(*BackupStatusRequest)(nil),  // 11: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),  // 12: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),   // 13: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),  // 14: chronik.admin.v1.DeleteBackupRequest
+	(*BackupStatusResponse)(nil), // 15: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil), // 16: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),  // 17: chronik.admin.v1.ListBackupsResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	6,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
 	9,  // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
 	4,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
-	3,  // 4: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 5: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	10, // 6: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	5,  // 7: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 8: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 9: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 10: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	10, // [10:11] is the sub-list for method output_type
-	9,  // [9:10] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	11, // 4: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	12, // 5: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	13, // 6: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	14, // 7: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	3,  // 8: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 9: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	10, // 10: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	15, // 11: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	16, // 12: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	17, // 13: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	5,  // 14: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 15: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 16: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 17: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	17, // [17:18] is the sub-list for method output_type
+	16, // [16:17] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -881,16 +1014,24 @@ func file_chronik_admin_v1_admin_proto_init() {
 	if File_chronik_admin_v1_admin_proto != nil {
 		return
 	}
+	file_chronik_admin_v1_backup_proto_init()
 	file_chronik_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_ListProblems)(nil),
 		(*Request_DescribeTier)(nil),
 		(*Request_AdoptStore)(nil),
 		(*Request_FinishImport)(nil),
+		(*Request_BackupStatus)(nil),
+		(*Request_CreateBackup)(nil),
+		(*Request_ListBackups)(nil),
+		(*Request_DeleteBackup)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
 		(*Response_DescribeTier)(nil),
 		(*Response_AdoptStore)(nil),
+		(*Response_BackupStatus)(nil),
+		(*Response_CreateBackup)(nil),
+		(*Response_ListBackups)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}

@@ -2495,6 +2495,7 @@ type Command struct {
 	//	*Command_TrimTier
 	//	*Command_RegisterStore
 	//	*Command_RenewStoreOwner
+	//	*Command_CommitBackup
 	//	*Command_FormCluster
 	//	*Command_ActivateController
 	//	*Command_RepairPartitions
@@ -2815,6 +2816,15 @@ func (x *Command) GetRenewStoreOwner() *RenewStoreOwner {
 	return nil
 }
 
+func (x *Command) GetCommitBackup() *CommitBackup {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_CommitBackup); ok {
+			return x.CommitBackup
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetFormCluster() *FormCluster {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_FormCluster); ok {
@@ -2978,6 +2988,10 @@ type Command_RenewStoreOwner struct {
 	RenewStoreOwner *RenewStoreOwner `protobuf:"bytes,43,opt,name=renew_store_owner,json=renewStoreOwner,proto3,oneof"`
 }
 
+type Command_CommitBackup struct {
+	CommitBackup *CommitBackup `protobuf:"bytes,70,opt,name=commit_backup,json=commitBackup,proto3,oneof"`
+}
+
 type Command_FormCluster struct {
 	// What the controller tells itself.
 	FormCluster *FormCluster `protobuf:"bytes,50,opt,name=form_cluster,json=formCluster,proto3,oneof"`
@@ -3054,6 +3068,8 @@ func (*Command_TrimTier) isCommand_Kind() {}
 func (*Command_RegisterStore) isCommand_Kind() {}
 
 func (*Command_RenewStoreOwner) isCommand_Kind() {}
+
+func (*Command_CommitBackup) isCommand_Kind() {}
 
 func (*Command_FormCluster) isCommand_Kind() {}
 
@@ -8099,7 +8115,7 @@ var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
+	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -8292,7 +8308,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xc3\x15\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\x8c\x16\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8331,7 +8347,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"commitTier\x12;\n" +
 	"\ttrim_tier\x18) \x01(\v2\x1c.chronik.cluster.v1.TrimTierH\x00R\btrimTier\x12J\n" +
 	"\x0eregister_store\x18* \x01(\v2!.chronik.cluster.v1.RegisterStoreH\x00R\rregisterStore\x12Q\n" +
-	"\x11renew_store_owner\x18+ \x01(\v2#.chronik.cluster.v1.RenewStoreOwnerH\x00R\x0frenewStoreOwner\x12D\n" +
+	"\x11renew_store_owner\x18+ \x01(\v2#.chronik.cluster.v1.RenewStoreOwnerH\x00R\x0frenewStoreOwner\x12G\n" +
+	"\rcommit_backup\x18F \x01(\v2 .chronik.cluster.v1.CommitBackupH\x00R\fcommitBackup\x12D\n" +
 	"\fform_cluster\x182 \x01(\v2\x1f.chronik.cluster.v1.FormClusterH\x00R\vformCluster\x12Y\n" +
 	"\x13activate_controller\x183 \x01(\v2&.chronik.cluster.v1.ActivateControllerH\x00R\x12activateController\x12S\n" +
 	"\x11repair_partitions\x184 \x01(\v2$.chronik.cluster.v1.RepairPartitionsH\x00R\x10repairPartitions\x12>\n" +
@@ -8884,6 +8901,7 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*TrimTier)(nil),                                    // 124: chronik.cluster.v1.TrimTier
 	(*RegisterStore)(nil),                               // 125: chronik.cluster.v1.RegisterStore
 	(*RenewStoreOwner)(nil),                             // 126: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 127: chronik.cluster.v1.CommitBackup
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	82,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
@@ -8940,103 +8958,104 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	124, // 51: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
 	125, // 52: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
 	126, // 53: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	77,  // 54: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	78,  // 55: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	79,  // 56: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	81,  // 57: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	80,  // 58: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	40,  // 59: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	42,  // 60: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	44,  // 61: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	46,  // 62: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	48,  // 63: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	52,  // 64: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	62,  // 65: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	64,  // 66: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	54,  // 67: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	57,  // 68: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	59,  // 69: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	66,  // 70: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	71,  // 71: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	73,  // 72: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	75,  // 73: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	87,  // 74: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	88,  // 75: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	89,  // 76: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	90,  // 77: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	91,  // 78: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	92,  // 79: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	94,  // 80: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	95,  // 81: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	96,  // 82: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	97,  // 83: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	98,  // 84: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	99,  // 85: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	100, // 86: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	55,  // 87: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	101, // 88: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	102, // 89: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	103, // 90: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	104, // 91: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	105, // 92: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	107, // 93: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	109, // 94: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 95: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	111, // 96: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	28,  // 97: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 98: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	112, // 99: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	113, // 100: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	115, // 101: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	116, // 102: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	117, // 103: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 104: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 105: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	21,  // 106: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	38,  // 107: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	37,  // 108: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	38,  // 109: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 110: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	93,  // 111: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	49,  // 112: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	50,  // 113: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	55,  // 114: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 115: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	106, // 116: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	108, // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	110, // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	114, // 119: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 120: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 121: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	20,  // 122: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	24,  // 123: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	28,  // 124: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	30,  // 125: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	35,  // 126: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 127: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 128: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 129: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 130: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	21,  // 131: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	23,  // 132: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 133: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 134: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	20,  // 135: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	25,  // 136: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	29,  // 137: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	31,  // 138: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	36,  // 139: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 140: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 141: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 142: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 143: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	22,  // 144: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	36,  // 145: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	133, // [133:146] is the sub-list for method output_type
-	120, // [120:133] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	127, // 54: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	77,  // 55: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	78,  // 56: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	79,  // 57: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	81,  // 58: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	80,  // 59: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	40,  // 60: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	42,  // 61: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	44,  // 62: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	46,  // 63: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	48,  // 64: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	52,  // 65: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	62,  // 66: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	64,  // 67: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	54,  // 68: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	57,  // 69: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	59,  // 70: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	66,  // 71: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	71,  // 72: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	73,  // 73: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	75,  // 74: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	87,  // 75: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	88,  // 76: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	89,  // 77: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	90,  // 78: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	91,  // 79: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	92,  // 80: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	94,  // 81: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	95,  // 82: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	96,  // 83: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	97,  // 84: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	98,  // 85: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	99,  // 86: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	100, // 87: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	55,  // 88: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	101, // 89: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	102, // 90: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	103, // 91: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	104, // 92: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	105, // 93: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	107, // 94: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	109, // 95: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 96: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	111, // 97: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	28,  // 98: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 99: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	112, // 100: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	113, // 101: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	115, // 102: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	116, // 103: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	117, // 104: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 105: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 106: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	21,  // 107: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	38,  // 108: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	37,  // 109: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	38,  // 110: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 111: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	93,  // 112: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	49,  // 113: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	50,  // 114: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	55,  // 115: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 116: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	106, // 117: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	108, // 118: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	110, // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	114, // 120: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 121: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 122: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	20,  // 123: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	24,  // 124: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	28,  // 125: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	30,  // 126: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	35,  // 127: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 128: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 129: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 130: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 131: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	21,  // 132: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	23,  // 133: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 134: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 135: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	20,  // 136: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	25,  // 137: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	29,  // 138: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	31,  // 139: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	36,  // 140: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 141: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 142: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 143: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 144: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	22,  // 145: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	36,  // 146: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	134, // [134:147] is the sub-list for method output_type
+	121, // [121:134] is the sub-list for method input_type
+	121, // [121:121] is the sub-list for extension type_name
+	121, // [121:121] is the sub-list for extension extendee
+	0,   // [0:121] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9044,6 +9063,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	if File_chronik_cluster_v1_cluster_proto != nil {
 		return
 	}
+	file_chronik_cluster_v1_backup_proto_init()
 	file_chronik_cluster_v1_balance_proto_init()
 	file_chronik_cluster_v1_import_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
@@ -9077,6 +9097,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_TrimTier)(nil),
 		(*Command_RegisterStore)(nil),
 		(*Command_RenewStoreOwner)(nil),
+		(*Command_CommitBackup)(nil),
 		(*Command_FormCluster)(nil),
 		(*Command_ActivateController)(nil),
 		(*Command_RepairPartitions)(nil),

@@ -291,6 +291,7 @@ type Record struct {
 	//	*Record_Tier
 	//	*Record_TierRemoved
 	//	*Record_StoreOwner
+	//	*Record_Backup
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -558,6 +559,15 @@ func (x *Record) GetStoreOwner() *StoreOwner {
 	return nil
 }
 
+func (x *Record) GetBackup() *v1.BackupState {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Backup); ok {
+			return x.Backup
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -673,6 +683,11 @@ type Record_StoreOwner struct {
 	StoreOwner *StoreOwner `protobuf:"bytes,52,opt,name=store_owner,json=storeOwner,proto3,oneof"`
 }
 
+type Record_Backup struct {
+	// 70 to 79: backup and restore. Written from chronik.backup.version 1 on.
+	Backup *v1.BackupState `protobuf:"bytes,70,opt,name=backup,proto3,oneof"`
+}
+
 func (*Record_ClusterFormed) isRecord_Kind() {}
 
 func (*Record_ControllerActive) isRecord_Kind() {}
@@ -722,6 +737,8 @@ func (*Record_Tier) isRecord_Kind() {}
 func (*Record_TierRemoved) isRecord_Kind() {}
 
 func (*Record_StoreOwner) isRecord_Kind() {}
+
+func (*Record_Backup) isRecord_Kind() {}
 
 // ClusterFormed is the first record of a cluster.
 type ClusterFormed struct {
@@ -2591,12 +2608,12 @@ var File_chronik_metadata_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
+	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xb2\r\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xed\r\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -2626,7 +2643,8 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x04tier\x182 \x01(\v2\x19.chronik.metadata.v1.TierH\x00R\x04tier\x12E\n" +
 	"\ftier_removed\x183 \x01(\v2 .chronik.metadata.v1.TierRemovedH\x00R\vtierRemoved\x12B\n" +
 	"\vstore_owner\x184 \x01(\v2\x1f.chronik.metadata.v1.StoreOwnerH\x00R\n" +
-	"storeOwnerB\x06\n" +
+	"storeOwner\x129\n" +
+	"\x06backup\x18F \x01(\v2\x1f.chronik.cluster.v1.BackupStateH\x00R\x06backupB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\rClusterFormed\x12\x1d\n" +
 	"\n" +
@@ -2850,18 +2868,19 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*PartitionChange_Directories)(nil), // 30: chronik.metadata.v1.PartitionChange.Directories
 	(*Config_Entry)(nil),                // 31: chronik.metadata.v1.Config.Entry
 	(*v1.Acl)(nil),                      // 32: chronik.cluster.v1.Acl
-	(*v1.Founder)(nil),                  // 33: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 34: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 35: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 36: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 37: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 38: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 39: chronik.cluster.v1.KafkaPosition
-	(*v1.TierPointer)(nil),              // 40: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 41: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 42: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 43: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 44: chronik.cluster.v1.Answer
+	(*v1.BackupState)(nil),              // 33: chronik.cluster.v1.BackupState
+	(*v1.Founder)(nil),                  // 34: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 35: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 36: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 37: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 38: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 39: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 40: chronik.cluster.v1.KafkaPosition
+	(*v1.TierPointer)(nil),              // 41: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 42: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 43: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 44: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 45: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -2890,38 +2909,39 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	19, // 23: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
 	20, // 24: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
 	21, // 25: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	33, // 26: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	34, // 27: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	35, // 28: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	36, // 29: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	37, // 30: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	36, // 31: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	38, // 32: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	39, // 33: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	7,  // 34: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	28, // 35: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	0,  // 36: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	29, // 37: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	30, // 38: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	29, // 39: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	29, // 40: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 41: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	29, // 42: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	29, // 43: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	29, // 44: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 45: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 46: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	31, // 47: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	41, // 48: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	42, // 49: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 50: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	43, // 51: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	44, // 52: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	33, // 26: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	34, // 27: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	35, // 28: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	36, // 29: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	37, // 30: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	38, // 31: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	37, // 32: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	39, // 33: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	40, // 34: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	7,  // 35: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	28, // 36: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	0,  // 37: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	29, // 38: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	30, // 39: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	29, // 40: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	29, // 41: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 42: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	29, // 43: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	29, // 44: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	29, // 45: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 46: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 47: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	31, // 48: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	42, // 49: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	43, // 50: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 51: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	44, // 52: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	45, // 53: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -2955,6 +2975,7 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_Tier)(nil),
 		(*Record_TierRemoved)(nil),
 		(*Record_StoreOwner)(nil),
+		(*Record_Backup)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[15].OneofWrappers = []any{}
