@@ -97,6 +97,11 @@ java: ## 1 min | JDK, Maven | download the dependencies in test/clients/java/pom
 eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags eos -v ./test/eos
 
+.PHONY: schema-conformance
+schema-conformance: ## 1 min | JDK, Maven | compare Avro verdicts with Apache Avro; also Confluent's examples in the checkout TEST_CONFLUENT_SOURCE, and TEST_JSON_SCHEMA_SUITE
+	mvn -q -B -f internal/schema/testdata/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/bin/avro
+	TEST_AVRO_JARS=$(CURDIR)/bin/avro $(GO) test -count=1 -tags $(TAGS) -v -run 'Agree|TestSuite' ./internal/schema
+
 .PHONY: migration
 migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -v ./test/migration

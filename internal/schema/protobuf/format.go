@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/bufbuild/protocompile/linker"
 	"github.com/jhump/protoreflect/v2/protoprint"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -23,7 +24,7 @@ const (
 
 // format prints a file. The printer orders elements by their source locations, so format supplies locations that depend only
 // on the descriptor. Elements without one keep the order of the descriptor.
-func format(file protoreflect.FileDescriptor, sorted bool) (_ string, err error) {
+func format(file linker.Result, sorted bool) (_ string, err error) {
 	defer func() { // the printer panics on descriptors that no compiler produces
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%v", cause)
@@ -54,12 +55,15 @@ func (b *boundedText) Write(p []byte) (int, error) {
 }
 
 type orderedFile struct {
-	protoreflect.FileDescriptor
+	linker.Result
 	order *order
 }
 
 func (f orderedFile) ParentFile() protoreflect.FileDescriptor       { return f }
 func (f orderedFile) SourceLocations() protoreflect.SourceLocations { return f.order }
+
+// Edition is how the printer finds the edition, which protoreflect.FileDescriptor does not expose.
+func (f orderedFile) Edition() int32 { return int32(f.FileDescriptorProto().GetEdition()) }
 
 // order assigns a line to each element that it places.
 type order struct {
