@@ -38,6 +38,10 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 				add(t.GetCode(), acl.Create, acl.Topic, t.GetName(), "create topic", "partitions", fmt.Sprint(t.GetNumPartitions()))
 			}
 		}
+	case *clusterv1.Command_RestoreTopic:
+		r := k.RestoreTopic
+		add(answer.GetCode(), acl.Alter, acl.Cluster, r.GetName(), "restore topic",
+			"source", r.GetSourceName(), "cluster", r.GetPoint().GetCluster(), "point", fmt.Sprint(r.GetPoint().GetId()))
 	case *clusterv1.Command_DeleteTopics:
 		for _, t := range answer.GetDeleteTopics().GetTopics() {
 			add(t.GetCode(), acl.Delete, acl.Topic, t.GetName(), "delete topic", "id", hex.EncodeToString(t.GetTopicId()))

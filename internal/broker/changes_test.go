@@ -27,6 +27,7 @@ var auditExamples = []*clusterv1.Command{
 	{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: &clusterv1.ElectLeaders{All: true, Unclean: true}}},
 	{Kind: &clusterv1.Command_SetNodeStates{SetNodeStates: &clusterv1.SetNodeStates{NodeIds: []int32{1}}}},
 	{Kind: &clusterv1.Command_SetRebalancing{SetRebalancing: &clusterv1.SetRebalancing{}}},
+	{Kind: &clusterv1.Command_RestoreTopic{RestoreTopic: &clusterv1.RestoreTopic{Name: "x"}}},
 	{Kind: &clusterv1.Command_AdoptStore{AdoptStore: &clusterv1.AdoptStore{}}},
 }
 

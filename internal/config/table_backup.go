@@ -7,6 +7,8 @@ type Backup struct {
 	Enabled   bool          // backup.enable
 	Interval  time.Duration // backup.interval.ms
 	Retention time.Duration // backup.retention.ms
+
+	RestorePause time.Duration // restore.retention.pause.ms
 }
 
 func backupProperties() []Property {
@@ -26,6 +28,12 @@ func backupProperties() []Property {
 			Doc: "The age at which a restore point expires. Of the points older than a day, one per hour is kept. The newest " +
 				"complete point never expires.",
 			field: func(s *Settings) any { return &s.Backup.Retention },
+		},
+		{
+			Name: "restore.retention.pause.ms", Type: Long, Default: "86400000", Own: true, Limit: atLeast(0), Change: ClusterWide,
+			Doc: "How long after a restore neither the records nor the committed offsets of a restored topic expire. Without a pause, " +
+				"retention would immediately delete the contents of an old backup.",
+			field: func(s *Settings) any { return &s.Backup.RestorePause },
 		},
 	}
 }

@@ -46,6 +46,10 @@ var commands = map[reflect.Type]Traits{
 		Class: ClassClient, Forwarded: true, Once: true,
 		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreateTopics().GetValidateOnly() },
 	},
+	kind[clusterv1.Command_RestoreTopic](): {
+		Class: ClassClient, Forwarded: true, Once: true,
+		createsPartitions: func(*clusterv1.Command) bool { return true },
+	},
 	kind[clusterv1.Command_CreatePartitions](): {
 		Class: ClassClient, Forwarded: true, Once: true,
 		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreatePartitions().GetValidateOnly() },
@@ -77,6 +81,10 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_FailReplicas](): {
 		Class: ClassUrgent, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetFailReplicas().GetBrokerId() },
+	},
+	kind[clusterv1.Command_CompleteRestore](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetCompleteRestore().GetBrokerId() },
 	},
 	kind[clusterv1.Command_CommitTier](): {
 		Class: ClassBroker, Forwarded: true,

@@ -139,6 +139,10 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_CreateTopics:
 		return d.createTopics(k.CreateTopics)
+	case *clusterv1.Command_RestoreTopic:
+		return d.restoreTopic(k.RestoreTopic)
+	case *clusterv1.Command_CompleteRestore:
+		return d.completeRestore(k.CompleteRestore)
 	case *clusterv1.Command_DeleteTopics:
 		return d.deleteTopics(k.DeleteTopics)
 	case *clusterv1.Command_CreatePartitions:

@@ -377,5 +377,11 @@ func changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition
 	if n.Balancing != p.Balancing {
 		c.Balancing = &n.Balancing
 	}
+	if n.Restoring != p.Restoring {
+		c.Restoring = &n.Restoring
+	}
+	if n.Barrier != p.Barrier {
+		c.Barrier = n.Barrier.Message()
+	}
 	return &metadatav1.Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: c}}
 }

@@ -114,6 +114,8 @@ func (d *Draft) apply(r *Record) {
 		d.putPartition(toID(k.Partition.GetTopicId()), partitionOf(k.Partition))
 	case *metadatav1.Record_PartitionChange:
 		d.changePartition(k.PartitionChange)
+	case *metadatav1.Record_Restore:
+		d.setRestore(k.Restore)
 	case *metadatav1.Record_Tier:
 		d.setTier(toID(k.Tier.GetTopicId()), k.Tier.GetIndex(), TierPointerOf(k.Tier.GetPointer()))
 	case *metadatav1.Record_TierRemoved:

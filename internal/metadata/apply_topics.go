@@ -135,6 +135,12 @@ func (d *Draft) changePartition(r *metadatav1.PartitionChange) {
 	if r.Balancing != nil {
 		p.Balancing = r.GetBalancing()
 	}
+	if r.Restoring != nil {
+		p.Restoring = r.GetRestoring()
+	}
+	if r.Barrier != nil {
+		p.Barrier = barrierOf(r.GetBarrier())
+	}
 	d.putPartition(topic, &p)
 }
 

@@ -57,7 +57,7 @@ func partitionChanged(old, p *Partition) bool {
 		!slices.Equal(old.Replicas, p.Replicas) || !slices.Equal(old.Directories, p.Directories) ||
 		!slices.Equal(old.ISR, p.ISR) || !slices.Equal(old.LastKnownELR, p.LastKnownELR) || !slices.Equal(old.ELR, p.ELR) ||
 		!slices.Equal(old.Adding, p.Adding) || !slices.Equal(old.Removing, p.Removing) || old.Durable != p.Durable ||
-		old.Pinned != p.Pinned || old.Balancing != p.Balancing
+		old.Pinned != p.Pinned || old.Balancing != p.Balancing || old.Restoring != p.Restoring || old.Barrier != p.Barrier
 }
 
 func distinct(list []int32) bool {

@@ -119,6 +119,8 @@ func partitionOf(r *metadatav1.Partition) *Partition {
 		Durable:        r.GetDurable(),
 		Pinned:         r.GetPinned(),
 		Balancing:      r.GetBalancing(),
+		Restoring:      r.GetRestoring(),
+		Barrier:        barrierOf(r.GetBarrier()),
 	}
 }
 
@@ -139,6 +141,8 @@ func PartitionRecord(topic ID, p *Partition) *Record {
 		Durable:        p.Durable,
 		Pinned:         p.Pinned,
 		Balancing:      p.Balancing,
+		Restoring:      p.Restoring,
+		Barrier:        p.Barrier.Message(),
 	}
 	if slices.ContainsFunc(p.Directories, func(id ID) bool { return id != ID{} }) {
 		r.Directories = idBytes(p.Directories)

@@ -35,7 +35,7 @@ type TopicDelta struct {
 	Name string
 	// Whole: the topic was created or removed, so all of its partitions count as touched.
 	Whole bool
-	// Configs: settings of the topic changed.
+	// Configs: the settings of the topic, or its Restore, changed.
 	Configs bool
 
 	partitions map[int32]struct{}

@@ -101,6 +101,9 @@ func hashPartition(topic ID, p *Partition) uint64 {
 	c.flag(15, p.Pinned)
 	c.flag(16, p.Balancing)
 	c.tier(50, p.tier)
+	c.flag(73, p.Restoring)
+	c.num(74, p.Barrier.Offset)
+	c.num(75, int64(p.Barrier.LeaderEpoch))
 	return c.sum()
 }
 
@@ -111,6 +114,7 @@ func hashTopic(t *Topic) uint64 {
 	c.id(1, t.ID)
 	c.str(2, t.Name)
 	c.configs(3, t.Configs)
+	c.restore(73, t.Restore)
 	return c.sum()
 }
 

@@ -194,6 +194,8 @@ func checkShape(r *Record) error {
 		return checkPartitionRecord(k.Partition)
 	case *metadatav1.Record_PartitionChange:
 		return checkPartitionChange(k.PartitionChange)
+	case *metadatav1.Record_Restore:
+		return checkRestore(k.Restore)
 	case *metadatav1.Record_Tier:
 		if err := TierPointerOf(k.Tier.GetPointer()).Check(); err != nil {
 			return err

@@ -158,6 +158,8 @@ type Topic struct {
 	Partitions []*Partition
 	// Configs are the settings made for this topic, without defaults. Nil if none.
 	Configs map[string]string
+	// Restore is nil unless the topic comes from a backup.
+	Restore *Restore
 
 	hash uint64
 }
@@ -194,6 +196,10 @@ type Partition struct {
 	Pinned bool
 	// Balancing: the balancer has started the reassignment in progress.
 	Balancing bool
+	// Restoring: the leader is restoring the log from Topic.Restore, and serves no clients.
+	Restoring bool
+	// Barrier is zero unless the log starts with batches that were written to another topic.
+	Barrier ProducerBarrier
 
 	tier *TierPointer // see Tier
 	hash uint64

@@ -105,6 +105,21 @@ func (b *Builder) Build() (Batch, error) {
 	return batch, nil
 }
 
+// NewEmpty returns a batch without records, producer and leader epoch that occupies one offset. Readers skip it, like
+// one that compaction has emptied.
+func NewEmpty(offset int64) Batch {
+	b := make(Batch, HeaderSize)
+	b.SetBaseOffset(offset)
+	binary.BigEndian.PutUint32(b[atLength:], HeaderSize-Overhead)
+	b.SetLeaderEpoch(-1)
+	b[atMagic] = Magic
+	for i := atBaseTimestamp; i < atCount; i++ { // the timestamps and the producer's fields are -1
+		b[i] = 0xff
+	}
+	b.setCRC()
+	return b
+}
+
 func (b *Builder) attributes() int16 {
 	a := int16(b.Codec)
 	if b.Transactional {

@@ -1,6 +1,9 @@
 package replica
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Errors of partitions. What the log itself refuses is an error of storage or record.
 var (
@@ -14,6 +17,8 @@ var (
 	ErrOpening = errors.New("replica: the partition is being opened")
 	// ErrNotLeader: this broker does not lead the partition, or its log is not ready.
 	ErrNotLeader = errors.New("replica: not the leader of the partition")
+	// ErrRestoring is the ErrNotLeader of a leader that is restoring its log from a backup.
+	ErrRestoring = fmt.Errorf("%w: it is being restored from a backup", ErrNotLeader)
 	// ErrFencedLeaderEpoch: the caller knows an older leader epoch.
 	ErrFencedLeaderEpoch = errors.New("replica: the leader epoch is older than the partition's current epoch")
 	// ErrUnknownLeaderEpoch: the caller knows a newer leader epoch than this broker.

@@ -48,6 +48,9 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 	c := m.o.Resolve(t.Configs)
 	c.IndexThrottled()
+	if t.Restore.Active() { // a partition opens only after its ISR has flushed the restored records
+		c.WriteCaching = false
+	}
 	return &c
 }
 
@@ -135,8 +138,8 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		}
 		return
 	}
-	p.lead = nil
-	v.leader, v.epoch = w.leader, w.epoch
+	p.lead, p.copyBegun = nil, false
+	v.leader, v.epoch, v.restoring = w.leader, w.epoch, part.Restoring
 	switch {
 	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.m.o.NodeID:
 		v.err, v.log = ErrNotLeader, nil // clients go on there

@@ -31,7 +31,7 @@ type FollowerFetch struct {
 // has to change its log first, the fetch does not count.
 func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, error) {
 	v := p.view.Load()
-	if err := v.check(q.LeaderEpoch); err != nil {
+	if err := v.leads(q.LeaderEpoch); err != nil {
 		return LeaderLog{}, err
 	}
 	l := compare(v.log, q)
@@ -102,7 +102,7 @@ func (p *Partition) Sparse() bool {
 // ReadFollower returns records for a follower, up to the end of the log.
 func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes int, minOne bool) (storage.Slice, error) {
 	v := p.view.Load()
-	if err := v.check(leaderEpoch); err != nil {
+	if err := v.leads(leaderEpoch); err != nil {
 		return storage.Slice{}, err
 	}
 	read := v.log.Read

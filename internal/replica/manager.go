@@ -25,6 +25,8 @@ type Options struct {
 	Kept bool
 	// Resolve gives a topic's settings: its own over the broker's defaults.
 	Resolve func(overrides map[string]string) config.Topic
+	// RestorePause returns how long retention pauses after a restore. It may be nil if no topic is restored.
+	RestorePause func() time.Duration
 	// Created reports to the controller (AssignDirectories) that the logs of new partitions are durable in DirectoryID. Run
 	// calls it, from one goroutine; it may block. After an error it is called again a second later.
 	Created func(ctx context.Context, created []Created) error

@@ -31,7 +31,11 @@ func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
 	} else if t.Deleting() {
 		o.RetentionMillis, o.RetentionBytes = retention(t.RetentionMillis), retention(t.RetentionBytes)
 	}
-	if m.img.Load().IsInternalTopic(name) {
+	img := m.img.Load()
+	if topic := img.TopicByName(name); topic != nil && topic.Restore != nil {
+		o.RetainUntil = topic.Restore.PausedUntil(m.o.RestorePause())
+	}
+	if img.IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
 		o.HoldImported = name == metadata.TransactionStateTopic // replaced records name the partitions that may lack a marker
 		if name == metadata.ShareGroupStateTopic {

@@ -39,6 +39,7 @@ type Partition struct {
 	log         *storage.Log
 	taking      bool         // an answer of the leader is changing the log
 	alignment   *alignment   // nil unless this leader has needed the object store
+	copyBegun   bool         // BeginCopy has prepared the log for the current leader epoch
 	copyEpoch   int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
 	failed      error        // why the log cannot be used; see failed.go
 	failedIn    int32        // the leader epoch by the image at that time: the log was used in no later one
@@ -67,6 +68,8 @@ type view struct {
 	offline bool  // the log cannot be used
 	moving  bool  // a reassignment is under way: who leads next has what is below the high watermark
 	topic   *config.Topic
+
+	restoring bool // only followers are served; it changes with the leader epoch
 }
 
 // settles reports whether acks=1 waits for the high watermark, because another replica is about to lead. It does not wait where that stands still, below the
@@ -102,6 +105,9 @@ func (p *Partition) Config() *config.Topic { return p.view.Load().topic }
 // leaderLog returns the partition's log, or why appends and reads cannot use it.
 func (p *Partition) leaderLog() (*storage.Log, error) {
 	v := p.view.Load()
+	if v.err == nil && v.restoring {
+		return nil, ErrRestoring
+	}
 	return v.log, v.err
 }
 
@@ -129,8 +135,12 @@ func (p *Partition) LeaderEpoch() (leader, epoch int32) {
 // HighWatermark returns the offset below which consumers may read.
 func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
-// Opening reports whether the partition's log is being prepared for a new leadership.
-func (p *Partition) Opening() bool { return p.view.Load().err == ErrOpening }
+// Opening reports whether the partition's log is being prepared for a new leadership. A restore does not count,
+// because it takes too long to wait for.
+func (p *Partition) Opening() bool {
+	v := p.view.Load()
+	return v.err == ErrOpening && !v.restoring
+}
 
 // WaitOpen returns when the partition is not being opened any more, so that it can be used or has an error, or with the cause of ctx.
 func (p *Partition) WaitOpen(ctx context.Context) error {
@@ -149,7 +159,7 @@ func (p *Partition) WaitOpen(ctx context.Context) error {
 
 // showLocked lets requests see a new state.
 func (p *Partition) showLocked(v *view) {
-	opened := p.Opening() && v.err != ErrOpening
+	opened := p.view.Load().err == ErrOpening && v.err != ErrOpening
 	p.view.Store(v)
 	if opened {
 		p.opened.signal()
@@ -202,6 +212,15 @@ func (p *Partition) Unreadable() error {
 
 // check returns why a request with this leader epoch, or -1 for none, cannot be served.
 func (v *view) check(epoch int32) error {
+	err := v.leads(epoch)
+	if err == nil && v.restoring {
+		return ErrRestoring
+	}
+	return err
+}
+
+// leads is check for followers and for a restore.
+func (v *view) leads(epoch int32) error {
 	switch {
 	case v.err == ErrOpening:
 		return ErrNotLeader

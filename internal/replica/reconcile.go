@@ -204,7 +204,8 @@ func (m *Manager) reconcile(p *Partition) {
 		}
 	}
 	log.SetReplicated(len(w.state.Replicas) > 1)
-	if w.leader != m.o.NodeID {
+	log.SetProducerBarrier(storage.ProducerBarrier(w.state.Barrier))
+	if w.leader != m.o.NodeID || w.state.Restoring { // restored batches keep their epochs, like a follower's
 		log.Follow(w.epoch)
 	} else if err := beginEpoch(log, &w); err != nil {
 		m.o.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
@@ -253,8 +254,11 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	if p.lead == nil && w.leader == p.m.o.NodeID {
 		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End()))) // the last that happened to the log may have been a truncation below it
 		log.SetRetentionBound(p.hw.Load())
-		epochs := log.Epochs() // this leader's is the last
-		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochs[len(epochs)-1].Start, time.Now())
+		epochStart := log.End()
+		if epochs := log.Epochs(); !w.state.Restoring { // this leader's is the last
+			epochStart = epochs[len(epochs)-1].Start
+		}
+		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochStart, time.Now())
 		invariant.Sometimes(len(p.lead.followers) > 0 && p.hw.Load() < log.End(), "a leader begins with records above its high watermark")
 	}
 	if p.lead != nil {

@@ -98,10 +98,10 @@ func (p *Partition) electable(broker int32) bool {
 
 // Prefix returns the state with which a follower restarts at an offset. It reads from the disk, not from the store.
 func (p *Partition) Prefix(leaderEpoch int32, end int64) (*storage.Prefix, error) {
-	log, _, err := p.LeaderLog(leaderEpoch)
-	if err != nil {
+	v := p.view.Load()
+	if err := v.leads(leaderEpoch); err != nil {
 		return nil, err
 	}
-	prefix, err := log.Prefix(end)
-	return prefix, cmp.Or(err, p.CheckLeader(leaderEpoch)) // a former leader's log may have changed
+	prefix, err := v.log.Prefix(end)
+	return prefix, cmp.Or(err, p.view.Load().leads(leaderEpoch)) // a former leader's log may have changed
 }

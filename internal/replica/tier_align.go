@@ -63,6 +63,8 @@ func (p *Partition) aligned(log *storage.Log, w *want) bool {
 	case w.leader != p.m.o.NodeID || p.lead != nil:
 		p.alignment = nil
 		return true
+	case w.state.Restoring:
+		return p.copyBegun
 	case a != nil && a.epoch == w.epoch:
 		return a.done
 	}

@@ -117,6 +117,7 @@ type Log struct {
 		planned     *truncation // a truncation that has removed nothing yet; nil if there is none
 		leaderEpoch int32       // the newest epoch in which this replica leads or follows; see Follow
 		producers   *producers.State
+		barrier     ProducerBarrier
 		counted     int // how many producers are in the directory's count
 		write       writeBuffers
 

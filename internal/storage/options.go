@@ -49,6 +49,9 @@ type LogOptions struct {
 	RetentionBytes  int64         // retention.bytes; -1 for no limit; default no limit
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
+	// RetainUntil is the time before which no record expires. It does not keep the local copies of tiered records.
+	RetainUntil int64
+
 	// Tiered restricts retention to the segments below Log.TieredEnd. Its limits are then local.retention.*.
 	Tiered bool
 

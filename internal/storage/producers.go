@@ -22,7 +22,7 @@ const (
 func (l *Log) Producers() []producers.Producer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.producers.All()
+	return l.ownProducersLocked().All()
 }
 
 // SetNewProducers tells a log that has just been created for a new topic which producer ids are newer than the topic: those from this one on.

@@ -125,6 +125,9 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 	if l.Err() != nil {
 		return 0, ""
 	}
+	if now < o.RetainUntil && !o.Tiered {
+		o.RetentionMillis, o.RetentionBytes = -1, -1
+	}
 	if o.Tiered || o.RetentionMillis >= 0 || o.RetentionBytes >= 0 || l.LocalStart() > l.active().base {
 		l.rollIfOld(&o, now)
 	}

@@ -12,7 +12,7 @@ const maxGapSearch = 1000
 
 // checkProducerLocked is producers.State.Check, with an allowance for batches that compaction has removed.
 func (l *Log) checkProducerLocked(a *Append) (producers.Duplicate, bool, error) {
-	state := l.mu.producers
+	state := l.ownProducersLocked()
 	a.Rules.ImportedEnd = l.importedEnd
 	earlier, duplicate, err := state.Check(a.Batch, a.Rules)
 	if err != nil && errors.Is(err, ErrOutOfOrderSequence) && l.cleaning.holes.Load() {

@@ -51,7 +51,7 @@ func (l *Log) awaitsFlush() bool {
 func (l *Log) Guard(producerID int64, epoch int16, sequence int32) (*producers.Guard, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.producers.Guard(producerID, epoch, sequence)
+	return l.ownProducersLocked().Guard(producerID, epoch, sequence)
 }
 
 // InTransaction reports whether a producer has an open transaction in this epoch.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // A fork starts with the pointers of its original, which does not know of it and continues to delete objects. The
@@ -41,7 +43,7 @@ func (v *view) copyBorrowed(ctx context.Context) (worked bool, err error) {
 		if o.End <= from || o.Start >= root.BorrowedEnd || copied >= objectBytes {
 			continue
 		}
-		if objects[i].Name, err = v.copyObject(ctx, o); err != nil {
+		if objects[i].Name, err = v.copyObject(ctx, v.id, o); err != nil {
 			return false, err
 		}
 		root.BorrowedStart, copied = o.End, copied+o.Size
@@ -62,16 +64,45 @@ func (v *view) borrows() bool {
 	return !v.pointer.Empty() && (v.pointer.Manifest.Cluster != v.cluster || s != nil && s.borrows)
 }
 
-func (v *view) copyObject(ctx context.Context, o manifest.Object) (metadata.ObjectName, error) {
+// copyObject copies a data object of the partition from. It rejects a corrupt one, which the operator can replace
+// only while the original is still in use.
+func (v *view) copyObject(ctx context.Context, from manifest.Partition, o manifest.Object) (metadata.ObjectName, error) {
 	name, store := v.newName(), v.m.o.Store
+	if err := v.m.request(ctx, opGet, func(ctx context.Context) error { return v.verifyObject(ctx, from, o) }); err != nil {
+		return name, fmt.Errorf("object %s: %w", from.Key(o.Name, manifest.KindData), err)
+	}
 	return name, v.m.putData(ctx, o.Size, func(ctx context.Context) error {
-		src := v.download(ctx, o)
+		src := v.download(ctx, from, o)
 		defer src.close()
 		if err := src.seek(0); err != nil {
 			return err
 		}
 		return store.Put(ctx, v.id.Key(name, manifest.KindData), io.NewSectionReader(src, 0, o.Size), o.Size)
 	})
+}
+
+func (v *view) verifyObject(ctx context.Context, from manifest.Partition, o manifest.Object) error {
+	src := v.download(ctx, from, o)
+	defer src.close()
+	footer := make([]byte, o.IndexSize)
+	if _, err := src.ReadAt(footer, o.Size-o.IndexSize); err != nil {
+		return err
+	}
+	index, err := object.DecodeFooter(footer)
+	if err != nil {
+		return err
+	}
+	var p []byte
+	for _, c := range index.Chunks {
+		p = slices.Grow(p[:0], int(c.Size))[:c.Size]
+		if _, err := src.ReadAt(p, c.Pos); err != nil {
+			return err
+		}
+		if err := c.Verify(object.Checksum(0, p)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // recoverFork handles a missing object. If the original of a fork has deleted it, the manifest is rebuilt.
@@ -118,9 +149,9 @@ type download struct {
 	off  int64
 }
 
-func (v *view) download(ctx context.Context, o manifest.Object) *download {
+func (v *view) download(ctx context.Context, from manifest.Partition, o manifest.Object) *download {
 	return &download{open: func(off int64) (io.ReadCloser, error) {
-		return v.m.o.Store.Get(ctx, v.id.Key(o.Name, manifest.KindData), off, o.Size-off)
+		return v.m.o.Store.Get(ctx, from.Key(o.Name, manifest.KindData), off, o.Size-off)
 	}}
 }
 

@@ -147,7 +147,7 @@ func (v *view) storedBatch(ctx context.Context, root *manifest.Root, offset int6
 			return nil, err
 		}
 		err = v.m.request(ctx, opGet, func(ctx context.Context) (err error) {
-			src := v.download(ctx, o)
+			src := v.download(ctx, v.id, o)
 			defer src.close()
 			batch, err = readBatch(src, o.Size, offset)
 			return err

@@ -142,8 +142,9 @@ func (l *leader) retain(ctx context.Context) error {
 	p := v.pointer
 	l.usage.Store(new(usageOf(v.log, p)))
 	start, remaining := p.Start, p.Bytes
-	if v.settings.Deleting() && l.m.o.Replicas.Directory().ClockReliable() {
-		start = max(start, retainedStart(append(v.remoteSpans(), v.localSpans()...), v.settings, l.m.o.Clock.NowMillis()))
+	now := l.m.o.Clock.NowMillis()
+	if v.settings.Deleting() && now >= v.log.Options().RetainUntil && l.m.o.Replicas.Directory().ClockReliable() {
+		start = max(start, retainedStart(append(v.remoteSpans(), v.localSpans()...), v.settings, now))
 	}
 	if known := v.knownObjects(start); len(known) > 0 {
 		remaining = known[0].bytes + known[0].bytesAfter

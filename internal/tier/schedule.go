@@ -63,7 +63,7 @@ func send[T any](ctx context.Context, c chan<- T, value T) {
 func (m *Manager) updateLeaders(ctx context.Context) (idle []*leader) {
 	img, old, next := m.o.Cluster.Image(), *m.leaders.Load(), map[manifest.Partition]*leader{}
 	for t, p := range img.BrokerPartitions(m.o.NodeID, metadata.RoleLeader) {
-		if !t.Tiered() || !img.HasTiering() {
+		if !t.Tiered() || !img.HasTiering() || p.Restoring {
 			continue
 		}
 		id := manifest.Partition{Topic: t.ID, Index: p.Index}

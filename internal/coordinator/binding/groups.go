@@ -65,6 +65,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		MaxRecordBytes:        o.Topic.MaxEventBytes(),
 		Account:               group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer),
 		Deleted:               g.isDeleted,
+		PausedUntil:           g.pausedUntil,
 		NewID:                 NewMemberID,
 		View:                  g.view,
 		ChangeShareState:      g.changeShareState,
@@ -80,6 +81,14 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 // the current image or an older one, because the image that makes this broker a leader is newer than the images of
 // earlier leaders. So a topic that is missing from the image was deleted.
 func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(topicID) == nil }
+
+// pausedUntil keeps the offsets of a restored topic, which would otherwise expire before their consumers return.
+func (g *Groups) pausedUntil(topic string) int64 {
+	if t := g.Image().TopicByName(topic); t != nil && t.Restore != nil {
+		return t.Restore.PausedUntil(g.settings.Config().Backup.RestorePause)
+	}
+	return 0
+}
 
 func (g *Groups) view() group.View {
 	v := &view{img: g.assignable.Load(), config: g.settings.Config()}

@@ -83,6 +83,10 @@ func (l *partitionLog) awaitLeader(ctx context.Context, epoch int32) (*replica.P
 	if err != nil {
 		return nil, replica.Offsets{}, err
 	}
+	if p.Restoring(epoch) { // the restore ends with a new leader epoch, which replaces this shard
+		<-ctx.Done()
+		return nil, replica.Offsets{}, ctx.Err()
+	}
 	if err := p.WaitOpen(ctx); err != nil {
 		return nil, replica.Offsets{}, err
 	}

@@ -37,6 +37,8 @@ type Options struct {
 	Account *Account
 	// Deleted reports whether the topic of a committed offset was deleted. nil: that is not known.
 	Deleted func(topicID [16]byte) bool
+	// PausedUntil returns the time before which the committed offsets of a topic do not expire. nil: there is none.
+	PausedUntil func(topic string) int64
 	// View returns the current topics, ACLs and settings. Classic groups do not use it.
 	View func() View
 	// ChangeShareState reaches the coordinators of share state. Only share groups use it.

@@ -253,6 +253,9 @@ func (m *Machine) isTopicDeleted(c Committed) bool {
 
 // due reports whether an offset has expired. Its retention begins at since, unless it has an expiry time of its own.
 func (m *Machine) due(now coordinator.Now, c Committed, since int64) bool {
+	if m.o.PausedUntil != nil && now.Millis < m.o.PausedUntil(c.Topic) {
+		return false
+	}
 	if c.ExpireMillis >= 0 {
 		return now.Millis >= c.ExpireMillis
 	}

@@ -63,6 +63,7 @@ type State struct {
 	newFrom         int64 // see NewFrom
 	watermark       int64 // see SetWatermark
 	lostFrom        int64 // see LostTail
+	forgottenBelow  int64 // see ForgetBelow
 	forgottenMarker int64 // the highest marker offset of the forgotten producers, for guards
 }
 

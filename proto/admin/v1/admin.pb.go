@@ -40,6 +40,8 @@ type Request struct {
 	//	*Request_CreateBackup
 	//	*Request_ListBackups
 	//	*Request_DeleteBackup
+	//	*Request_RestoreTopic
+	//	*Request_DescribeRestores
 	Operation     isRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -154,6 +156,24 @@ func (x *Request) GetDeleteBackup() *DeleteBackupRequest {
 	return nil
 }
 
+func (x *Request) GetRestoreTopic() *RestoreTopicRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_RestoreTopic); ok {
+			return x.RestoreTopic
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeRestores() *DescribeRestoresRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DescribeRestores); ok {
+			return x.DescribeRestores
+		}
+	}
+	return nil
+}
+
 type isRequest_Operation interface {
 	isRequest_Operation()
 }
@@ -190,6 +210,14 @@ type Request_DeleteBackup struct {
 	DeleteBackup *DeleteBackupRequest `protobuf:"bytes,72,opt,name=delete_backup,json=deleteBackup,proto3,oneof"`
 }
 
+type Request_RestoreTopic struct {
+	RestoreTopic *RestoreTopicRequest `protobuf:"bytes,73,opt,name=restore_topic,json=restoreTopic,proto3,oneof"`
+}
+
+type Request_DescribeRestores struct {
+	DescribeRestores *DescribeRestoresRequest `protobuf:"bytes,74,opt,name=describe_restores,json=describeRestores,proto3,oneof"`
+}
+
 func (*Request_ListProblems) isRequest_Operation() {}
 
 func (*Request_DescribeTier) isRequest_Operation() {}
@@ -206,6 +234,10 @@ func (*Request_ListBackups) isRequest_Operation() {}
 
 func (*Request_DeleteBackup) isRequest_Operation() {}
 
+func (*Request_RestoreTopic) isRequest_Operation() {}
+
+func (*Request_DescribeRestores) isRequest_Operation() {}
+
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A Kafka error code. UNSUPPORTED_VERSION means that the node does not know the operation.
@@ -215,6 +247,8 @@ type Response struct {
 	//
 	//	*Response_ListProblems
 	//	*Response_DescribeTier
+	//	*Response_RestoreTopic
+	//	*Response_DescribeRestores
 	//	*Response_AdoptStore
 	//	*Response_BackupStatus
 	//	*Response_CreateBackup
@@ -293,6 +327,24 @@ func (x *Response) GetDescribeTier() *DescribeTierResponse {
 	return nil
 }
 
+func (x *Response) GetRestoreTopic() *RestoreTopicResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_RestoreTopic); ok {
+			return x.RestoreTopic
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeRestores() *DescribeRestoresResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_DescribeRestores); ok {
+			return x.DescribeRestores
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetAdoptStore() *AdoptStoreResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_AdoptStore); ok {
@@ -341,6 +393,14 @@ type Response_DescribeTier struct {
 	DescribeTier *DescribeTierResponse `protobuf:"bytes,4,opt,name=describe_tier,json=describeTier,proto3,oneof"`
 }
 
+type Response_RestoreTopic struct {
+	RestoreTopic *RestoreTopicResponse `protobuf:"bytes,73,opt,name=restore_topic,json=restoreTopic,proto3,oneof"`
+}
+
+type Response_DescribeRestores struct {
+	DescribeRestores *DescribeRestoresResponse `protobuf:"bytes,74,opt,name=describe_restores,json=describeRestores,proto3,oneof"`
+}
+
 type Response_AdoptStore struct {
 	AdoptStore *AdoptStoreResponse `protobuf:"bytes,5,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
 }
@@ -360,6 +420,10 @@ type Response_ListBackups struct {
 func (*Response_ListProblems) isResponse_Result() {}
 
 func (*Response_DescribeTier) isResponse_Result() {}
+
+func (*Response_RestoreTopic) isResponse_Result() {}
+
+func (*Response_DescribeRestores) isResponse_Result() {}
 
 func (*Response_AdoptStore) isResponse_Result() {}
 
@@ -884,7 +948,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\"\xfd\x04\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1echronik/admin/v1/restore.proto\"\xa5\x06\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -894,14 +958,18 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rbackup_status\x18E \x01(\v2%.chronik.admin.v1.BackupStatusRequestH\x00R\fbackupStatus\x12L\n" +
 	"\rcreate_backup\x18F \x01(\v2%.chronik.admin.v1.CreateBackupRequestH\x00R\fcreateBackup\x12I\n" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
-	"\rdelete_backup\x18H \x01(\v2%.chronik.admin.v1.DeleteBackupRequestH\x00R\fdeleteBackupB\v\n" +
-	"\toperation\"\xa9\x04\n" +
+	"\rdelete_backup\x18H \x01(\v2%.chronik.admin.v1.DeleteBackupRequestH\x00R\fdeleteBackup\x12L\n" +
+	"\rrestore_topic\x18I \x01(\v2%.chronik.admin.v1.RestoreTopicRequestH\x00R\frestoreTopic\x12X\n" +
+	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestoresB\v\n" +
+	"\toperation\"\xd3\x05\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
 	"\rerror_message\x18\x02 \x01(\tR\ferrorMessage\x12M\n" +
 	"\rlist_problems\x18\x03 \x01(\v2&.chronik.admin.v1.ListProblemsResponseH\x00R\flistProblems\x12M\n" +
-	"\rdescribe_tier\x18\x04 \x01(\v2&.chronik.admin.v1.DescribeTierResponseH\x00R\fdescribeTier\x12G\n" +
+	"\rdescribe_tier\x18\x04 \x01(\v2&.chronik.admin.v1.DescribeTierResponseH\x00R\fdescribeTier\x12M\n" +
+	"\rrestore_topic\x18I \x01(\v2&.chronik.admin.v1.RestoreTopicResponseH\x00R\frestoreTopic\x12Y\n" +
+	"\x11describe_restores\x18J \x01(\v2*.chronik.admin.v1.DescribeRestoresResponseH\x00R\x10describeRestores\x12G\n" +
 	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
 	"adoptStore\x12M\n" +
 	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
@@ -964,24 +1032,28 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 
 var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
-	(*Request)(nil),              // 0: chronik.admin.v1.Request
-	(*Response)(nil),             // 1: chronik.admin.v1.Response
-	(*ListProblemsRequest)(nil),  // 2: chronik.admin.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil), // 3: chronik.admin.v1.ListProblemsResponse
-	(*FinishImportRequest)(nil),  // 4: chronik.admin.v1.FinishImportRequest
-	(*Problem)(nil),              // 5: chronik.admin.v1.Problem
-	(*DescribeTierRequest)(nil),  // 6: chronik.admin.v1.DescribeTierRequest
-	(*DescribeTierResponse)(nil), // 7: chronik.admin.v1.DescribeTierResponse
-	(*TierUsage)(nil),            // 8: chronik.admin.v1.TierUsage
-	(*AdoptStoreRequest)(nil),    // 9: chronik.admin.v1.AdoptStoreRequest
-	(*AdoptStoreResponse)(nil),   // 10: chronik.admin.v1.AdoptStoreResponse
-	(*BackupStatusRequest)(nil),  // 11: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),  // 12: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),   // 13: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),  // 14: chronik.admin.v1.DeleteBackupRequest
-	(*BackupStatusResponse)(nil), // 15: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil), // 16: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),  // 17: chronik.admin.v1.ListBackupsResponse
+	(*Request)(nil),                  // 0: chronik.admin.v1.Request
+	(*Response)(nil),                 // 1: chronik.admin.v1.Response
+	(*ListProblemsRequest)(nil),      // 2: chronik.admin.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),     // 3: chronik.admin.v1.ListProblemsResponse
+	(*FinishImportRequest)(nil),      // 4: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),                  // 5: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),      // 6: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil),     // 7: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),                // 8: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),        // 9: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),       // 10: chronik.admin.v1.AdoptStoreResponse
+	(*BackupStatusRequest)(nil),      // 11: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),      // 12: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),       // 13: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),      // 14: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),      // 15: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),  // 16: chronik.admin.v1.DescribeRestoresRequest
+	(*RestoreTopicResponse)(nil),     // 17: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil), // 18: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),     // 19: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),     // 20: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),      // 21: chronik.admin.v1.ListBackupsResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -992,21 +1064,25 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	12, // 5: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
 	13, // 6: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
 	14, // 7: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	3,  // 8: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 9: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	10, // 10: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	15, // 11: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	16, // 12: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	17, // 13: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	5,  // 14: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 15: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 16: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 17: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	17, // [17:18] is the sub-list for method output_type
-	16, // [16:17] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	15, // 8: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	16, // 9: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	3,  // 10: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 11: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	17, // 12: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	18, // 13: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 14: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	19, // 15: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	20, // 16: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	21, // 17: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	5,  // 18: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 19: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 20: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 21: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	21, // [21:22] is the sub-list for method output_type
+	20, // [20:21] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1015,6 +1091,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		return
 	}
 	file_chronik_admin_v1_backup_proto_init()
+	file_chronik_admin_v1_restore_proto_init()
 	file_chronik_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_ListProblems)(nil),
 		(*Request_DescribeTier)(nil),
@@ -1024,10 +1101,14 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_CreateBackup)(nil),
 		(*Request_ListBackups)(nil),
 		(*Request_DeleteBackup)(nil),
+		(*Request_RestoreTopic)(nil),
+		(*Request_DescribeRestores)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
 		(*Response_DescribeTier)(nil),
+		(*Response_RestoreTopic)(nil),
+		(*Response_DescribeRestores)(nil),
 		(*Response_AdoptStore)(nil),
 		(*Response_BackupStatus)(nil),
 		(*Response_CreateBackup)(nil),

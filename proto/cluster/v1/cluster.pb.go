@@ -2483,6 +2483,7 @@ type Command struct {
 	//	*Command_SetRebalancing
 	//	*Command_FinishImport
 	//	*Command_AdoptStore
+	//	*Command_RestoreTopic
 	//	*Command_RegisterBroker
 	//	*Command_FenceBroker
 	//	*Command_UnfenceBroker
@@ -2491,6 +2492,7 @@ type Command struct {
 	//	*Command_AlterPartition
 	//	*Command_FailReplicas
 	//	*Command_SetStorage
+	//	*Command_CompleteRestore
 	//	*Command_CommitTier
 	//	*Command_TrimTier
 	//	*Command_RegisterStore
@@ -2708,6 +2710,15 @@ func (x *Command) GetAdoptStore() *AdoptStore {
 	return nil
 }
 
+func (x *Command) GetRestoreTopic() *RestoreTopic {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_RestoreTopic); ok {
+			return x.RestoreTopic
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRegisterBroker() *RegisterBroker {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_RegisterBroker); ok {
@@ -2775,6 +2786,15 @@ func (x *Command) GetSetStorage() *SetStorage {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetStorage); ok {
 			return x.SetStorage
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCompleteRestore() *CompleteRestore {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_CompleteRestore); ok {
+			return x.CompleteRestore
 		}
 	}
 	return nil
@@ -2939,6 +2959,10 @@ type Command_AdoptStore struct {
 	AdoptStore *AdoptStore `protobuf:"bytes,29,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
 }
 
+type Command_RestoreTopic struct {
+	RestoreTopic *RestoreTopic `protobuf:"bytes,73,opt,name=restore_topic,json=restoreTopic,proto3,oneof"`
+}
+
 type Command_RegisterBroker struct {
 	// What brokers report.
 	RegisterBroker *RegisterBroker `protobuf:"bytes,30,opt,name=register_broker,json=registerBroker,proto3,oneof"`
@@ -2970,6 +2994,10 @@ type Command_FailReplicas struct {
 
 type Command_SetStorage struct {
 	SetStorage *SetStorage `protobuf:"bytes,37,opt,name=set_storage,json=setStorage,proto3,oneof"`
+}
+
+type Command_CompleteRestore struct {
+	CompleteRestore *CompleteRestore `protobuf:"bytes,74,opt,name=complete_restore,json=completeRestore,proto3,oneof"`
 }
 
 type Command_CommitTier struct {
@@ -3045,6 +3073,8 @@ func (*Command_FinishImport) isCommand_Kind() {}
 
 func (*Command_AdoptStore) isCommand_Kind() {}
 
+func (*Command_RestoreTopic) isCommand_Kind() {}
+
 func (*Command_RegisterBroker) isCommand_Kind() {}
 
 func (*Command_FenceBroker) isCommand_Kind() {}
@@ -3060,6 +3090,8 @@ func (*Command_AlterPartition) isCommand_Kind() {}
 func (*Command_FailReplicas) isCommand_Kind() {}
 
 func (*Command_SetStorage) isCommand_Kind() {}
+
+func (*Command_CompleteRestore) isCommand_Kind() {}
 
 func (*Command_CommitTier) isCommand_Kind() {}
 
@@ -8115,7 +8147,7 @@ var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
+	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a chronik/cluster/v1/restore.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -8308,7 +8340,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\x8c\x16\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xa7\x17\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8333,7 +8365,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0fset_rebalancing\x18\x17 \x01(\v2\".chronik.cluster.v1.SetRebalancingH\x00R\x0esetRebalancing\x12G\n" +
 	"\rfinish_import\x18< \x01(\v2 .chronik.cluster.v1.FinishImportH\x00R\ffinishImport\x12A\n" +
 	"\vadopt_store\x18\x1d \x01(\v2\x1e.chronik.cluster.v1.AdoptStoreH\x00R\n" +
-	"adoptStore\x12M\n" +
+	"adoptStore\x12G\n" +
+	"\rrestore_topic\x18I \x01(\v2 .chronik.cluster.v1.RestoreTopicH\x00R\frestoreTopic\x12M\n" +
 	"\x0fregister_broker\x18\x1e \x01(\v2\".chronik.cluster.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12D\n" +
 	"\ffence_broker\x18\x1f \x01(\v2\x1f.chronik.cluster.v1.FenceBrokerH\x00R\vfenceBroker\x12J\n" +
 	"\x0eunfence_broker\x18  \x01(\v2!.chronik.cluster.v1.UnfenceBrokerH\x00R\runfenceBroker\x12M\n" +
@@ -8342,7 +8375,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0falter_partition\x18# \x01(\v2\".chronik.cluster.v1.AlterPartitionH\x00R\x0ealterPartition\x12G\n" +
 	"\rfail_replicas\x18$ \x01(\v2 .chronik.cluster.v1.FailReplicasH\x00R\ffailReplicas\x12A\n" +
 	"\vset_storage\x18% \x01(\v2\x1e.chronik.cluster.v1.SetStorageH\x00R\n" +
-	"setStorage\x12A\n" +
+	"setStorage\x12P\n" +
+	"\x10complete_restore\x18J \x01(\v2#.chronik.cluster.v1.CompleteRestoreH\x00R\x0fcompleteRestore\x12A\n" +
 	"\vcommit_tier\x18( \x01(\v2\x1e.chronik.cluster.v1.CommitTierH\x00R\n" +
 	"commitTier\x12;\n" +
 	"\ttrim_tier\x18) \x01(\v2\x1c.chronik.cluster.v1.TrimTierH\x00R\btrimTier\x12J\n" +
@@ -8897,11 +8931,13 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*SetRebalancing)(nil),                              // 120: chronik.cluster.v1.SetRebalancing
 	(*FinishImport)(nil),                                // 121: chronik.cluster.v1.FinishImport
 	(*AdoptStore)(nil),                                  // 122: chronik.cluster.v1.AdoptStore
-	(*CommitTier)(nil),                                  // 123: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 124: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 125: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 126: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 127: chronik.cluster.v1.CommitBackup
+	(*RestoreTopic)(nil),                                // 123: chronik.cluster.v1.RestoreTopic
+	(*CompleteRestore)(nil),                             // 124: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 125: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 126: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 127: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 128: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 129: chronik.cluster.v1.CommitBackup
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	82,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
@@ -8946,116 +8982,118 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	120, // 39: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
 	121, // 40: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
 	122, // 41: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
-	65,  // 42: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	67,  // 43: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	68,  // 44: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	69,  // 45: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	70,  // 46: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	72,  // 47: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	74,  // 48: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	76,  // 49: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	123, // 50: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	124, // 51: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	125, // 52: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	126, // 53: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	127, // 54: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
-	77,  // 55: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	78,  // 56: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	79,  // 57: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	81,  // 58: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	80,  // 59: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	40,  // 60: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	42,  // 61: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	44,  // 62: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	46,  // 63: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	48,  // 64: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	52,  // 65: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	62,  // 66: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	64,  // 67: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	54,  // 68: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	57,  // 69: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	59,  // 70: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	66,  // 71: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	71,  // 72: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	73,  // 73: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	75,  // 74: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	87,  // 75: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	88,  // 76: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	89,  // 77: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	90,  // 78: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	91,  // 79: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	92,  // 80: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	94,  // 81: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	95,  // 82: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	96,  // 83: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	97,  // 84: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	98,  // 85: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	99,  // 86: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	100, // 87: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	55,  // 88: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	101, // 89: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	102, // 90: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	103, // 91: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	104, // 92: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	105, // 93: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	107, // 94: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	109, // 95: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 96: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	111, // 97: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	28,  // 98: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 99: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	112, // 100: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	113, // 101: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	115, // 102: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	116, // 103: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	117, // 104: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 105: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 106: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	21,  // 107: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	38,  // 108: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	37,  // 109: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	38,  // 110: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 111: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	93,  // 112: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	49,  // 113: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	50,  // 114: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	55,  // 115: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 116: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	106, // 117: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	108, // 118: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	110, // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	114, // 120: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 121: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 122: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	20,  // 123: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	24,  // 124: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	28,  // 125: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	30,  // 126: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	35,  // 127: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 128: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 129: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 130: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 131: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	21,  // 132: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	23,  // 133: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 134: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 135: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	20,  // 136: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	25,  // 137: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	29,  // 138: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	31,  // 139: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	36,  // 140: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 141: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 142: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 143: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 144: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	22,  // 145: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	36,  // 146: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	134, // [134:147] is the sub-list for method output_type
-	121, // [121:134] is the sub-list for method input_type
-	121, // [121:121] is the sub-list for extension type_name
-	121, // [121:121] is the sub-list for extension extendee
-	0,   // [0:121] is the sub-list for field type_name
+	123, // 42: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
+	65,  // 43: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	67,  // 44: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	68,  // 45: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	69,  // 46: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	70,  // 47: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	72,  // 48: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	74,  // 49: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	76,  // 50: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	124, // 51: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
+	125, // 52: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	126, // 53: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	127, // 54: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	128, // 55: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	129, // 56: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	77,  // 57: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	78,  // 58: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	79,  // 59: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	81,  // 60: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	80,  // 61: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	40,  // 62: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	42,  // 63: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	44,  // 64: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	46,  // 65: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	48,  // 66: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	52,  // 67: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	62,  // 68: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	64,  // 69: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	54,  // 70: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	57,  // 71: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	59,  // 72: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	66,  // 73: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	71,  // 74: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	73,  // 75: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	75,  // 76: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	87,  // 77: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	88,  // 78: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	89,  // 79: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	90,  // 80: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	91,  // 81: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	92,  // 82: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	94,  // 83: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	95,  // 84: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	96,  // 85: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	97,  // 86: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	98,  // 87: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	99,  // 88: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	100, // 89: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	55,  // 90: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	101, // 91: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	102, // 92: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	103, // 93: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	104, // 94: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	105, // 95: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	107, // 96: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	109, // 97: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 98: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	111, // 99: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	28,  // 100: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 101: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	112, // 102: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	113, // 103: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	115, // 104: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	116, // 105: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	117, // 106: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 107: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 108: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	21,  // 109: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	38,  // 110: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	37,  // 111: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	38,  // 112: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 113: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	93,  // 114: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	49,  // 115: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	50,  // 116: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	55,  // 117: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 118: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	106, // 119: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	108, // 120: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	110, // 121: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	114, // 122: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 123: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 124: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	20,  // 125: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	24,  // 126: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	28,  // 127: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	30,  // 128: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	35,  // 129: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 130: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 131: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 132: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 133: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	21,  // 134: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	23,  // 135: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 136: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 137: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	20,  // 138: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	25,  // 139: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	29,  // 140: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	31,  // 141: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	36,  // 142: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 143: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 144: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 145: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 146: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	22,  // 147: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	36,  // 148: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	136, // [136:149] is the sub-list for method output_type
+	123, // [123:136] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9066,6 +9104,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	file_chronik_cluster_v1_backup_proto_init()
 	file_chronik_cluster_v1_balance_proto_init()
 	file_chronik_cluster_v1_import_proto_init()
+	file_chronik_cluster_v1_restore_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
 	file_chronik_cluster_v1_cluster_proto_msgTypes[11].OneofWrappers = []any{}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[27].OneofWrappers = []any{
@@ -9085,6 +9124,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_SetRebalancing)(nil),
 		(*Command_FinishImport)(nil),
 		(*Command_AdoptStore)(nil),
+		(*Command_RestoreTopic)(nil),
 		(*Command_RegisterBroker)(nil),
 		(*Command_FenceBroker)(nil),
 		(*Command_UnfenceBroker)(nil),
@@ -9093,6 +9133,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_AlterPartition)(nil),
 		(*Command_FailReplicas)(nil),
 		(*Command_SetStorage)(nil),
+		(*Command_CompleteRestore)(nil),
 		(*Command_CommitTier)(nil),
 		(*Command_TrimTier)(nil),
 		(*Command_RegisterStore)(nil),

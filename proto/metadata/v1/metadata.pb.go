@@ -280,6 +280,7 @@ type Record struct {
 	//	*Record_TopicRemoved
 	//	*Record_Partition
 	//	*Record_PartitionChange
+	//	*Record_Restore
 	//	*Record_Config
 	//	*Record_ClientQuota
 	//	*Record_ScramCredential
@@ -460,6 +461,15 @@ func (x *Record) GetPartitionChange() *PartitionChange {
 	return nil
 }
 
+func (x *Record) GetRestore() *Restore {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetConfig() *Config {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_Config); ok {
@@ -635,6 +645,11 @@ type Record_PartitionChange struct {
 	PartitionChange *PartitionChange `protobuf:"bytes,23,opt,name=partition_change,json=partitionChange,proto3,oneof"`
 }
 
+type Record_Restore struct {
+	// Written from chronik.backup.version 1 on.
+	Restore *Restore `protobuf:"bytes,73,opt,name=restore,proto3,oneof"`
+}
+
 type Record_Config struct {
 	// 30 to 39: settings, quotas, rights, users.
 	Config *Config `protobuf:"bytes,30,opt,name=config,proto3,oneof"`
@@ -715,6 +730,8 @@ func (*Record_TopicRemoved) isRecord_Kind() {}
 func (*Record_Partition) isRecord_Kind() {}
 
 func (*Record_PartitionChange) isRecord_Kind() {}
+
+func (*Record_Restore) isRecord_Kind() {}
 
 func (*Record_Config) isRecord_Kind() {}
 
@@ -1563,7 +1580,11 @@ type Partition struct {
 	// An operator has chosen the replicas, so only a drain moves them.
 	Pinned bool `protobuf:"varint,15,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	// The balancer has started the reassignment in progress.
-	Balancing     bool `protobuf:"varint,16,opt,name=balancing,proto3" json:"balancing,omitempty"`
+	Balancing bool `protobuf:"varint,16,opt,name=balancing,proto3" json:"balancing,omitempty"`
+	// 73 and 74 are written from chronik.backup.version 1 on.
+	// The leader is restoring the log, and serves no clients.
+	Restoring     bool             `protobuf:"varint,73,opt,name=restoring,proto3" json:"restoring,omitempty"`
+	Barrier       *ProducerBarrier `protobuf:"bytes,74,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1710,6 +1731,150 @@ func (x *Partition) GetBalancing() bool {
 	return false
 }
 
+func (x *Partition) GetRestoring() bool {
+	if x != nil {
+		return x.Restoring
+	}
+	return false
+}
+
+func (x *Partition) GetBarrier() *ProducerBarrier {
+	if x != nil {
+		return x.Barrier
+	}
+	return nil
+}
+
+// ProducerBarrier ends the batches that were written to another topic. See metadata.ProducerBarrier.
+type ProducerBarrier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Offset        int64                  `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	LeaderEpoch   int32                  `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProducerBarrier) Reset() {
+	*x = ProducerBarrier{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProducerBarrier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProducerBarrier) ProtoMessage() {}
+
+func (x *ProducerBarrier) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProducerBarrier.ProtoReflect.Descriptor instead.
+func (*ProducerBarrier) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ProducerBarrier) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ProducerBarrier) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+// Restore replaces the origin and the state of a restored topic. See metadata.Restore.
+type Restore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Point         *v1.BackupPoint        `protobuf:"bytes,2,opt,name=point,proto3" json:"point,omitempty"`
+	SourceId      []byte                 `protobuf:"bytes,3,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`
+	WholeCluster  bool                   `protobuf:"varint,4,opt,name=whole_cluster,json=wholeCluster,proto3" json:"whole_cluster,omitempty"`
+	FinishedMs    int64                  `protobuf:"varint,5,opt,name=finished_ms,json=finishedMs,proto3" json:"finished_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Restore) Reset() {
+	*x = Restore{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Restore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Restore) ProtoMessage() {}
+
+func (x *Restore) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Restore.ProtoReflect.Descriptor instead.
+func (*Restore) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Restore) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *Restore) GetPoint() *v1.BackupPoint {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *Restore) GetSourceId() []byte {
+	if x != nil {
+		return x.SourceId
+	}
+	return nil
+}
+
+func (x *Restore) GetWholeCluster() bool {
+	if x != nil {
+		return x.WholeCluster
+	}
+	return false
+}
+
+func (x *Restore) GetFinishedMs() int64 {
+	if x != nil {
+		return x.FinishedMs
+	}
+	return 0
+}
+
 // PartitionChange sets the fields that are present.
 type PartitionChange struct {
 	state          protoimpl.MessageState       `protogen:"open.v1"`
@@ -1729,15 +1894,18 @@ type PartitionChange struct {
 	Removing *PartitionChange_Nodes `protobuf:"bytes,13,opt,name=removing,proto3" json:"removing,omitempty"`
 	Durable  *bool                  `protobuf:"varint,14,opt,name=durable,proto3,oneof" json:"durable,omitempty"`
 	// From chronik.membership.version 1 on, as in Partition.
-	Pinned        *bool `protobuf:"varint,15,opt,name=pinned,proto3,oneof" json:"pinned,omitempty"`
-	Balancing     *bool `protobuf:"varint,16,opt,name=balancing,proto3,oneof" json:"balancing,omitempty"`
+	Pinned    *bool `protobuf:"varint,15,opt,name=pinned,proto3,oneof" json:"pinned,omitempty"`
+	Balancing *bool `protobuf:"varint,16,opt,name=balancing,proto3,oneof" json:"balancing,omitempty"`
+	// From chronik.backup.version 1 on, as in Partition.
+	Restoring     *bool            `protobuf:"varint,73,opt,name=restoring,proto3,oneof" json:"restoring,omitempty"`
+	Barrier       *ProducerBarrier `protobuf:"bytes,74,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionChange) Reset() {
 	*x = PartitionChange{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1917,7 @@ func (x *PartitionChange) String() string {
 func (*PartitionChange) ProtoMessage() {}
 
 func (x *PartitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1930,7 @@ func (x *PartitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange.ProtoReflect.Descriptor instead.
 func (*PartitionChange) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PartitionChange) GetTopicId() []byte {
@@ -1877,6 +2045,20 @@ func (x *PartitionChange) GetBalancing() bool {
 	return false
 }
 
+func (x *PartitionChange) GetRestoring() bool {
+	if x != nil && x.Restoring != nil {
+		return *x.Restoring
+	}
+	return false
+}
+
+func (x *PartitionChange) GetBarrier() *ProducerBarrier {
+	if x != nil {
+		return x.Barrier
+	}
+	return nil
+}
+
 // Tier replaces the tier pointer of a partition.
 type Tier struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1889,7 +2071,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2083,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2096,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Tier) GetTopicId() []byte {
@@ -1948,7 +2130,7 @@ type TierRemoved struct {
 
 func (x *TierRemoved) Reset() {
 	*x = TierRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2142,7 @@ func (x *TierRemoved) String() string {
 func (*TierRemoved) ProtoMessage() {}
 
 func (x *TierRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2155,7 @@ func (x *TierRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
 func (*TierRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TierRemoved) GetTopicId() []byte {
@@ -1997,7 +2179,7 @@ type StoreOwner struct {
 
 func (x *StoreOwner) Reset() {
 	*x = StoreOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2191,7 @@ func (x *StoreOwner) String() string {
 func (*StoreOwner) ProtoMessage() {}
 
 func (x *StoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2204,7 @@ func (x *StoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
 func (*StoreOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoreOwner) GetSequence() int64 {
@@ -2072,7 +2254,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2266,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2279,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -2132,7 +2314,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2326,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2339,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -2189,7 +2371,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2383,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2396,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -2270,7 +2452,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2464,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2477,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -2315,7 +2497,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2327,7 +2509,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2340,7 +2522,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -2363,7 +2545,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2375,7 +2557,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2388,7 +2570,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -2422,7 +2604,7 @@ type KafkaOrigin_Broker struct {
 
 func (x *KafkaOrigin_Broker) Reset() {
 	*x = KafkaOrigin_Broker{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2616,7 @@ func (x *KafkaOrigin_Broker) String() string {
 func (*KafkaOrigin_Broker) ProtoMessage() {}
 
 func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2655,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2667,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2680,7 @@ func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Nodes.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Nodes) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *PartitionChange_Nodes) GetIds() []int32 {
@@ -2517,7 +2699,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2711,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2724,7 @@ func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Directories.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Directories) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15, 1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17, 1}
 }
 
 func (x *PartitionChange_Directories) GetIds() [][]byte {
@@ -2562,7 +2744,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2756,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2769,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -2613,7 +2795,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xed\r\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xa7\x0e\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -2630,7 +2812,8 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x05topic\x18\x14 \x01(\v2\x1a.chronik.metadata.v1.TopicH\x00R\x05topic\x12H\n" +
 	"\rtopic_removed\x18\x15 \x01(\v2!.chronik.metadata.v1.TopicRemovedH\x00R\ftopicRemoved\x12>\n" +
 	"\tpartition\x18\x16 \x01(\v2\x1e.chronik.metadata.v1.PartitionH\x00R\tpartition\x12Q\n" +
-	"\x10partition_change\x18\x17 \x01(\v2$.chronik.metadata.v1.PartitionChangeH\x00R\x0fpartitionChange\x125\n" +
+	"\x10partition_change\x18\x17 \x01(\v2$.chronik.metadata.v1.PartitionChangeH\x00R\x0fpartitionChange\x128\n" +
+	"\arestore\x18I \x01(\v2\x1c.chronik.metadata.v1.RestoreH\x00R\arestore\x125\n" +
 	"\x06config\x18\x1e \x01(\v2\x1b.chronik.metadata.v1.ConfigH\x00R\x06config\x12E\n" +
 	"\fclient_quota\x18\x1f \x01(\v2 .chronik.metadata.v1.ClientQuotaH\x00R\vclientQuota\x12Q\n" +
 	"\x10scram_credential\x18  \x01(\v2$.chronik.metadata.v1.ScramCredentialH\x00R\x0fscramCredential\x12E\n" +
@@ -2711,7 +2894,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x1e\n" +
 	"\fTopicRemoved\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"\xe7\x03\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\"\xc5\x04\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x16\n" +
@@ -2729,7 +2912,19 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\bremoving\x18\r \x03(\x05R\bremoving\x12\x18\n" +
 	"\adurable\x18\x0e \x01(\bR\adurable\x12\x16\n" +
 	"\x06pinned\x18\x0f \x01(\bR\x06pinned\x12\x1c\n" +
-	"\tbalancing\x18\x10 \x01(\bR\tbalancing\"\xe8\a\n" +
+	"\tbalancing\x18\x10 \x01(\bR\tbalancing\x12\x1c\n" +
+	"\trestoring\x18I \x01(\bR\trestoring\x12>\n" +
+	"\abarrier\x18J \x01(\v2$.chronik.metadata.v1.ProducerBarrierR\abarrier\"L\n" +
+	"\x0fProducerBarrier\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch\"\xbe\x01\n" +
+	"\aRestore\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x125\n" +
+	"\x05point\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.BackupPointR\x05point\x12\x1b\n" +
+	"\tsource_id\x18\x03 \x01(\fR\bsourceId\x12#\n" +
+	"\rwhole_cluster\x18\x04 \x01(\bR\fwholeCluster\x12\x1f\n" +
+	"\vfinished_ms\x18\x05 \x01(\x03R\n" +
+	"finishedMs\"\xd9\b\n" +
 	"\x0fPartitionChange\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x1b\n" +
@@ -2747,7 +2942,9 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\bremoving\x18\r \x01(\v2*.chronik.metadata.v1.PartitionChange.NodesR\bremoving\x12\x1d\n" +
 	"\adurable\x18\x0e \x01(\bH\x04R\adurable\x88\x01\x01\x12\x1b\n" +
 	"\x06pinned\x18\x0f \x01(\bH\x05R\x06pinned\x88\x01\x01\x12!\n" +
-	"\tbalancing\x18\x10 \x01(\bH\x06R\tbalancing\x88\x01\x01\x1a\x19\n" +
+	"\tbalancing\x18\x10 \x01(\bH\x06R\tbalancing\x88\x01\x01\x12!\n" +
+	"\trestoring\x18I \x01(\bH\aR\trestoring\x88\x01\x01\x12>\n" +
+	"\abarrier\x18J \x01(\v2$.chronik.metadata.v1.ProducerBarrierR\abarrier\x1a\x19\n" +
 	"\x05Nodes\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x05R\x03ids\x1a\x1f\n" +
 	"\vDirectories\x12\x10\n" +
@@ -2760,7 +2957,9 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\b_durableB\t\n" +
 	"\a_pinnedB\f\n" +
 	"\n" +
-	"_balancing\"r\n" +
+	"_balancingB\f\n" +
+	"\n" +
+	"_restoring\"r\n" +
 	"\x04Tier\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x129\n" +
@@ -2833,7 +3032,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -2853,34 +3052,37 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*Topic)(nil),                       // 15: chronik.metadata.v1.Topic
 	(*TopicRemoved)(nil),                // 16: chronik.metadata.v1.TopicRemoved
 	(*Partition)(nil),                   // 17: chronik.metadata.v1.Partition
-	(*PartitionChange)(nil),             // 18: chronik.metadata.v1.PartitionChange
-	(*Tier)(nil),                        // 19: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 20: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 21: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 22: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 23: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 24: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 25: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 26: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 27: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 28: chronik.metadata.v1.KafkaOrigin.Broker
-	(*PartitionChange_Nodes)(nil),       // 29: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 30: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 31: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 32: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 33: chronik.cluster.v1.BackupState
-	(*v1.Founder)(nil),                  // 34: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 35: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 36: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 37: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 38: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 39: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 40: chronik.cluster.v1.KafkaPosition
-	(*v1.TierPointer)(nil),              // 41: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 42: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 43: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 44: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 45: chronik.cluster.v1.Answer
+	(*ProducerBarrier)(nil),             // 18: chronik.metadata.v1.ProducerBarrier
+	(*Restore)(nil),                     // 19: chronik.metadata.v1.Restore
+	(*PartitionChange)(nil),             // 20: chronik.metadata.v1.PartitionChange
+	(*Tier)(nil),                        // 21: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 22: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 23: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 24: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 25: chronik.metadata.v1.ClientQuota
+	(*ScramCredential)(nil),             // 26: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 27: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 28: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 29: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 30: chronik.metadata.v1.KafkaOrigin.Broker
+	(*PartitionChange_Nodes)(nil),       // 31: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 32: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 33: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 34: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 35: chronik.cluster.v1.BackupState
+	(*v1.Founder)(nil),                  // 36: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 37: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 38: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 39: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 40: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 41: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 42: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 43: chronik.cluster.v1.BackupPoint
+	(*v1.TierPointer)(nil),              // 44: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 45: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 46: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 47: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 48: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -2897,51 +3099,55 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	15, // 11: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
 	16, // 12: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
 	17, // 13: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
-	18, // 14: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	22, // 15: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	23, // 16: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	24, // 17: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	25, // 18: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	32, // 19: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	32, // 20: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	26, // 21: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	27, // 22: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	19, // 23: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	20, // 24: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	21, // 25: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	33, // 26: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	34, // 27: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	35, // 28: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	36, // 29: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	37, // 30: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	38, // 31: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	37, // 32: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	39, // 33: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	40, // 34: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	7,  // 35: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	28, // 36: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	0,  // 37: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	29, // 38: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	30, // 39: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	29, // 40: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	29, // 41: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 42: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	29, // 43: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	29, // 44: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	29, // 45: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	41, // 46: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 47: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	31, // 48: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	42, // 49: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	43, // 50: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 51: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	44, // 52: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	45, // 53: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	20, // 14: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
+	19, // 15: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
+	24, // 16: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	25, // 17: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	26, // 18: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	27, // 19: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	34, // 20: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	34, // 21: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	28, // 22: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	29, // 23: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	21, // 24: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	22, // 25: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	23, // 26: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	35, // 27: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	36, // 28: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	37, // 29: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	38, // 30: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	39, // 31: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	40, // 32: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	39, // 33: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	41, // 34: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	42, // 35: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	7,  // 36: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	30, // 37: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	0,  // 38: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	18, // 39: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	43, // 40: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	31, // 41: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	32, // 42: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	31, // 43: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	31, // 44: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 45: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	31, // 46: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	31, // 47: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	31, // 48: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	18, // 49: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	44, // 50: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 51: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	33, // 52: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	45, // 53: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	46, // 54: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 55: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	47, // 56: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	48, // 57: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -2964,6 +3170,7 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_TopicRemoved)(nil),
 		(*Record_Partition)(nil),
 		(*Record_PartitionChange)(nil),
+		(*Record_Restore)(nil),
 		(*Record_Config)(nil),
 		(*Record_ClientQuota)(nil),
 		(*Record_ScramCredential)(nil),
@@ -2978,15 +3185,15 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_Backup)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[15].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[28].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[17].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

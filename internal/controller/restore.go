@@ -1,0 +1,78 @@
+package controller
+
+import (
+	"math"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// restoreLeap skips the leader epochs that a topic may have used after the point. Clients that outlive the topic
+// remember them, and ignore a leader with a lower one.
+const restoreLeap = 1000
+
+// restoreTopic creates a topic whose partitions are closed.
+func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireBackup(); err != nil {
+		return nil, err
+	}
+	source, ok := toID(c.GetSourceId())
+	_, internal := metadata.ReservedBy(c.GetName())
+	switch {
+	case !ok || c.GetPoint().GetCluster() == "" || c.GetLeaderEpoch() < 0 || c.GetLeaderEpoch() > math.MaxInt32-2*restoreLeap:
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the source of the restore is invalid")
+	case internal:
+		return nil, metadata.Errorf(metadata.CodeInvalidTopic, "the name %s is reserved for an internal topic; choose another name", c.GetName())
+	case int(c.GetNumPartitions()) > d.env.Limits.Partitions:
+		return nil, metadata.Errorf(metadata.CodePolicyViolation,
+			"the topic has %d partitions, but a topic restore creates at most %d; restore the cluster instead", c.GetNumPartitions(), d.env.Limits.Partitions)
+	}
+	up, down := d.nodes()
+	request := &clusterv1.CreateTopics_Topic{
+		Name: c.GetName(), NumPartitions: c.GetNumPartitions(), ReplicationFactor: min(c.GetReplicationFactor(), int32(max(len(up)+len(down), 1))),
+	}
+	for _, e := range c.GetConfigs() {
+		request.Configs = append(request.Configs, &clusterv1.ConfigEntry{Name: e.GetName(), Value: e.GetValue()})
+	}
+	result := &clusterv1.CreateTopicsAnswer_Topic{Name: c.GetName()}
+	if err := d.createTopic(request, false, false, result); err != nil {
+		return nil, err
+	}
+	t := d.img.TopicByName(c.GetName())
+	d.emit(metadata.RestoreRecord(t.ID, metadata.Restore{Point: metadata.BackupPointOf(c.GetPoint()), Source: source}))
+	for _, p := range t.Partitions {
+		n := *p
+		n.Restoring, n.LeaderEpoch, n.PartitionEpoch = true, c.GetLeaderEpoch()+restoreLeap, p.PartitionEpoch+1
+		d.emit(changeRecord(t.ID, p, n))
+	}
+	answer := &clusterv1.CreateTopicsAnswer{Topics: []*clusterv1.CreateTopicsAnswer_Topic{result}}
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
+}
+
+// completeRestore opens a partition in a new leader epoch, which separates its own batches from the restored ones.
+func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Answer, *metadata.Error) {
+	id, _ := toID(c.GetTopicId())
+	t, p := d.img.TopicByID(id), d.img.Partition(id, c.GetIndex())
+	switch {
+	case p == nil:
+		return nil, metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "the partition does not exist")
+	case !p.Restoring || t.Restore == nil: // a retry
+		return d.ok(), nil
+	case p.Leader != c.GetBrokerId() || p.LeaderEpoch != c.GetLeaderEpoch():
+		return nil, metadata.Errorf(metadata.CodeNotLeaderOrFollower, "broker %d does not lead %s-%d in epoch %d",
+			c.GetBrokerId(), t.Name, p.Index, c.GetLeaderEpoch())
+	}
+	n := *p
+	n.Restoring, n.LeaderEpoch, n.PartitionEpoch = false, p.LeaderEpoch+1, p.PartitionEpoch+1
+	if !t.Restore.WholeCluster {
+		n.Barrier = metadata.ProducerBarrier{Offset: c.GetEnd(), LeaderEpoch: n.LeaderEpoch}
+	}
+	d.emit(changeRecord(id, p, n))
+	if !slices.ContainsFunc(t.Partitions, func(other *metadata.Partition) bool { return other.Restoring && other != p }) {
+		finished := *t.Restore
+		finished.Finished = max(c.GetNowMs(), d.img.NowMillis(), 1)
+		d.emit(metadata.RestoreRecord(id, finished))
+	}
+	return d.ok(), nil
+}

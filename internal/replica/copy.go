@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+)
+
+// This file lets a leader fill its log with the batches of another log. They keep their offsets and leader epochs, so
+// the leader starts no epoch in its log. Every leader copies the same batches, so a later one continues at its log
+// end. Followers replicate as usual.
+
+// copyPoll is the longest pause between checks of a condition that has no notification.
+const copyPoll = time.Second
+
+// Restoring reports whether the partition is being restored in a leader epoch.
+func (p *Partition) Restoring(epoch int32) bool {
+	v := p.view.Load()
+	return v.restoring && v.epoch == epoch
+}
+
+// Copy appends copied batches during one leader epoch. It belongs to one goroutine.
+type Copy struct {
+	p     *Partition
+	log   *storage.Log
+	epoch int32
+}
+
+// BeginCopy lets followers fetch from the leader of a restoring partition. A log without copied batches first moves to
+// start.End, and inherits the state in start if that has any.
+func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Prefix) (*Copy, error) {
+	c := &Copy{p: p, epoch: epoch}
+	var begun bool
+	err := c.poll(ctx, func() bool {
+		if c.log, begun = p.log, p.copyBegun; c.log == nil {
+			return false
+		}
+		return !p.taking // a response of the previous leader
+	})
+	if err != nil {
+		return nil, err
+	}
+	if inherits := start.Producers != nil; !begun && (c.log.End() < start.End || inherits && c.log.End() == start.End) {
+		cut := []storage.Truncation{{Log: c.log, Offset: start.End, Anew: true, LeaderEpoch: epoch}}
+		if inherits {
+			cut[0].Prefix = &start
+		}
+		if p.m.dir.TruncateTo(cut); cut[0].Err != nil {
+			return nil, cut[0].Err
+		}
+	}
+	err = c.poll(ctx, func() bool {
+		if !p.copyBegun {
+			p.copyBegun = true
+			p.m.mark(p)
+			signal(p.m.wake)
+		}
+		return p.lead != nil
+	})
+	return c, err
+}
+
+// poll waits until a condition holds. It calls done with the partition's mutex, and only during the leadership.
+func (c *Copy) poll(ctx context.Context, done func() bool) error {
+	p := c.p
+	check := func() (bool, error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if w := &p.want; w.deleted || w.leader != p.m.o.NodeID || w.epoch != c.epoch || !w.state.Restoring {
+			return false, ErrNotLeader
+		}
+		return p.failed == nil && done(), p.failed
+	}
+	for began := time.Now(); ; {
+		if ok, err := check(); ok || err != nil {
+			return err
+		}
+		if err := clock.Sleep(ctx, clock.Backoff(time.Since(began), time.Millisecond, copyPoll)); err != nil {
+			return err
+		}
+	}
+}
+
+// End returns the log end offset.
+func (c *Copy) End() int64 { return c.log.End() }
+
+// Producers returns the state that the copied batches yield.
+func (c *Copy) Producers() []producers.Producer { return c.log.Producers() }
+
+// Append appends checked batches, which may have gaps between their offsets. It replaces a missing or decreasing leader
+// epoch with the preceding one. It does not wait for the flush.
+func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
+	p := c.p
+	if err := p.view.Load().leads(c.epoch); err != nil {
+		return PendingWrite{}, err
+	}
+	appends := []storage.Replicated{{Log: c.log, Batches: bridged(batches, c.log.End(), lastEpoch(c.log)), LeaderEpoch: c.epoch}}
+	before := c.log.Size()
+	p.m.dir.AppendReplicated(appends, func() {})
+	var n Notifications
+	n.appends.linger = &p.m.linger
+	p.note(appended{end: c.log.End(), bytes: max(c.log.Size()-before, 1)}, false, &n)
+	n.Send()
+	p.m.dir.StartRound()
+	return PendingWrite{p: p, epoch: c.epoch, end: c.log.End()}, appends[0].Err
+}
+
+// bridged returns batches in the form in which they can follow a log's end offset and last epoch. No segment spans
+// more than 2^31 offsets, so a longer gap gets empty batches.
+func bridged(batches []record.Batch, next int64, epoch int32) []record.Batch {
+	list := make([]record.Batch, 0, len(batches))
+	add := func(b record.Batch) {
+		epoch = max(epoch, b.LeaderEpoch(), 0)
+		b.SetLeaderEpoch(epoch)
+		list, next = append(list, b), b.LastOffset()+1
+	}
+	for _, b := range batches {
+		for b.LastOffset()-next > math.MaxInt32 {
+			add(record.NewEmpty(min(next+math.MaxInt32, b.BaseOffset()-1)))
+		}
+		add(b)
+	}
+	return list
+}
+
+// AwaitReplicas waits until the ISR has its minimum size, and each member has flushed the whole log. The high watermark
+// does not prove that: it starts at the log start, which followers may not have reached.
+func (c *Copy) AwaitReplicas(ctx context.Context) error {
+	p, end := c.p, c.log.End()
+	return c.poll(ctx, func() bool {
+		l := p.lead
+		return l != nil && l.enough() && c.log.Flushed() >= end && !slices.ContainsFunc(l.followers, func(f follower) bool {
+			return end > 0 && f.synced < end && (slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id))
+		})
+	})
+}
