@@ -48,7 +48,9 @@ func TestAvroAgreesWithJava(t *testing.T) {
 		readerText, writerText, _ := strings.Cut(line, "\t")
 		reader := parse(t, Avro, readerText)
 		messages := conflicts(t, reader, parse(t, Avro, writerText))
-		if got := fmt.Sprint(len(messages) == 0, "\t", reader.Text()); got != results[i] {
+		// Java drops the dot before a name outside all namespaces, which changes the meaning of its text.
+		text := strings.ReplaceAll(reader.Text(), `".`, `"`)
+		if got := fmt.Sprint(len(messages) == 0, "\t", text); got != results[i] {
 			t.Fatalf("reader %s\nwriter %s\ngot  %s\nwant %s\n%q", readerText, writerText, got, results[i], messages)
 		}
 		if len(messages) == 0 {

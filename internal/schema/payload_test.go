@@ -59,6 +59,9 @@ var payloadCases = []struct {
 	{JSON, `{}`, "\"\xff\"", "UTF-8"},
 	{JSON, `{"pattern":"^(?=.*\\d)(?!admin)\\p{L}+\\d$"}`, `"größe1"`, ""},
 	{JSON, `{"pattern":"^(?=.*\\d)(?!admin)\\p{L}+\\d$"}`, `"admin1"`, "pattern"},
+	{JSON, `{"pattern":"^[\\w-.]+\\_\\/\\u00fc(?<n>\\-)$"}`, `"a-._/ü-"`, ""},
+	{JSON, `{"pattern":"^\\p{Alpha}[\\p{Digit}_]+\\[\\P{Upper}\\\\p{Space}$"}`, `"a1_[ü\\p{Space}"`, ""},
+	{JSON, `{"pattern":"\\p{Alpha}"}`, `"ü"`, "pattern"},
 	{JSON, `{"pattern":"^a$"}`, `"a\n"`, "pattern"},
 	{JSON, `{"prefixItems":[false]}`, `[1]`, ""}, // draft 7 by default
 	{JSON, `{` + modern + `,"prefixItems":[false]}`, `[1]`, "accepts nothing"},

@@ -215,6 +215,11 @@ func TestAChangeInAReferenceConflicts(t *testing.T) {
 	}
 }
 
+// mutual defines the JSON schemas a and b, which contain each other. Only a has a value of the type.
+func mutual(kind string) string {
+	return `"$defs":{"a":{"properties":{"b":{"$ref":"#/$defs/b"},"n":{"type":"` + kind + `"}}},"b":{"properties":{"a":{"$ref":"#/$defs/a"}}}}`
+}
+
 // compatibilityCases have the type of a conflict, or "".
 var compatibilityCases = []struct {
 	kind                 Type
@@ -261,6 +266,11 @@ var compatibilityCases = []struct {
 	{JSON, `{"properties":{"n":{"$ref":"#"},"a":{"type":"number"}}}`, `{"properties":{"n":{"$ref":"#"},"a":{"type":"integer"}}}`, ""},
 	{JSON, `{"properties":{"n":{"$ref":"#"},"a":{"type":"integer"}}}`, `{"properties":{"n":{"$ref":"#"},"a":{"type":"number"}}}`, "TYPE_NARROWED"},
 	{JSON, `{` + modern + `,"prefixItems":[{"type":"string"}],"items":false}`, `{"items":[{"type":"string"}],"additionalItems":false}`, ""},
+	{JSON, `{` + modern + `,"prefixItems":[{"type":"string"}],"items":false}`, `{` + modern + `,"items":false}`, ""},
+	{ // b seems compatible while a is tried as an alternative for x, and a then fails
+		JSON, `{"properties":{"x":{"anyOf":[{"$ref":"#/$defs/a"},{}]},"y":{"$ref":"#/$defs/b"}},` + mutual("integer") + `}`,
+		`{"properties":{"x":{"$ref":"#/$defs/a"},"y":{"$ref":"#/$defs/b"}},` + mutual("number") + `}`, "TYPE_NARROWED",
+	},
 }
 
 func TestCompatibility(t *testing.T) {

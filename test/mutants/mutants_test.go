@@ -48,6 +48,7 @@ var all = slices.Concat(
 	replicaMutants,
 	tieredReplicaMutants,
 	rpcMutants,
+	schemaFormatMutants,
 	securityMutants,
 	shareStateMutants,
 	storageMutants,

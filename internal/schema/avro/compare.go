@@ -12,7 +12,7 @@ import (
 // Compare records why s cannot read the data of writer. The verdict is that of Java's SchemaCompatibility, which ignores
 // logical types and namespaces, and applies only the reader's aliases.
 func (s *Schema) Compare(writer *Schema, in *input.Comparison) {
-	c := comparer{Comparison: in, memo: input.Memo[*Type]{}}
+	c := comparer{Comparison: in, memo: input.Memo[*Type]{KeepAssumed: true}}
 	if c.reads(s.root, writer.root) && c.ambiguous != "" {
 		c.ambiguousField(c.ambiguous)
 	}

@@ -104,37 +104,3 @@ func (c *Comparison) position(length int) string {
 	}
 	return strings.Join(c.path[:n], "/")
 }
-
-// Memo remembers the verdicts for pairs of types, which makes a check of recursive types finite.
-type Memo[T comparable] map[[2]T]verdict
-
-type verdict uint8
-
-const (
-	unknown verdict = iota
-	compatible
-	failedInTrial
-	failed
-)
-
-// Check returns the verdict for a pair, and runs check if it is not known. A pair counts as compatible while its own check
-// is running.
-func (m Memo[T]) Check(c *Comparison, reader, writer T, check func() bool) bool {
-	pair := [2]T{reader, writer}
-	known := m[pair]
-	if known != unknown && (known != failedInTrial || c.trials > 0) {
-		return known == compatible
-	}
-	m[pair] = compatible
-	if check() && known == unknown {
-		return true
-	}
-	m[pair] = failedInTrial
-	if c.trials == 0 {
-		m[pair] = failed
-		if len(c.messages) == 0 { // the second run may depend on pairs that are still being checked
-			c.Conflict("TYPE_MISMATCH", "cannot read a recursive type of {writer}", "")
-		}
-	}
-	return false
-}

@@ -10,7 +10,7 @@ import (
 // Compare records why s may reject documents that writer accepts, with the verdicts of Confluent. Like Confluent, it does not
 // compare if, then, else, contains, propertyNames and the unevaluated keywords.
 func (s *Schema) Compare(writer *Schema, in *input.Comparison) {
-	c := comparer{Comparison: in, memo: input.Memo[shape]{}, parts: map[shape][]shape{}}
+	c := comparer{Comparison: in, parts: map[shape][]shape{}}
 	c.reads(s.root, writer.root)
 }
 

@@ -258,6 +258,8 @@ func (k keywords) arrayRules() *arrayRules {
 		r.tuple = k.schemaList("items")
 	} else if r.tuple, r.items = k.schemaList("prefixItems"), k.schema("items"); r.tuple != nil {
 		r.additionalItems, r.items = r.items, nil
+	} else if k.n.resource.draft >= draft2020 && r.items != nil && r.items.never { // a closed tuple without items
+		r.tuple, r.additionalItems, r.items = []*node{}, r.items, nil
 	}
 	return r
 }

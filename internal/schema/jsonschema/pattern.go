@@ -2,6 +2,8 @@ package jsonschema
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dlclark/regexp2/v2"
@@ -28,12 +30,39 @@ func compilePattern(text string) (*pattern, error) {
 		return nil, input.Exceeded("a pattern is longer than %d bytes", maxPattern)
 	}
 	// In RE2 mode, as in ECMAScript, \d and \w are ASCII, and $ does not match before a final line feed.
-	re, err := regexp2.Compile(text, regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(1<<22))
+	re, err := regexp2.Compile(translateClasses(text), regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(1<<22))
 	if err != nil {
 		return nil, fmt.Errorf("invalid pattern: %w", err)
 	}
 	re.MatchTimeout = patternTimeout
 	return &pattern{text, re}, nil
+}
+
+var javaClasses = []string{"Alnum", "Alpha", "ASCII", "Blank", "Cntrl", "Digit", "Graph", "Lower", "Print", "Punct", "Space", "Upper", "XDigit"}
+
+// translateClasses rewrites Java's \p{Alpha} as POSIX's [:alpha:]. Confluent compiles patterns with Java, so registered
+// schemas use these classes.
+func translateClasses(text string) string {
+	var out strings.Builder
+	for inSet := false; text != ""; {
+		token := text[:1]
+		switch token {
+		case "[", "]":
+			inSet = token == "["
+		case `\`:
+			token = text[:min(2, len(text))]
+		}
+		text = text[len(token):]
+		if negation, ok := map[string]string{`\p`: "", `\P`: "^"}[token]; ok && strings.HasPrefix(text, "{") {
+			if name, rest, closed := strings.Cut(text[1:], "}"); closed && slices.Contains(javaClasses, name) {
+				if token, text = "[:"+negation+strings.ToLower(name)+":]", rest; !inSet {
+					token = "[" + token + "]"
+				}
+			}
+		}
+		out.WriteString(token)
+	}
+	return out.String()
 }
 
 // matcher runs the matches of one validation or comparison.

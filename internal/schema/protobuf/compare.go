@@ -17,7 +17,7 @@ type (
 // Compare records why s cannot read the data of writer, with the verdicts of Confluent. Messages correspond by name and fields
 // by number. Enums, services and options never conflict.
 func (s *Schema) Compare(writer *Schema, in *input.Comparison) {
-	c := comparer{Comparison: in, memo: input.Memo[message]{}}
+	c := comparer{Comparison: in}
 	if s.file.Package() != writer.file.Package() {
 		c.Conflict("PACKAGE_CHANGED", "has another package than {writer}", fmt.Sprintf("expected: %s, found: %s", writer.file.Package(), s.file.Package()))
 	}
