@@ -116,6 +116,9 @@ type bootstrap struct {
 	heard    map[int32]*clusterv1.Hello // the last Hello of each founder that answers
 	silent   map[int32]error            // why the other founders have not answered
 	met      []metadata.Founder         // all founders, as they were when the last one had answered; nil before
+
+	restore     RestorePoint // nil until it is loaded
+	restoreWait string       // what a restore waits for, or ""
 }
 
 func newBootstrap(o *Options) *bootstrap {
@@ -163,6 +166,9 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 			return nil, b.disagree(h)
 		}
 		if err := b.checkBothImport(h); err != nil {
+			return nil, err
+		}
+		if err := b.checkSameRestore(h); err != nil {
 			return nil, err
 		}
 		if h.GetPresetClusterId() != b.o.ClusterID {

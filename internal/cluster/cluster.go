@@ -60,6 +60,8 @@ type Cluster struct {
 	seeds        *seeds
 	kafkaCallers sync.Map // node id to its *clusterv1.Hello
 
+	restoreCallers sync.Map // node id to its *clusterv1.RestoreOffer_Broker
+
 	location  atomic.Pointer[location] // nil before locate, and without a Raft port
 	relocated chan struct{}            // one token: location is to be saved
 

@@ -68,7 +68,12 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 		obstacle := c.obstacle(unknown)
 		if obstacle == "" && listening == nil {
 			founders, err := b.decision()
-			if founders != nil {
+			if founders != nil && c.o.Restore != nil {
+				c.metFounders.Store(&b.met) // the others need it even if this node fails
+				if err = c.seedFromBackup(ctx, b); err == nil && b.restoreWait != "" {
+					founders, listening = nil, time.After(joinRetry)
+				}
+			} else if founders != nil {
 				err = c.chooseSeed(ctx, b)
 			}
 			if (err != nil || founders != nil) && !c.retrySeed(err) {
@@ -85,7 +90,7 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 				return nil, "", s.err
 			case s.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER:
 				founders, err := b.meetMember(s.hello)
-				if founders != nil && c.o.Kafka != nil {
+				if founders != nil && (c.o.Kafka != nil || s.hello.GetHasSeed()) {
 					err = c.seeds.adopt(ctx, s.hello)
 				}
 				if !c.retrySeed(err) {
@@ -136,6 +141,8 @@ func (c *Cluster) logDiscovery(b *bootstrap, obstacle string, waited time.Durati
 	switch {
 	case obstacle != "":
 		c.log.Warn("not bootstrapping a new cluster", append(about, "reason", obstacle)...)
+	case b.restoreWait != "":
+		c.log.Info("waiting to restore the cluster", append(about, "waiting_for", b.restoreWait)...)
 	case b.unlisted():
 		c.log.Info("waiting for the peers to bootstrap the cluster, which this node then joins", about...)
 	default:

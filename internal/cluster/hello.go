@@ -23,9 +23,12 @@ func (c *Cluster) hello() *clusterv1.Hello {
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
 		h.FoundingSet, h.HasSeed = founderMessages(id.Founders), !id.Joined && c.seeds.image.Load() != nil
-	} else if met := c.metFounders.Load(); met != nil {
+		return h
+	}
+	if met := c.metFounders.Load(); met != nil {
 		h.FoundingSet = founderMessages(*met)
 	}
+	h.Restore = c.restoreOffer()
 	return h
 }
 

@@ -22,7 +22,7 @@ import (
 // chooseSeed stores the newest proposal of the initial voters, if this is an import. Only a *FatalError is permanent.
 func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
 	if c.o.Kafka == nil {
-		return nil
+		return c.seeds.store(nil) // an abandoned restore may have left one
 	}
 	end := func(node int32) *clusterv1.KafkaPosition {
 		if node == c.o.NodeID {
@@ -162,8 +162,11 @@ func (c *Cluster) expectBroker(b *metadata.Broker) {
 // awaitedBrokers reports, on the controller, the Kafka brokers that have not registered since the import.
 func (c *Cluster) awaitedBrokers() (problems []problem.Problem) {
 	img := c.ctl.Image()
-	if img == nil {
+	switch {
+	case img == nil:
 		return nil
+	case img.RestoreOrigin() != nil:
+		return awaitedByRestore(img)
 	}
 	for _, id := range img.AwaitedBrokers() {
 		problems = append(problems, problem.Problem{Kind: problem.Logs, Message: fmt.Sprintf(

@@ -91,6 +91,8 @@ type Options struct {
 	Kafka *clusterv1.KafkaData
 	// Seed is this node's copy of Kafka's metadata. It must be set with Kafka.
 	Seed *metadata.Image
+	// Restore is set if a cluster that this node bootstraps must be restored from a backup.
+	Restore *Restore
 	// ReplaceDisk: this node was a member before, and its disk is lost. It never bootstraps.
 	ReplaceDisk bool
 	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.

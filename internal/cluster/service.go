@@ -30,6 +30,7 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	}
 	s.c.checkGeneration(h)
 	s.c.learnAddress(h)
+	s.c.noteRestoreCaller(h)
 	answer := s.c.hello()
 	answer.KafkaRejection = s.c.checkKafkaCaller(h)
 	answer.Removed, answer.ReplacedBy = s.c.removed(h)

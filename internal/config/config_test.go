@@ -86,6 +86,11 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	for _, derived := range []any{&s.Tiering, &s.Tiering.Options, &s.Tiering.Untranslated, &s.Tiering.Options.CreateDir} {
 		delete(left, derived)
 	}
+	maps.Copy(left, fields(&s.Restore))
+	maps.Copy(left, fields(&s.Restore.Source))
+	for _, unset := range []any{&s.Restore, &s.Restore.Source, &s.Restore.Source.CreateDir, &s.Restore.Source.Encryption, &s.Restore.Source.EncryptionKey} {
+		delete(left, unset)
+	}
 	for _, p := range Properties() {
 		if p.field == nil {
 			if p.NoEffect == "" && p.bounds == "" && !perListener(p.Name) && !isOfLogins(p.Name) && !strings.HasPrefix(p.Name, "group.") {

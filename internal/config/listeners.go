@@ -410,7 +410,10 @@ func (c *Config) adminWantsLogins() bool {
 // unused reports whether a property that has an effect has none on this node.
 func (c *Config) unused(p *Property) bool {
 	if isOfTiering(p.Name) {
-		return c.Tiering.Options.URL == ""
+		return c.Tiering.Options.URL == "" && (c.Restore.Source.URL == "" || !strings.HasPrefix(p.Name, storePrefix))
+	}
+	if strings.HasPrefix(p.Name, restorePrefix) && !strings.HasPrefix(p.Name, restorePrefix+"retention.") { // the pause also follows a topic restore
+		return c.Restore.Source.URL == ""
 	}
 	if strings.HasPrefix(p.Name, "telemetry.") {
 		return c.TelemetryURL == ""

@@ -55,6 +55,8 @@ type Settings struct {
 	KafkaImport    bool   // kafka.import
 	MetadataLogDir string // kafka.metadata.dir
 
+	Restore Restore
+
 	RaftHeartbeatTimeout    time.Duration // raft.heartbeat.timeout.ms
 	RaftElectionTimeout     time.Duration // raft.election.timeout.ms
 	RaftLeaderLeaseTimeout  time.Duration // raft.leader.lease.timeout.ms

@@ -40,6 +40,7 @@ var sections = []struct {
 	{"Retention", retentionProperties},
 	{"Tiered storage", concat(storeProperties, uploadProperties, remoteReadProperties)},
 	{"Backup", backupProperties},
+	{"Cluster restore", concat(restoreProperties, restoreAccessProperties)},
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},

@@ -96,54 +96,58 @@ var storeSchemes = []struct{ name, schemes string }{
 }
 
 func (c *Config) checkStore() *Error {
-	o := c.Tiering.Options
+	return c.checkStoreOptions(c.Tiering.Options, StoreURL, storePrefix)
+}
+
+// checkStoreOptions checks a store whose URL is the property urlName, and whose other properties start with prefix.
+func (c *Config) checkStoreOptions(o objectstore.Options, urlName, prefix string) *Error {
 	if o.URL == "" {
 		return nil
 	}
 	u, _ := objectstore.ParseURL(o.URL) // the property's limit has checked it
 	for _, s := range storeSchemes {
-		if v, _ := c.Lookup(storePrefix + s.name); v.Text != v.Property.Default && !slices.Contains(strings.Fields(s.schemes), u.Scheme) {
-			return storeError(s.name, fmt.Sprintf("does not apply to %s:// stores", u.Scheme), "remove it")
+		if v, ok := c.Lookup(prefix + s.name); ok && v.Text != v.Property.Default && !slices.Contains(strings.Fields(s.schemes), u.Scheme) {
+			return storeError(prefix+s.name, fmt.Sprintf("does not apply to %s:// stores", u.Scheme), "remove it")
 		}
 	}
 	if u.Scheme == objectstore.SchemeAzure {
-		return checkAzureStore(o)
+		return checkAzureStore(o, prefix)
 	}
 	endpoint, err := objectstore.ParseEndpoint(o.Endpoint)
 	switch {
 	case err == nil && endpoint.Path != "":
-		return storeError("endpoint.url", "must not have a path", "put the bucket and prefix into "+StoreURL)
+		return storeError(prefix+"endpoint.url", "must not have a path", "put the bucket and prefix into "+urlName)
 	case o.AccessKeyID == "" && u.Scheme == objectstore.SchemeGCS:
-		return storeError("access.key.id", "is required for gs:// stores", "create an HMAC key for a service account, and also set remote.storage.secret.key")
+		return storeError(prefix+"access.key.id", "is required for gs:// stores", "create an HMAC key for a service account, and also set "+prefix+"secret.key")
 	case o.AccessKeyID == "" && o.SecretKey+o.Token != "":
-		return storeError("access.key.id", "is required with a secret key or token", "set it")
+		return storeError(prefix+"access.key.id", "is required with a secret key or token", "set it")
 	case o.AccessKeyID != "" && o.SecretKey == "":
-		return storeError("secret.key", "is required with remote.storage.access.key.id", "set both, or neither to use the AWS identity of the environment")
+		return storeError(prefix+"secret.key", "is required with "+prefix+"access.key.id", "set both, or neither to use the AWS identity of the environment")
 	case o.Encryption == "sse-s3" && o.EncryptionKey != "":
-		return storeError("encryption.key.id", "does not apply to sse-s3", "remove it, or set remote.storage.encryption.type=sse-kms")
+		return storeError(prefix+"encryption.key.id", "does not apply to sse-s3", "remove it, or set remote.storage.encryption.type=sse-kms")
 	}
 	return nil
 }
 
 var azureAccount = regexp.MustCompile(`^[a-z0-9]{3,24}$`)
 
-func checkAzureStore(o objectstore.Options) *Error {
+func checkAzureStore(o objectstore.Options, prefix string) *Error {
 	_, err := base64.StdEncoding.DecodeString(o.SecretKey)
 	switch {
 	case o.Account == "" && (o.Endpoint == "" || o.SecretKey != ""):
-		return storeError("azure.account", "is required for azure:// stores", "set it to the name of the storage account")
+		return storeError(prefix+"azure.account", "is required for azure:// stores", "set it to the name of the storage account")
 	case o.Account != "" && !azureAccount.MatchString(o.Account):
-		return storeError("azure.account", "is not the name of a storage account", "use 3 to 24 lowercase letters and digits")
+		return storeError(prefix+"azure.account", "is not the name of a storage account", "use 3 to 24 lowercase letters and digits")
 	case o.SecretKey != "" && o.Token != "":
-		return storeError("token", "cannot be combined with an Azure account key", "remove it or remote.storage.secret.key")
+		return storeError(prefix+"token", "cannot be combined with an Azure account key", "remove it or "+prefix+"secret.key")
 	case err != nil:
-		return storeError("secret.key", "is not an Azure account key, which is in Base64", "use only the AccountKey part of a connection string")
+		return storeError(prefix+"secret.key", "is not an Azure account key, which is in Base64", "use only the AccountKey part of a connection string")
 	}
 	return nil
 }
 
 func storeError(name, why, hint string) *Error {
-	return &Error{Name: storePrefix + name, Why: why, Hint: hint}
+	return &Error{Name: name, Why: why, Hint: hint}
 }
 
 // checkTieringDefaults is not part of complete, which would drop a stored retention setting that does not fit.

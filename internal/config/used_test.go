@@ -29,6 +29,8 @@ func TestWhatPropertiesPromiseIsRead(t *testing.T) {
 	maps.Copy(settings, names(&s.Backup))
 	maps.Copy(settings, names(&s.Tiering))
 	maps.Copy(settings, names(&s.Tiering.Options))
+	maps.Copy(settings, names(&s.Restore))
+	maps.Copy(settings, names(&s.Restore.Source))
 	through := map[string][]*Property{} // the topic properties that take their default from a field
 	for _, p := range TopicProperties() {
 		if p.from != nil {

@@ -26,7 +26,7 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	case old == nil:
 		d.setNodeState(req.GetNodeId(), metadata.NodeActive) // the id of a removed node may be reused
 		return d.ok(), nil
-	case old.Awaited() && req.GetKafka() != nil:
+	case old.Awaited() && (req.GetKafka() != nil || d.img.RestoreOrigin() != nil):
 		return d.ok(), nil
 	case slices.Contains(old.Directories, dir):
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,

@@ -43,6 +43,9 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 // forkCluster gives a copy of a cluster its own id. It fences all brokers, because their registrations are those
 // of the original: clients must not be sent there. repairPartitions makes the elections that follow.
 func (d *decision) forkCluster(id string) *clusterv1.Answer {
+	if r := d.img.ReleaseRestoreSource(); r != nil {
+		d.emit(r)
+	}
 	formed := &metadatav1.ClusterFormed{ClusterId: id, Generation: d.img.Generation()}
 	for _, f := range d.img.Founders() {
 		formed.Founders = append(formed.Founders, &clusterv1.Founder{NodeId: f.Node, DirectoryId: f.Directory[:]})

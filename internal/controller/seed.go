@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
@@ -11,15 +13,27 @@ type Seed struct {
 	records []*metadata.Record
 }
 
-// NewSeed prepares an image that has no cluster id. The cluster keeps the feature levels of its bootstrap.
+// NewSeed prepares an image that has no cluster id. The cluster must be bootstrapped with its Features.
 func NewSeed(image *metadata.Image) *Seed {
-	s := &Seed{image: image, records: []*metadata.Record{image.Balancer().Record()}}
+	s := &Seed{image: image}
+	if image.HasMembership() {
+		s.records = append(s.records, image.Balancer().Record())
+	}
 	for r := range image.Records() {
 		if r.GetFeatureLevel() == nil {
 			s.records = append(s.records, r)
 		}
 	}
 	return s
+}
+
+// Features returns the Env.Features with which a new cluster gets the levels of the seed.
+func (s *Seed) Features() []metadata.FeatureRange {
+	features := metadata.SupportedFeatures()
+	for i := range features {
+		features[i].Max = s.image.FeatureLevel(features[i].Name)
+	}
+	return slices.DeleteFunc(features, func(f metadata.FeatureRange) bool { return f.Max == 0 })
 }
 
 // Start returns the progress that the cluster's first entry must record.

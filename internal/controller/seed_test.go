@@ -64,3 +64,18 @@ func TestSeedAndArrivalInSmallEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestASeedKeepsItsFeatureLevels(t *testing.T) {
+	image, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.FeatureRecord(metadata.TransactionVersion, 1),
+		metadata.TopicRecord(metadata.ID{1}, "orders"),
+	})
+	seed := NewSeed(image)
+	env := Env{Features: seed.Features()}
+	records, _ := Decide(metadata.Empty(), &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: &clusterv1.FormCluster{ClusterId: "c"}}}, env)
+	img, _ := metadata.Empty().Apply(1, append(records, seed.Start().Record()))
+	img, _ = img.Apply(2, seed.Next(img, env))
+	if !slices.Equal(img.Features(), image.Features()) || img.Balancer() != (metadata.Balancer{}) {
+		t.Errorf("features %v and balancer %+v, want %v", img.Features(), img.Balancer(), image.Features())
+	}
+}

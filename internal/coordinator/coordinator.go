@@ -80,6 +80,8 @@ type Record struct {
 	// Imported is set for the records of __transaction_state that Apache Kafka wrote. The Log loads all of them, also
 	// those that a later record replaces.
 	Imported bool
+	// Restored is set for the records that a cluster restore has copied from its source.
+	Restored bool
 }
 
 // recordOverhead bounds the bytes that a record takes in a batch beside key and value: length, attributes, deltas, two lengths

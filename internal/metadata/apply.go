@@ -106,6 +106,8 @@ func (d *Draft) apply(r *Record) {
 		d.img.seeding, d.delta.Cluster = Seeding{Digest: k.Seeding.GetDigest(), Remaining: k.Seeding.GetRemaining()}, true
 	case *metadatav1.Record_KafkaOrigin:
 		d.img.kafkaOrigin, d.delta.Cluster = k.KafkaOrigin, true
+	case *metadatav1.Record_RestoreOrigin:
+		d.img.restoreOrigin, d.delta.Cluster = k.RestoreOrigin, true
 	case *metadatav1.Record_Topic:
 		d.createTopic(toID(k.Topic.GetId()), k.Topic.GetName())
 	case *metadatav1.Record_TopicRemoved:

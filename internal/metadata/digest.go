@@ -205,6 +205,9 @@ func (i *Image) clusterDigest() uint64 {
 	c.flag(10, i.balancer.Rebalancing)
 	c.num(20, int64(i.seeding.Digest))
 	c.num(21, int64(i.seeding.Remaining))
+	if i.restoreOrigin != nil {
+		c.str(77, string(marshal(i.restoreOrigin)))
+	}
 	if i.kafkaOrigin != nil {
 		c.str(22, string(marshal(i.kafkaOrigin)))
 	}

@@ -30,6 +30,8 @@ type Image struct {
 	storeOwner  StoreOwner
 	backup      BackupState
 
+	restoreOrigin *metadatav1.RestoreOrigin
+
 	controller int32
 	term       uint64
 

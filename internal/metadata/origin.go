@@ -14,8 +14,8 @@ import (
 // zero id, it asserts that the log exists, so a missing log is lost and is not created empty.
 var ImportedDirectory = ID{15: 50}
 
-// Awaited reports whether the registration stands in for a Kafka broker that has not registered since the import.
-// It is fenced, has no Raft address or directory, and may have no listener.
+// Awaited reports whether the registration stands in for a broker that has not registered since an import or a cluster
+// restore. It is fenced, has no Raft address or directory, and may have no listener.
 func (b *Broker) Awaited() bool {
 	return b != nil && b.Incarnation == ID{} && b.Fenced && len(b.Directories) == 0
 }
@@ -71,5 +71,7 @@ func (i *Image) Records() iter.Seq[*Record] {
 }
 
 func (i *Image) originRecords(yield func(*Record) bool) bool {
-	return (i.kafkaOrigin == nil || yield(KafkaOriginRecord(i.kafkaOrigin))) && (i.seeding == Seeding{} || yield(i.seeding.Record()))
+	return (i.kafkaOrigin == nil || yield(KafkaOriginRecord(i.kafkaOrigin))) &&
+		(i.restoreOrigin == nil || yield(RestoreOriginRecord(i.restoreOrigin))) &&
+		(i.seeding == Seeding{} || yield(i.seeding.Record()))
 }

@@ -47,6 +47,13 @@ type TierPointer struct {
 	Adoption int64
 	// Adopting means that the partition was tiered at the last adoption, and has yet to be compared with the store.
 	Adopting bool
+	// BorrowedEnd is the offset after the last record that the manifest takes from the objects of another cluster, or 0.
+	BorrowedEnd int64
+}
+
+// Borrows reports whether a cluster still reads some of the records from the objects of another cluster.
+func (p TierPointer) Borrows(cluster string) bool {
+	return !p.Empty() && (p.Manifest.Cluster != cluster || p.Start < p.BorrowedEnd)
 }
 
 // Empty reports whether the store has no records of the partition. There is no manifest then.
@@ -66,7 +73,7 @@ func (p TierPointer) Message() *clusterv1.TierPointer {
 	return &clusterv1.TierPointer{
 		Version: p.Version, Start: p.Start, End: p.End, UploadedEnd: p.UploadedEnd, LastEpoch: p.LastEpoch,
 		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, RetainFrom: p.RetainFrom, Adoption: p.Adoption, Adopting: p.Adopting,
-		Manifest: &clusterv1.ObjectName{Cluster: n.Cluster, Version: n.Version, Epoch: n.Epoch, Nonce: n.Nonce},
+		Manifest: &clusterv1.ObjectName{Cluster: n.Cluster, Version: n.Version, Epoch: n.Epoch, Nonce: n.Nonce}, BorrowedEnd: p.BorrowedEnd,
 	}
 }
 
@@ -76,7 +83,7 @@ func TierPointerOf(m *clusterv1.TierPointer) TierPointer {
 	return TierPointer{
 		Version: m.GetVersion(), Start: m.GetStart(), End: m.GetEnd(), UploadedEnd: m.GetUploadedEnd(), LastEpoch: m.GetLastEpoch(),
 		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), RetainFrom: m.GetRetainFrom(),
-		Adoption: m.GetAdoption(), Adopting: m.GetAdopting(),
+		Adoption: m.GetAdoption(), Adopting: m.GetAdopting(), BorrowedEnd: m.GetBorrowedEnd(),
 		Manifest: ObjectName{Cluster: n.GetCluster(), Version: n.GetVersion(), Epoch: n.GetEpoch(), Nonce: n.GetNonce()},
 	}
 }
@@ -259,6 +266,7 @@ func (c *hashInput) tier(field byte, p *TierPointer) {
 		c.raw(n)
 	}
 	c.flag(field, p.Adopting)
+	c.num(77, p.BorrowedEnd)
 }
 
 func (c *hashInput) storeOwner(field byte, o StoreOwner) {

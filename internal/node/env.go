@@ -32,6 +32,8 @@ type Env struct {
 	NoQuorum func()
 	// ObjectStore, if not nil, replaces the store that remote.storage.url selects.
 	ObjectStore objectstore.Store
+	// RestoreStore, if not nil, replaces the store that restore.from selects.
+	RestoreStore objectstore.Store
 
 	unwatchedFS vfs.FS // FS without the detection of disk stalls
 }

@@ -34,6 +34,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
+	"github.com/chronik-stream/chronik/internal/backup/source"
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -108,6 +109,9 @@ type Node struct {
 	store  objectstore.Store // nil without tiered storage
 	tier   *tier.Manager     // likewise
 	remote *remote.Reader    // likewise
+
+	archive       *source.Store // store and the source of a cluster restore; nil on a dedicated controller
+	releaseStores []func()
 
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
@@ -203,6 +207,7 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	if err := n.offerKafkaData(&options); err != nil {
 		return err
 	}
+	n.offerRestore(&options)
 	if n.cluster, err = cluster.New(options); err != nil {
 		return err
 	}
@@ -396,6 +401,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		return err
 	}
 	n.logInitialUsers()
+	n.logRestore()
 	n.warnOfGainedEffects()
 	if err := n.checkAdministrators(); err != nil {
 		return err

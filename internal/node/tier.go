@@ -14,16 +14,20 @@ import (
 // buildTier creates the parts of tiered storage, if the node is a broker with an object store.
 func (n *Node) buildTier() error {
 	options, unavailable := n.cfg.Tiering.Store()
-	if unavailable != nil || n.roles() == metadata.ControllerOnly {
+	if n.roles() == metadata.ControllerOnly {
 		return nil
 	}
-	if n.store = n.env.ObjectStore; n.store == nil {
-		var err error
-		// A shared directory that hangs is not a failure of the node's disk.
-		if n.store, err = objectstore.Open(options, n.env.unwatchedFS); err != nil {
-			return err
-		}
+	if unavailable != nil {
+		n.buildArchive(nil)
+		return nil
 	}
+	own, release, err := n.openStore(options, n.env.ObjectStore)
+	if err != nil {
+		return err
+	}
+	n.releaseStores = append(n.releaseStores, release)
+	n.buildArchive(own)
+	n.store = n.archive
 	n.tier = tier.New(tier.Options{
 		NodeID: n.cfg.NodeID, Store: n.store, Location: options.Location(), Cluster: n.cluster, Replicas: n.replicas,
 		Settings: func() config.Tiering { return n.live.Config().Tiering },
@@ -34,10 +38,26 @@ func (n *Node) buildTier() error {
 	return n.buildRemoteReads()
 }
 
-// closeStore releases the connections of a store that the node has opened.
+// openStore opens a store, unless the environment has a replacement for it.
+func (n *Node) openStore(o objectstore.Options, replacement objectstore.Store) (_ objectstore.Store, release func(), _ error) {
+	if replacement != nil {
+		return replacement, func() {}, nil
+	}
+	// A shared directory that hangs is not a failure of the node's disk.
+	store, err := objectstore.Open(o, n.env.unwatchedFS)
+	if err != nil {
+		return nil, nil, err
+	}
+	if c, ok := store.(io.Closer); ok {
+		return store, func() { c.Close() }, nil
+	}
+	return store, func() {}, nil
+}
+
+// closeStore releases the connections of the stores that the node has opened.
 func (n *Node) closeStore() {
-	if c, ok := n.store.(io.Closer); ok && n.env.ObjectStore == nil {
-		c.Close()
+	for _, release := range n.releaseStores {
+		release()
 	}
 }
 
@@ -54,7 +74,7 @@ func (n *Node) registeredStore() (location, reason string) {
 }
 
 func (n *Node) tierProblems() []problem.Problem {
-	problems := tier.Disagreement(n.cluster.Image())
+	problems := append(tier.Disagreement(n.cluster.Image()), n.sourceProblems()...)
 	if n.tier != nil {
 		problems = append(problems, n.tier.Problems()...)
 		problems = append(problems, n.remote.Problems()...)

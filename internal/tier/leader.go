@@ -150,10 +150,13 @@ func (v *view) commit(ctx context.Context, root *manifest.Root) error {
 	if err := v.m.put(ctx, v.id.Key(s.manifest, manifest.KindRoot), encoded); err != nil {
 		return err
 	}
-	all := root.Extent()
+	all, borrowedEnd := root.Extent(), int64(0)
+	if root.Borrows() {
+		borrowedEnd = root.BorrowedEnd
+	}
 	err = v.replacePointer(ctx, metadata.TierPointer{
 		Manifest: s.manifest, Start: root.Start, End: all.End, UploadedEnd: all.End, LastEpoch: root.LastEpoch(),
-		Bytes: s.bytes, MaxTimestamp: all.MaxTimestamp, RetainFrom: root.RetainFrom,
+		Bytes: s.bytes, MaxTimestamp: all.MaxTimestamp, RetainFrom: root.RetainFrom, BorrowedEnd: borrowedEnd,
 	})
 	if err == nil {
 		v.summary.Store(s)

@@ -162,6 +162,9 @@ func metadataRecord(rec *metadata.Record) item {
 		i.kind, i.fields = "controller-active", []field{{"node", r.GetNode()}, {"term", r.GetTerm()}}
 	case *metadatav1.Record_FeatureLevel:
 		i.kind, i.fields = "feature-level", []field{{"name", k.FeatureLevel.GetName()}, {"level", k.FeatureLevel.GetLevel()}}
+	case *metadatav1.Record_RestoreOrigin:
+		r := k.RestoreOrigin
+		i.kind, i.fields = "restore-origin", []field{{"store", r.GetStore()}, {"cluster", r.GetClusterId()}, {"point", r.GetPointId()}}
 	case *metadatav1.Record_Broker:
 		i.kind, i.fields = "broker", brokerFields(k.Broker)
 	case *metadatav1.Record_BrokerChange:

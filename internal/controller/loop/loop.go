@@ -250,12 +250,18 @@ func (l *Loop) activate(lead *leadership) bool {
 	var records []*metadatav1.Record
 	if form := l.o.Host.Formation(); img.ClusterID() != form.GetClusterId() { // it has none, or that of the cluster it was forked from
 		form.ForkedFrom = img.ClusterID()
+		seed := l.initialSeed(img)
+		if seed != nil {
+			env.Features = seed.Features()
+		}
 		recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
 		if ans.GetCode() != 0 {
 			l.log.Error("cannot bootstrap cluster", "error", ans.GetMessage())
 			return false
 		}
-		records = append(recs, l.startSeed(img)...)
+		if records = recs; seed != nil {
+			records = append(records, seed.Start().Record())
+		}
 	}
 	act := &clusterv1.ActivateController{Node: l.o.NodeID, Term: lead.term}
 	recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)

@@ -13,15 +13,12 @@ type Seeds interface {
 	Resume(metadata.Seeding) (*controller.Seed, error)
 }
 
-// startSeed returns the records that make the first entry of a cluster announce its seed, if it has one.
-func (l *Loop) startSeed(img *metadata.Image) []*metadata.Record {
+// initialSeed returns the seed that the first entry of a cluster must announce, or nil.
+func (l *Loop) initialSeed(img *metadata.Image) *controller.Seed {
 	if l.o.Seeds == nil || img.ClusterID() != "" {
 		return nil
 	}
-	if seed := l.o.Seeds.Initial(); seed != nil {
-		return []*metadata.Record{seed.Start().Record()}
-	}
-	return nil
+	return l.o.Seeds.Initial()
 }
 
 // loadSeed proposes the rest of the seed, and returns the complete image. The queue is still closed, so no broker

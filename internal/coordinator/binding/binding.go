@@ -131,7 +131,10 @@ func (c *Coordinator[M]) OnImage(img *metadata.Image, d *metadata.Delta) {
 }
 
 func (c *Coordinator[M]) logOf(topic metadata.ID, partition int32) *partitionLog {
-	return &partitionLog{replicas: c.o.Replicas, topic: topic, index: partition, clock: c.o.Clock, quorum: c.o.Quorum, deltas: c.deltas}
+	return &partitionLog{
+		replicas: c.o.Replicas, topic: topic, index: partition, clock: c.o.Clock, quorum: c.o.Quorum, deltas: c.deltas,
+		restoredEnd: c.Image().RestoredEnd(topic, partition),
+	}
 }
 
 // Submit hands an event to the shard of a key. Exactly one of run and fail is called.

@@ -23,6 +23,8 @@ type partitionLog struct {
 	clock    clock.Clock
 	quorum   Quorum
 	deltas   compaction.Deltas
+
+	restoredEnd int64 // see coordinator.Record.Restored
 }
 
 const (
@@ -42,6 +44,16 @@ func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordin
 	start, err := replayImported(ctx, p, epoch, offsets, apply)
 	if err != nil {
 		return err
+	}
+	if restored := min(l.restoredEnd, end); start < restored {
+		mark := func(r coordinator.Record) error {
+			r.Restored = true
+			return apply(r)
+		}
+		if err := replay(ctx, p, l.deltas, start, p.HighWatermark(), restored, mark); err != nil {
+			return err
+		}
+		start = restored
 	}
 	if err := replay(ctx, p, l.deltas, start, p.HighWatermark(), end, apply); err != nil {
 		return err

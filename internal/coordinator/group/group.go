@@ -20,6 +20,9 @@ type group struct {
 	pending map[TopicPartition][]pendingOffset // of open transactions, in the order of their records
 	loaded  Metadata                           // the parsed value of saved, only between Apply and Loaded
 
+	// restored is set if the last record of the membership is from the source of a cluster restore.
+	restored bool
+
 	// types has the state of a modern group. Only while the log is loaded can a group have records of several types.
 	types    [typeCount]modern
 	lastType Type // of the last loaded record

@@ -133,10 +133,14 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	case KeyOffset:
 		return m.applyOffset(key, r.Value)
 	case KeyModern:
-		return m.applyModern(key, r)
+		err = m.applyModern(key, r)
 	default:
-		return m.applyGroup(key, r.Value)
+		err = m.applyGroup(key, r.Value)
 	}
+	if g := m.groups[key.Group]; g != nil {
+		g.restored = r.Restored
+	}
+	return err
 }
 
 func (m *Machine) applyOffset(key Key, value []byte) error {
@@ -202,7 +206,7 @@ func (m *Machine) Loaded(now coordinator.Now) coordinator.Result {
 		g.account.offsets.Add(int64(g.offsetBytes()))
 		m.chargeMembers(len(g.saved))
 		if m.restoreModern(g, &res) && g.saved != nil {
-			m.restore(now, g, g.loaded, &res)
+			m.restore(now, g, g.withoutRestoredMembers(now, &res), &res)
 		}
 		g.loaded = Metadata{}
 	}

@@ -36,6 +36,8 @@ type modern interface {
 
 	// start checks a group that was loaded, and starts its timers.
 	start(now coordinator.Now) coordinator.Result
+	// removeAll removes all members.
+	removeAll(now coordinator.Now) coordinator.Result
 	// expire handles the timer of a member, or with an empty id the timer of the group.
 	expire(now coordinator.Now, memberID string) coordinator.Result
 	// close is called when the machine drops the state. It returns the replies that still wait.
@@ -173,6 +175,9 @@ func (m *Machine) restoreModern(g *group, res *coordinator.Result) (remainsClass
 		res.Then = append(res.Then, write(g.id, stale...))
 	}
 	if keep != nil {
+		if g.restored {
+			res.Then = append(res.Then, keep.removeAll)
+		}
 		res.Then = append(res.Then, keep.start)
 	}
 	return keep == nil

@@ -90,6 +90,8 @@ type entry struct {
 	// since is the uptime at which the open transaction started, or else that of the latest record.
 	since time.Duration
 	place *list.Element
+	// restored is set if the latest record is from the source of a cluster restore.
+	restored bool
 }
 
 // completion is a decided transaction whose markers are not written yet.
@@ -142,6 +144,7 @@ func (m *Machine) Apply(r coordinator.Record) error {
 		}
 		m.imports.apply(id, m.metadata(id), &md, r.Imported)
 		m.store(id, md, r.Position)
+		m.ids[id].restored = r.Restored
 	}
 	m.publish()
 	return nil
@@ -238,6 +241,8 @@ func (m *Machine) Loaded(now coordinator.Now) coordinator.Result {
 	}
 	for _, e := range m.restoreOrder(now) {
 		switch {
+		case e.md.State == Ongoing && e.restored:
+			res.Then = append(res.Then, func(now coordinator.Now) coordinator.Result { return m.abortRestored(now, e.id) })
 		case e.md.State == Ongoing:
 			timeout := e.md.timeout()
 			left := max(e.since+timeout-m.clock.uptime(now), min(timeout, takeoverGrace))
@@ -334,6 +339,15 @@ func (m *Machine) timeOut(now coordinator.Now, id string) coordinator.Result {
 		"producer_epoch", c.md.Producer.Epoch, "timeout", c.md.timeout())
 	m.o.Usage.timeouts.Inc()
 	c.set(abort(*c.md, BumpRecoverable))
+	return c.result()
+}
+
+// abortRestored aborts a transaction that was ongoing at a restore point. Its producer must not commit it, because
+// the records that it sent after the point are missing.
+func (m *Machine) abortRestored(now coordinator.Now, id string) coordinator.Result {
+	c := m.change(now, id)
+	m.o.Logger.Info("aborting transaction that was ongoing at the restore point", "transactional_id", id, "producer_id", c.md.Producer.ID)
+	c.set(abort(*c.md, BumpFinal))
 	return c.result()
 }
 

@@ -66,6 +66,8 @@ type Options struct {
 	Properties map[string]string
 	// Store is the object store of the nodes that have remote.storage.url.
 	Store objectstore.Store
+	// Source is the object store of the nodes that have restore.from.
+	Source objectstore.Store
 	// Racks are those of the nodes, in their order; nil: they have none.
 	Racks []string
 	// Rand decides what a crash leaves behind.
@@ -380,7 +382,7 @@ func (n *Node) Start() {
 		Logger:   logger.With("at", n.Name),
 		Ready:    func(ready *node.Node) { r.node.Store(ready) },
 
-		ObjectStore: n.c.o.Store,
+		ObjectStore: n.c.o.Store, RestoreStore: n.c.o.Source,
 	}
 	n.bound.Go(func() {
 		defer close(r.done)

@@ -191,7 +191,9 @@ type BackupStatusResponse struct {
 	// The bytes to upload before the next point; absent if the coordinator does not respond.
 	BacklogBytes *int64 `protobuf:"varint,10,opt,name=backlog_bytes,json=backlogBytes,proto3,oneof" json:"backlog_bytes,omitempty"`
 	// Why the last attempt failed, or why backups cannot run.
-	Error         string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
+	// Absent unless the cluster was restored from a backup.
+	RestoredFrom  *ClusterRestore `protobuf:"bytes,77,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -303,6 +305,101 @@ func (x *BackupStatusResponse) GetError() string {
 	return ""
 }
 
+func (x *BackupStatusResponse) GetRestoredFrom() *ClusterRestore {
+	if x != nil {
+		return x.RestoredFrom
+	}
+	return nil
+}
+
+// ClusterRestore describes the point that a cluster was restored from.
+type ClusterRestore struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The location of the source's object store.
+	Store     string        `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
+	ClusterId string        `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Point     *RestorePoint `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`
+	// The cluster or its newest complete point still depends on the source's objects.
+	SourceNeeded bool `protobuf:"varint,4,opt,name=source_needed,json=sourceNeeded,proto3" json:"source_needed,omitempty"`
+	// The first of lowered_topics topics, without those on which the client lacks DESCRIBE.
+	Lowered       []*ClusterRestore_Lowered `protobuf:"bytes,5,rep,name=lowered,proto3" json:"lowered,omitempty"`
+	LoweredTopics int32                     `protobuf:"varint,6,opt,name=lowered_topics,json=loweredTopics,proto3" json:"lowered_topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterRestore) Reset() {
+	*x = ClusterRestore{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterRestore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterRestore) ProtoMessage() {}
+
+func (x *ClusterRestore) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterRestore.ProtoReflect.Descriptor instead.
+func (*ClusterRestore) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ClusterRestore) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *ClusterRestore) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *ClusterRestore) GetPoint() *RestorePoint {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *ClusterRestore) GetSourceNeeded() bool {
+	if x != nil {
+		return x.SourceNeeded
+	}
+	return false
+}
+
+func (x *ClusterRestore) GetLowered() []*ClusterRestore_Lowered {
+	if x != nil {
+		return x.Lowered
+	}
+	return nil
+}
+
+func (x *ClusterRestore) GetLoweredTopics() int32 {
+	if x != nil {
+		return x.LoweredTopics
+	}
+	return 0
+}
+
 // CreateBackupRequest requests a point, also while backup.enable is false. After REQUEST_TIMED_OUT, the upload
 // continues, and the request can be repeated.
 type CreateBackupRequest struct {
@@ -314,7 +411,7 @@ type CreateBackupRequest struct {
 
 func (x *CreateBackupRequest) Reset() {
 	*x = CreateBackupRequest{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[3]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -326,7 +423,7 @@ func (x *CreateBackupRequest) String() string {
 func (*CreateBackupRequest) ProtoMessage() {}
 
 func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[3]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -339,7 +436,7 @@ func (x *CreateBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupRequest.ProtoReflect.Descriptor instead.
 func (*CreateBackupRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CreateBackupRequest) GetTimeoutMs() int32 {
@@ -358,7 +455,7 @@ type CreateBackupResponse struct {
 
 func (x *CreateBackupResponse) Reset() {
 	*x = CreateBackupResponse{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -370,7 +467,7 @@ func (x *CreateBackupResponse) String() string {
 func (*CreateBackupResponse) ProtoMessage() {}
 
 func (x *CreateBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -383,7 +480,7 @@ func (x *CreateBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackupResponse.ProtoReflect.Descriptor instead.
 func (*CreateBackupResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CreateBackupResponse) GetPoint() *RestorePoint {
@@ -405,7 +502,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +514,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +527,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListBackupsRequest) GetClusterId() string {
@@ -460,7 +557,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +569,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +582,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListBackupsResponse) GetPoints() []*RestorePoint {
@@ -519,7 +616,7 @@ type DeleteBackupRequest struct {
 
 func (x *DeleteBackupRequest) Reset() {
 	*x = DeleteBackupRequest{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +628,7 @@ func (x *DeleteBackupRequest) String() string {
 func (*DeleteBackupRequest) ProtoMessage() {}
 
 func (x *DeleteBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,12 +641,73 @@ func (x *DeleteBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBackupRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteBackupRequest) GetId() int64 {
 	if x != nil {
 		return x.Id
+	}
+	return 0
+}
+
+// Lowered is a topic that got fewer replicas than it had in the source.
+type ClusterRestore_Lowered struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	SourceFactor  int32                  `protobuf:"varint,2,opt,name=source_factor,json=sourceFactor,proto3" json:"source_factor,omitempty"`
+	Factor        int32                  `protobuf:"varint,3,opt,name=factor,proto3" json:"factor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterRestore_Lowered) Reset() {
+	*x = ClusterRestore_Lowered{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterRestore_Lowered) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterRestore_Lowered) ProtoMessage() {}
+
+func (x *ClusterRestore_Lowered) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterRestore_Lowered.ProtoReflect.Descriptor instead.
+func (*ClusterRestore_Lowered) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{3, 0}
+}
+
+func (x *ClusterRestore_Lowered) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *ClusterRestore_Lowered) GetSourceFactor() int32 {
+	if x != nil {
+		return x.SourceFactor
+	}
+	return 0
+}
+
+func (x *ClusterRestore_Lowered) GetFactor() int32 {
+	if x != nil {
+		return x.Factor
 	}
 	return 0
 }
@@ -571,7 +729,7 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12\x18\n" +
 	"\aborrows\x18\b \x01(\bR\aborrows\x12\x14\n" +
 	"\x05error\x18\t \x01(\tR\x05error\"\x15\n" +
-	"\x13BackupStatusRequest\"\xb0\x03\n" +
+	"\x13BackupStatusRequest\"\xf7\x03\n" +
 	"\x14BackupStatusResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1f\n" +
 	"\vinterval_ms\x18\x02 \x01(\x03R\n" +
@@ -586,8 +744,21 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\vcoordinator\x18\t \x01(\x05R\vcoordinator\x12(\n" +
 	"\rbacklog_bytes\x18\n" +
 	" \x01(\x03H\x00R\fbacklogBytes\x88\x01\x01\x12\x14\n" +
-	"\x05error\x18\v \x01(\tR\x05errorB\x10\n" +
-	"\x0e_backlog_bytes\"4\n" +
+	"\x05error\x18\v \x01(\tR\x05error\x12E\n" +
+	"\rrestored_from\x18M \x01(\v2 .chronik.admin.v1.ClusterRestoreR\frestoredFromB\x10\n" +
+	"\x0e_backlog_bytes\"\xe9\x02\n" +
+	"\x0eClusterRestore\x12\x14\n" +
+	"\x05store\x18\x01 \x01(\tR\x05store\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\tR\tclusterId\x124\n" +
+	"\x05point\x18\x03 \x01(\v2\x1e.chronik.admin.v1.RestorePointR\x05point\x12#\n" +
+	"\rsource_needed\x18\x04 \x01(\bR\fsourceNeeded\x12B\n" +
+	"\alowered\x18\x05 \x03(\v2(.chronik.admin.v1.ClusterRestore.LoweredR\alowered\x12%\n" +
+	"\x0elowered_topics\x18\x06 \x01(\x05R\rloweredTopics\x1a\\\n" +
+	"\aLowered\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12#\n" +
+	"\rsource_factor\x18\x02 \x01(\x05R\fsourceFactor\x12\x16\n" +
+	"\x06factor\x18\x03 \x01(\x05R\x06factor\"4\n" +
 	"\x13CreateBackupRequest\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\"L\n" +
@@ -617,27 +788,32 @@ func file_chronik_admin_v1_backup_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_backup_proto_rawDescData
 }
 
-var file_chronik_admin_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronik_admin_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chronik_admin_v1_backup_proto_goTypes = []any{
-	(*RestorePoint)(nil),         // 0: chronik.admin.v1.RestorePoint
-	(*BackupStatusRequest)(nil),  // 1: chronik.admin.v1.BackupStatusRequest
-	(*BackupStatusResponse)(nil), // 2: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupRequest)(nil),  // 3: chronik.admin.v1.CreateBackupRequest
-	(*CreateBackupResponse)(nil), // 4: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsRequest)(nil),   // 5: chronik.admin.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),  // 6: chronik.admin.v1.ListBackupsResponse
-	(*DeleteBackupRequest)(nil),  // 7: chronik.admin.v1.DeleteBackupRequest
+	(*RestorePoint)(nil),           // 0: chronik.admin.v1.RestorePoint
+	(*BackupStatusRequest)(nil),    // 1: chronik.admin.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),   // 2: chronik.admin.v1.BackupStatusResponse
+	(*ClusterRestore)(nil),         // 3: chronik.admin.v1.ClusterRestore
+	(*CreateBackupRequest)(nil),    // 4: chronik.admin.v1.CreateBackupRequest
+	(*CreateBackupResponse)(nil),   // 5: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsRequest)(nil),     // 6: chronik.admin.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),    // 7: chronik.admin.v1.ListBackupsResponse
+	(*DeleteBackupRequest)(nil),    // 8: chronik.admin.v1.DeleteBackupRequest
+	(*ClusterRestore_Lowered)(nil), // 9: chronik.admin.v1.ClusterRestore.Lowered
 }
 var file_chronik_admin_v1_backup_proto_depIdxs = []int32{
 	0, // 0: chronik.admin.v1.BackupStatusResponse.newest:type_name -> chronik.admin.v1.RestorePoint
 	0, // 1: chronik.admin.v1.BackupStatusResponse.newest_complete:type_name -> chronik.admin.v1.RestorePoint
-	0, // 2: chronik.admin.v1.CreateBackupResponse.point:type_name -> chronik.admin.v1.RestorePoint
-	0, // 3: chronik.admin.v1.ListBackupsResponse.points:type_name -> chronik.admin.v1.RestorePoint
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 2: chronik.admin.v1.BackupStatusResponse.restored_from:type_name -> chronik.admin.v1.ClusterRestore
+	0, // 3: chronik.admin.v1.ClusterRestore.point:type_name -> chronik.admin.v1.RestorePoint
+	9, // 4: chronik.admin.v1.ClusterRestore.lowered:type_name -> chronik.admin.v1.ClusterRestore.Lowered
+	0, // 5: chronik.admin.v1.CreateBackupResponse.point:type_name -> chronik.admin.v1.RestorePoint
+	0, // 6: chronik.admin.v1.ListBackupsResponse.points:type_name -> chronik.admin.v1.RestorePoint
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_backup_proto_init() }
@@ -652,7 +828,7 @@ func file_chronik_admin_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_backup_proto_rawDesc), len(file_chronik_admin_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

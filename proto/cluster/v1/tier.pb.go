@@ -106,6 +106,7 @@ type TierPointer struct {
 	RetainFrom    int64                  `protobuf:"zigzag64,9,opt,name=retain_from,json=retainFrom,proto3" json:"retain_from,omitempty"`
 	UploadedEnd   int64                  `protobuf:"varint,10,opt,name=uploaded_end,json=uploadedEnd,proto3" json:"uploaded_end,omitempty"`
 	Adopting      bool                   `protobuf:"varint,11,opt,name=adopting,proto3" json:"adopting,omitempty"`
+	BorrowedEnd   int64                  `protobuf:"varint,77,opt,name=borrowed_end,json=borrowedEnd,proto3" json:"borrowed_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +216,13 @@ func (x *TierPointer) GetAdopting() bool {
 		return x.Adopting
 	}
 	return false
+}
+
+func (x *TierPointer) GetBorrowedEnd() int64 {
+	if x != nil {
+		return x.BorrowedEnd
+	}
+	return 0
 }
 
 // TierLeader identifies the leadership for which a command applies.
@@ -613,7 +621,7 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x14\n" +
-	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\xe1\x02\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\x84\x03\n" +
 	"\vTierPointer\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x12:\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x1e.chronik.cluster.v1.ObjectNameR\bmanifest\x12\x14\n" +
@@ -628,7 +636,8 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"retainFrom\x12!\n" +
 	"\fuploaded_end\x18\n" +
 	" \x01(\x03R\vuploadedEnd\x12\x1a\n" +
-	"\badopting\x18\v \x01(\bR\badopting\"}\n" +
+	"\badopting\x18\v \x01(\bR\badopting\x12!\n" +
+	"\fborrowed_end\x18M \x01(\x03R\vborrowedEnd\"}\n" +
 	"\n" +
 	"TierLeader\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x19\n" +

@@ -272,6 +272,7 @@ type Record struct {
 	//	*Record_Balancer
 	//	*Record_Seeding
 	//	*Record_KafkaOrigin
+	//	*Record_RestoreOrigin
 	//	*Record_Broker
 	//	*Record_BrokerChange
 	//	*Record_BrokerRemoved
@@ -384,6 +385,15 @@ func (x *Record) GetKafkaOrigin() *KafkaOrigin {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_KafkaOrigin); ok {
 			return x.KafkaOrigin
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetRestoreOrigin() *RestoreOrigin {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_RestoreOrigin); ok {
+			return x.RestoreOrigin
 		}
 	}
 	return nil
@@ -609,6 +619,11 @@ type Record_KafkaOrigin struct {
 	KafkaOrigin *KafkaOrigin `protobuf:"bytes,6,opt,name=kafka_origin,json=kafkaOrigin,proto3,oneof"`
 }
 
+type Record_RestoreOrigin struct {
+	// Written only in restored clusters.
+	RestoreOrigin *RestoreOrigin `protobuf:"bytes,77,opt,name=restore_origin,json=restoreOrigin,proto3,oneof"`
+}
+
 type Record_Broker struct {
 	// 10 to 19: nodes.
 	Broker *Broker `protobuf:"bytes,10,opt,name=broker,proto3,oneof"`
@@ -714,6 +729,8 @@ func (*Record_Balancer) isRecord_Kind() {}
 func (*Record_Seeding) isRecord_Kind() {}
 
 func (*Record_KafkaOrigin) isRecord_Kind() {}
+
+func (*Record_RestoreOrigin) isRecord_Kind() {}
 
 func (*Record_Broker) isRecord_Kind() {}
 
@@ -1454,6 +1471,119 @@ func (x *KafkaOrigin) GetFinished() bool {
 	return false
 }
 
+// RestoreOrigin describes the restore point that the cluster was bootstrapped from.
+type RestoreOrigin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The location of the source's object store, without secrets.
+	Store       string `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
+	ClusterId   string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	PointId     int64  `protobuf:"varint,3,opt,name=point_id,json=pointId,proto3" json:"point_id,omitempty"`
+	PointTimeMs int64  `protobuf:"varint,4,opt,name=point_time_ms,json=pointTimeMs,proto3" json:"point_time_ms,omitempty"`
+	Partial     bool   `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The first of lowered_topics topics.
+	Lowered       []*RestoreOrigin_Lowered `protobuf:"bytes,6,rep,name=lowered,proto3" json:"lowered,omitempty"`
+	LoweredTopics int32                    `protobuf:"varint,7,opt,name=lowered_topics,json=loweredTopics,proto3" json:"lowered_topics,omitempty"`
+	// Of the internal topics.
+	Ends []*RestoreOrigin_Ends `protobuf:"bytes,8,rep,name=ends,proto3" json:"ends,omitempty"`
+	// Set in a fork that was taken when the source was no longer needed. Its tiered objects are then the original's.
+	Released      bool `protobuf:"varint,9,opt,name=released,proto3" json:"released,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreOrigin) Reset() {
+	*x = RestoreOrigin{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreOrigin) ProtoMessage() {}
+
+func (x *RestoreOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreOrigin.ProtoReflect.Descriptor instead.
+func (*RestoreOrigin) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RestoreOrigin) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *RestoreOrigin) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *RestoreOrigin) GetPointId() int64 {
+	if x != nil {
+		return x.PointId
+	}
+	return 0
+}
+
+func (x *RestoreOrigin) GetPointTimeMs() int64 {
+	if x != nil {
+		return x.PointTimeMs
+	}
+	return 0
+}
+
+func (x *RestoreOrigin) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *RestoreOrigin) GetLowered() []*RestoreOrigin_Lowered {
+	if x != nil {
+		return x.Lowered
+	}
+	return nil
+}
+
+func (x *RestoreOrigin) GetLoweredTopics() int32 {
+	if x != nil {
+		return x.LoweredTopics
+	}
+	return 0
+}
+
+func (x *RestoreOrigin) GetEnds() []*RestoreOrigin_Ends {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+func (x *RestoreOrigin) GetReleased() bool {
+	if x != nil {
+		return x.Released
+	}
+	return false
+}
+
 // Topic is followed by its partitions, in order. They are in the same entry, except in a seed.
 type Topic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1465,7 +1595,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1607,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[12]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1620,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Topic) GetId() []byte {
@@ -1517,7 +1647,7 @@ type TopicRemoved struct {
 
 func (x *TopicRemoved) Reset() {
 	*x = TopicRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1659,7 @@ func (x *TopicRemoved) String() string {
 func (*TopicRemoved) ProtoMessage() {}
 
 func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[13]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1672,7 @@ func (x *TopicRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRemoved.ProtoReflect.Descriptor instead.
 func (*TopicRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TopicRemoved) GetId() []byte {
@@ -1591,7 +1721,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1733,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[14]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1746,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Partition) GetTopicId() []byte {
@@ -1756,7 +1886,7 @@ type ProducerBarrier struct {
 
 func (x *ProducerBarrier) Reset() {
 	*x = ProducerBarrier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1898,7 @@ func (x *ProducerBarrier) String() string {
 func (*ProducerBarrier) ProtoMessage() {}
 
 func (x *ProducerBarrier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1911,7 @@ func (x *ProducerBarrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerBarrier.ProtoReflect.Descriptor instead.
 func (*ProducerBarrier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProducerBarrier) GetOffset() int64 {
@@ -1812,7 +1942,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1824,7 +1954,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1837,7 +1967,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Restore) GetTopicId() []byte {
@@ -1905,7 +2035,7 @@ type PartitionChange struct {
 
 func (x *PartitionChange) Reset() {
 	*x = PartitionChange{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2047,7 @@ func (x *PartitionChange) String() string {
 func (*PartitionChange) ProtoMessage() {}
 
 func (x *PartitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2060,7 @@ func (x *PartitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange.ProtoReflect.Descriptor instead.
 func (*PartitionChange) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PartitionChange) GetTopicId() []byte {
@@ -2071,7 +2201,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2213,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2226,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Tier) GetTopicId() []byte {
@@ -2130,7 +2260,7 @@ type TierRemoved struct {
 
 func (x *TierRemoved) Reset() {
 	*x = TierRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2272,7 @@ func (x *TierRemoved) String() string {
 func (*TierRemoved) ProtoMessage() {}
 
 func (x *TierRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2285,7 @@ func (x *TierRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
 func (*TierRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TierRemoved) GetTopicId() []byte {
@@ -2179,7 +2309,7 @@ type StoreOwner struct {
 
 func (x *StoreOwner) Reset() {
 	*x = StoreOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2321,7 @@ func (x *StoreOwner) String() string {
 func (*StoreOwner) ProtoMessage() {}
 
 func (x *StoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2334,7 @@ func (x *StoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
 func (*StoreOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoreOwner) GetSequence() int64 {
@@ -2254,7 +2384,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2396,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2409,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -2314,7 +2444,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2456,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2469,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -2371,7 +2501,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2513,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2526,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -2452,7 +2582,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2594,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2607,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -2497,7 +2627,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2509,7 +2639,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2522,7 +2652,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -2545,7 +2675,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2687,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2700,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -2604,7 +2734,7 @@ type KafkaOrigin_Broker struct {
 
 func (x *KafkaOrigin_Broker) Reset() {
 	*x = KafkaOrigin_Broker{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2746,7 @@ func (x *KafkaOrigin_Broker) String() string {
 func (*KafkaOrigin_Broker) ProtoMessage() {}
 
 func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2646,6 +2776,120 @@ func (x *KafkaOrigin_Broker) GetEpoch() int64 {
 	return 0
 }
 
+// Lowered is a topic that has fewer replicas than in the source.
+type RestoreOrigin_Lowered struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	SourceFactor  int32                  `protobuf:"varint,2,opt,name=source_factor,json=sourceFactor,proto3" json:"source_factor,omitempty"`
+	Factor        int32                  `protobuf:"varint,3,opt,name=factor,proto3" json:"factor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreOrigin_Lowered) Reset() {
+	*x = RestoreOrigin_Lowered{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreOrigin_Lowered) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreOrigin_Lowered) ProtoMessage() {}
+
+func (x *RestoreOrigin_Lowered) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreOrigin_Lowered.ProtoReflect.Descriptor instead.
+func (*RestoreOrigin_Lowered) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12, 0}
+}
+
+func (x *RestoreOrigin_Lowered) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *RestoreOrigin_Lowered) GetSourceFactor() int32 {
+	if x != nil {
+		return x.SourceFactor
+	}
+	return 0
+}
+
+func (x *RestoreOrigin_Lowered) GetFactor() int32 {
+	if x != nil {
+		return x.Factor
+	}
+	return 0
+}
+
+// Ends has the end offset of each partition of a topic at the point.
+type RestoreOrigin_Ends struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Offsets       []int64                `protobuf:"varint,2,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreOrigin_Ends) Reset() {
+	*x = RestoreOrigin_Ends{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreOrigin_Ends) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreOrigin_Ends) ProtoMessage() {}
+
+func (x *RestoreOrigin_Ends) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreOrigin_Ends.ProtoReflect.Descriptor instead.
+func (*RestoreOrigin_Ends) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{12, 1}
+}
+
+func (x *RestoreOrigin_Ends) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *RestoreOrigin_Ends) GetOffsets() []int64 {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
 type PartitionChange_Nodes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []int32                `protobuf:"varint,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
@@ -2655,7 +2899,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +2911,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2924,7 @@ func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Nodes.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Nodes) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *PartitionChange_Nodes) GetIds() []int32 {
@@ -2699,7 +2943,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2955,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2968,7 @@ func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Directories.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Directories) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17, 1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *PartitionChange_Directories) GetIds() [][]byte {
@@ -2744,7 +2988,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2756,7 +3000,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2769,7 +3013,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -2795,14 +3039,15 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xa7\x0e\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf4\x0e\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
 	"\rfeature_level\x18\x03 \x01(\v2!.chronik.metadata.v1.FeatureLevelH\x00R\ffeatureLevel\x12;\n" +
 	"\bbalancer\x18\x04 \x01(\v2\x1d.chronik.metadata.v1.BalancerH\x00R\bbalancer\x128\n" +
 	"\aseeding\x18\x05 \x01(\v2\x1c.chronik.metadata.v1.SeedingH\x00R\aseeding\x12E\n" +
-	"\fkafka_origin\x18\x06 \x01(\v2 .chronik.metadata.v1.KafkaOriginH\x00R\vkafkaOrigin\x125\n" +
+	"\fkafka_origin\x18\x06 \x01(\v2 .chronik.metadata.v1.KafkaOriginH\x00R\vkafkaOrigin\x12K\n" +
+	"\x0erestore_origin\x18M \x01(\v2\".chronik.metadata.v1.RestoreOriginH\x00R\rrestoreOrigin\x125\n" +
 	"\x06broker\x18\n" +
 	" \x01(\v2\x1b.chronik.metadata.v1.BrokerH\x00R\x06broker\x12H\n" +
 	"\rbroker_change\x18\v \x01(\v2!.chronik.metadata.v1.BrokerChangeH\x00R\fbrokerChange\x12K\n" +
@@ -2889,7 +3134,25 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\bfinished\x18\x05 \x01(\bR\bfinished\x1a.\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"+\n" +
+	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"\xfe\x03\n" +
+	"\rRestoreOrigin\x12\x14\n" +
+	"\x05store\x18\x01 \x01(\tR\x05store\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x19\n" +
+	"\bpoint_id\x18\x03 \x01(\x03R\apointId\x12\"\n" +
+	"\rpoint_time_ms\x18\x04 \x01(\x03R\vpointTimeMs\x12\x18\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\x12D\n" +
+	"\alowered\x18\x06 \x03(\v2*.chronik.metadata.v1.RestoreOrigin.LoweredR\alowered\x12%\n" +
+	"\x0elowered_topics\x18\a \x01(\x05R\rloweredTopics\x12;\n" +
+	"\x04ends\x18\b \x03(\v2'.chronik.metadata.v1.RestoreOrigin.EndsR\x04ends\x12\x1a\n" +
+	"\breleased\x18\t \x01(\bR\breleased\x1a\\\n" +
+	"\aLowered\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12#\n" +
+	"\rsource_factor\x18\x02 \x01(\x05R\fsourceFactor\x12\x16\n" +
+	"\x06factor\x18\x03 \x01(\x05R\x06factor\x1a;\n" +
+	"\x04Ends\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x18\n" +
+	"\aoffsets\x18\x02 \x03(\x03R\aoffsets\"+\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x1e\n" +
@@ -3032,7 +3295,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -3049,40 +3312,43 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*Balancer)(nil),                    // 12: chronik.metadata.v1.Balancer
 	(*Seeding)(nil),                     // 13: chronik.metadata.v1.Seeding
 	(*KafkaOrigin)(nil),                 // 14: chronik.metadata.v1.KafkaOrigin
-	(*Topic)(nil),                       // 15: chronik.metadata.v1.Topic
-	(*TopicRemoved)(nil),                // 16: chronik.metadata.v1.TopicRemoved
-	(*Partition)(nil),                   // 17: chronik.metadata.v1.Partition
-	(*ProducerBarrier)(nil),             // 18: chronik.metadata.v1.ProducerBarrier
-	(*Restore)(nil),                     // 19: chronik.metadata.v1.Restore
-	(*PartitionChange)(nil),             // 20: chronik.metadata.v1.PartitionChange
-	(*Tier)(nil),                        // 21: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 22: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 23: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 24: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 25: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 26: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 27: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 28: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 29: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 30: chronik.metadata.v1.KafkaOrigin.Broker
-	(*PartitionChange_Nodes)(nil),       // 31: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 32: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 33: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 34: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 35: chronik.cluster.v1.BackupState
-	(*v1.Founder)(nil),                  // 36: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 37: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 38: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 39: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 40: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 41: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 42: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 43: chronik.cluster.v1.BackupPoint
-	(*v1.TierPointer)(nil),              // 44: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 45: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 46: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 47: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 48: chronik.cluster.v1.Answer
+	(*RestoreOrigin)(nil),               // 15: chronik.metadata.v1.RestoreOrigin
+	(*Topic)(nil),                       // 16: chronik.metadata.v1.Topic
+	(*TopicRemoved)(nil),                // 17: chronik.metadata.v1.TopicRemoved
+	(*Partition)(nil),                   // 18: chronik.metadata.v1.Partition
+	(*ProducerBarrier)(nil),             // 19: chronik.metadata.v1.ProducerBarrier
+	(*Restore)(nil),                     // 20: chronik.metadata.v1.Restore
+	(*PartitionChange)(nil),             // 21: chronik.metadata.v1.PartitionChange
+	(*Tier)(nil),                        // 22: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 23: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 24: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 25: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 26: chronik.metadata.v1.ClientQuota
+	(*ScramCredential)(nil),             // 27: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 28: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 29: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 30: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 31: chronik.metadata.v1.KafkaOrigin.Broker
+	(*RestoreOrigin_Lowered)(nil),       // 32: chronik.metadata.v1.RestoreOrigin.Lowered
+	(*RestoreOrigin_Ends)(nil),          // 33: chronik.metadata.v1.RestoreOrigin.Ends
+	(*PartitionChange_Nodes)(nil),       // 34: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 35: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 36: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 37: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 38: chronik.cluster.v1.BackupState
+	(*v1.Founder)(nil),                  // 39: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 40: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 41: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 42: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 43: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 44: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 45: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 46: chronik.cluster.v1.BackupPoint
+	(*v1.TierPointer)(nil),              // 47: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 48: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 49: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 50: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 51: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3092,62 +3358,65 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	12, // 4: chronik.metadata.v1.Record.balancer:type_name -> chronik.metadata.v1.Balancer
 	13, // 5: chronik.metadata.v1.Record.seeding:type_name -> chronik.metadata.v1.Seeding
 	14, // 6: chronik.metadata.v1.Record.kafka_origin:type_name -> chronik.metadata.v1.KafkaOrigin
-	8,  // 7: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
-	9,  // 8: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
-	10, // 9: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
-	11, // 10: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
-	15, // 11: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
-	16, // 12: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
-	17, // 13: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
-	20, // 14: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	19, // 15: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
-	24, // 16: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	25, // 17: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	26, // 18: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	27, // 19: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	34, // 20: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	34, // 21: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	28, // 22: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	29, // 23: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	21, // 24: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	22, // 25: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	23, // 26: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	35, // 27: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	36, // 28: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	37, // 29: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	38, // 30: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	39, // 31: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	40, // 32: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	39, // 33: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	41, // 34: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	42, // 35: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	7,  // 36: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	30, // 37: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	0,  // 38: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	18, // 39: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	43, // 40: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	31, // 41: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	32, // 42: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	31, // 43: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	31, // 44: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 45: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	31, // 46: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	31, // 47: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	31, // 48: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	18, // 49: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	44, // 50: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 51: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	33, // 52: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	45, // 53: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	46, // 54: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 55: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	47, // 56: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	48, // 57: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	15, // 7: chronik.metadata.v1.Record.restore_origin:type_name -> chronik.metadata.v1.RestoreOrigin
+	8,  // 8: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
+	9,  // 9: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
+	10, // 10: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
+	11, // 11: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
+	16, // 12: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
+	17, // 13: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
+	18, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
+	21, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
+	20, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
+	25, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	26, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	27, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	28, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	37, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	37, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	29, // 23: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	30, // 24: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	22, // 25: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	23, // 26: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	24, // 27: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	38, // 28: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	39, // 29: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	40, // 30: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	41, // 31: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	42, // 32: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	43, // 33: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	42, // 34: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	44, // 35: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	45, // 36: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	7,  // 37: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	31, // 38: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	32, // 39: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	33, // 40: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 41: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	19, // 42: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	46, // 43: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	34, // 44: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	35, // 45: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	34, // 46: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	34, // 47: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 48: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	34, // 49: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	34, // 50: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	34, // 51: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	19, // 52: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	47, // 53: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 54: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	36, // 55: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	48, // 56: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	49, // 57: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 58: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	50, // 59: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	51, // 60: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -3162,6 +3431,7 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_Balancer)(nil),
 		(*Record_Seeding)(nil),
 		(*Record_KafkaOrigin)(nil),
+		(*Record_RestoreOrigin)(nil),
 		(*Record_Broker)(nil),
 		(*Record_BrokerChange)(nil),
 		(*Record_BrokerRemoved)(nil),
@@ -3185,15 +3455,15 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_Backup)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[17].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[30].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[18].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   31,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,110 @@
+// Package seed turns a restore point into the metadata that a restored cluster starts with.
+//
+// Load selects and reads the point, and Point.Seed places its partitions on the new brokers. Package cluster distributes
+// the result, and package restore then downloads the logs. This package writes nothing and starts no goroutines.
+package seed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+)
+
+// Options select a restore point.
+type Options struct {
+	config.Restore
+	// Store is the store at Restore.Source.
+	Store objectstore.Store
+	// NewClusterID is cluster.id. If it is empty, the restored cluster gets a generated id.
+	NewClusterID string
+	Logger       *slog.Logger
+}
+
+// Point is a restore point whose partitions have yet to be placed.
+type Point struct {
+	name  metadata.BackupPoint
+	store string // the location
+	index *point.Index
+	image *metadata.Image
+	log   *slog.Logger
+}
+
+// Load selects a point and reads its index.
+func Load(ctx context.Context, o Options) (*Point, error) {
+	selector, err := point.ParseSelector(o.Point)
+	if err != nil {
+		return nil, fmt.Errorf("invalid restore.point: %w", err)
+	}
+	cluster, err := selectCluster(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	a := archive.New(o.Store, cluster)
+	points, err := a.Points(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the restore points in %s: %w", o.Source, err)
+	}
+	candidates, err := selector.Candidates(points, o.AllowPartial)
+	if errors.Is(err, point.ErrPartial) {
+		return nil, fmt.Errorf("%w; select another point, or set restore.allow.partial=true", err)
+	} else if err != nil {
+		return nil, err
+	}
+	p := &Point{name: candidates[0], store: o.Source.Location(), log: o.Logger}
+	// An unreadable point is not skipped: only the operator can accept the loss that an earlier one means.
+	if err := p.read(ctx, a); errors.Is(err, point.ErrNewer) {
+		return nil, fmt.Errorf("point %d: %w", p.name.ID, err)
+	} else if err != nil {
+		return nil, fmt.Errorf("point %d: %w; 'chronik-server backup verify' checks the points, and restore.point selects another one", p.name.ID, err)
+	}
+	p.log.Info("selected restore point", "store", p.store, "source_cluster_id", cluster, "point", p.name.ID, "time", point.FormatTime(p.name), "partial", p.name.Partial)
+	if newest := points[len(points)-1]; o.Point == "" && newest != p.name {
+		p.log.Warn("skipped newer partial restore points", "newest_point", newest.ID, "time", point.FormatTime(newest),
+			"advice", "to use them, restore again on empty nodes with restore.allow.partial=true")
+	}
+	return p, nil
+}
+
+func selectCluster(ctx context.Context, o Options) (string, error) {
+	clusters, err := archive.Clusters(ctx, o.Store)
+	list := strings.Join(clusters, ", ")
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("list the backups in %s: %w", o.Source, err)
+	case len(clusters) == 0:
+		return "", fmt.Errorf("%s has no restore points; set restore.from to the remote.storage.url of the cluster that was backed up", o.Source)
+	case slices.Contains(clusters, o.NewClusterID):
+		return "", fmt.Errorf("cluster.id=%s is the ID of a cluster that has backups in %s, and a restored cluster needs a new ID; "+
+			"remove or change cluster.id", o.NewClusterID, o.Source)
+	case slices.Contains(clusters, o.Cluster):
+		return o.Cluster, nil
+	case o.Cluster != "":
+		return "", fmt.Errorf("%s has no restore points of cluster %s; set restore.cluster.id to one of %s", o.Source, o.Cluster, list)
+	case len(clusters) > 1:
+		return "", fmt.Errorf("%s has backups of several clusters; set restore.cluster.id to one of %s", o.Source, list)
+	}
+	return clusters[0], nil
+}
+
+func (p *Point) read(ctx context.Context, a *archive.Archive) (err error) {
+	if _, err = a.Root(ctx, p.name); err != nil { // it may have a newer format than the index
+		return err
+	}
+	if p.index, err = a.Load(ctx, p.name); err != nil {
+		return err
+	}
+	p.image, err = p.index.Image()
+	return err
+}
+
+// Brokers returns the number of brokers that the source had.
+func (p *Point) Brokers() int { return len(p.image.DataBrokers()) }

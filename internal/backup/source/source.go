@@ -1,0 +1,147 @@
+// Package source lets a restored cluster read the objects of the cluster that it was restored from.
+//
+// Every key starts with the id of the cluster that wrote it, so one Store can stand for both stores. The restore of logs,
+// remote reads and the copy of tiered history need not know that there are two.
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+	"sync/atomic"
+
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// Reader is the part of a store that a restore may use.
+type Reader interface {
+	Get(ctx context.Context, key string, off, length int64) (io.ReadCloser, error)
+	List(ctx context.Context, prefix string) iter.Seq2[objectstore.Info, error]
+}
+
+// Options configure a Store.
+type Options struct {
+	// Own is the node's store, or nil.
+	Own objectstore.Store
+	// Source is the store at Location in which the node looks for the source, or nil.
+	Source   Reader
+	Location string
+	Image    func() *metadata.Image
+}
+
+// Store is a node's own store. While the cluster needs its source, it reads the objects of other clusters from there
+// first. It is safe for concurrent use.
+type Store struct {
+	o    Options
+	need atomic.Pointer[need]
+}
+
+// need caches Image.NeedsRestoreSource, which visits all partitions.
+type need struct {
+	index  uint64
+	needed bool
+}
+
+var errNoStore = errors.New("no object store is configured; set remote.storage.url")
+
+// New returns a Store. It sends no request.
+func New(o Options) *Store { return &Store{o: o} }
+
+func (s *Store) needed(img *metadata.Image) bool {
+	if img.RestoreOrigin() == nil {
+		return false
+	}
+	n := s.need.Load()
+	if n == nil || n.index != img.Index() {
+		n = &need{img.Index(), img.NeedsRestoreSource()}
+		s.need.Store(n)
+	}
+	return n.needed
+}
+
+// Check returns an error if the cluster needs its source, and this node is not configured to read it.
+func (s *Store) Check() error {
+	img := s.o.Image()
+	if want := img.RestoreOrigin().GetStore(); s.needed(img) && (s.o.Source == nil || s.o.Location != want) {
+		return fmt.Errorf("the cluster still needs the source of its restore; restart the node with restore.from=%s", want)
+	}
+	return nil
+}
+
+// inSource reports whether to look for a key in the source. The error is never objectstore.ErrNotFound: tiered storage
+// would conclude that the records are lost.
+func (s *Store) inSource(key string) (bool, error) {
+	img := s.o.Image()
+	if img.RestoreOrigin() == nil || strings.HasPrefix(key, manifest.ClusterPrefix(img.ClusterID())) ||
+		strings.HasPrefix(key, point.ClustersPrefix) || !s.needed(img) {
+		return false, nil
+	}
+	return true, s.Check()
+}
+
+// Get implements objectstore.Store.
+func (s *Store) Get(ctx context.Context, key string, off, length int64) (io.ReadCloser, error) {
+	inSource, err := s.inSource(key)
+	switch {
+	case err != nil:
+		return nil, err
+	case !inSource && s.o.Own == nil:
+		return nil, errNoStore
+	case !inSource:
+		return s.o.Own.Get(ctx, key, off, length)
+	}
+	body, err := s.o.Source.Get(ctx, key, off, length)
+	if errors.Is(err, objectstore.ErrNotFound) && s.o.Own != nil { // a topic restore may be reading a third cluster
+		if body, err := s.o.Own.Get(ctx, key, off, length); err == nil {
+			return body, nil
+		}
+	}
+	return body, err
+}
+
+// List implements objectstore.Store.
+func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[objectstore.Info, error] {
+	return func(yield func(objectstore.Info, error) bool) {
+		inSource, err := s.inSource(prefix)
+		if err == nil && !inSource && s.o.Own == nil {
+			err = errNoStore
+		}
+		if err != nil {
+			yield(objectstore.Info{}, err)
+			return
+		}
+		empty := true
+		if inSource {
+			for info, err := range s.o.Source.List(ctx, prefix) {
+				if empty = false; !yield(info, err) {
+					return
+				}
+			}
+		}
+		if empty && s.o.Own != nil {
+			s.o.Own.List(ctx, prefix)(yield)
+		}
+	}
+}
+
+// Put implements objectstore.Store.
+func (s *Store) Put(ctx context.Context, key string, src io.ReaderAt, size int64) error {
+	if s.o.Own == nil {
+		return errNoStore
+	}
+	return s.o.Own.Put(ctx, key, src, size)
+}
+
+// Delete implements objectstore.Store.
+func (s *Store) Delete(ctx context.Context, key string) error {
+	if s.o.Own == nil {
+		return errNoStore
+	}
+	return s.o.Own.Delete(ctx, key)
+}

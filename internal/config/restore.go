@@ -1,0 +1,61 @@
+package config
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+)
+
+const (
+	// RestoreFrom is the property that makes empty nodes restore a cluster.
+	RestoreFrom = restorePrefix + "from"
+
+	restorePrefix = "restore."
+)
+
+// Restore holds the settings of a cluster restore.
+type Restore struct {
+	// Source has the access settings of the node's own store, unless the restore has separate ones.
+	Source       objectstore.Options
+	Cluster      string // restore.cluster.id
+	Point        string // restore.point
+	AllowPartial bool   // restore.allow.partial
+	Brokers      int32  // restore.brokers
+}
+
+// String returns the settings that select the point and the brokers. It contains no secret.
+func (r Restore) String() string {
+	return fmt.Sprintf("%s=%s, restore.cluster.id=%q, restore.point=%q, restore.allow.partial=%t, restore.brokers=%d",
+		RestoreFrom, r.Source, r.Cluster, r.Point, r.AllowPartial, r.Brokers)
+}
+
+// checkRestore completes and checks the source of a restore. The source inherits all access settings or none, so that
+// the credentials of one store are never sent to the endpoint of another.
+func (c *Config) checkRestore() *Error {
+	r, own := &c.Restore, c.Tiering.Options
+	if r.Source.URL == "" {
+		// Without this check, a misspelled restore.from would bootstrap an empty cluster.
+		if r.Cluster != "" || r.Point != "" {
+			return &Error{Name: RestoreFrom, Why: "is required with restore.cluster.id and restore.point", Hint: "set it, or remove those properties"}
+		}
+		return nil
+	}
+	if c.KafkaImport {
+		return &Error{Name: RestoreFrom, Why: "cannot be combined with kafka.import=true", Hint: "remove one of them"}
+	}
+	source, _ := objectstore.ParseURL(r.Source.URL) // the property's limit has checked it
+	inherits := own.URL == ""
+	if u, err := objectstore.ParseURL(own.URL); err == nil {
+		inherits = u.Scheme == source.Scheme
+	}
+	for _, a := range storeAccess {
+		inherits = inherits && !c.Given(restorePrefix+a.name)
+	}
+	if !inherits {
+		return c.checkStoreOptions(r.Source, RestoreFrom, restorePrefix)
+	}
+	for _, a := range storeAccess {
+		*a.field(&r.Source) = *a.field(&own)
+	}
+	return c.checkStoreOptions(r.Source, RestoreFrom, storePrefix)
+}

@@ -1,0 +1,67 @@
+package config
+
+import "github.com/chronik-stream/chronik/internal/objectstore"
+
+// restoreProperties declares the restore of a whole cluster from a backup.
+func restoreProperties() []Property {
+	return []Property{
+		{
+			Name: RestoreFrom, Type: String, Unset: true, Own: true, Limit: checked("an s3, gs, azure or file URL", checkStoreURL),
+			Doc: "The object store from which empty nodes restore a cluster: the remote.storage.url of the cluster that was backed up. " +
+				"It is only read. All nodes need the same value until 'backup status' reports that the source is no longer needed. " +
+				"A cluster that already exists is never overwritten, so it can stay set.",
+			field: func(s *Settings) any { return &s.Restore.Source.URL },
+		},
+		{
+			Name: "restore.cluster.id", Type: String, Unset: true, Own: true, Limit: checked("letters, digits and ._+/=-", checkClusterID),
+			Doc:   "The ID of the cluster to restore. It is required if the store holds backups of several clusters.",
+			field: func(s *Settings) any { return &s.Restore.Cluster },
+		},
+		{
+			Name: "restore.point", Type: String, Unset: true, Own: true,
+			Doc: "The restore point: an ID, or a time such as 2026-03-01T12:00:00Z, which selects the last point up to that time. " +
+				"If unset: the newest complete point.",
+			field: func(s *Settings) any { return &s.Restore.Point },
+		},
+		{
+			Name: "restore.allow.partial", Type: Boolean, Default: "false", Own: true,
+			Doc:   "Allows a partial restore point, which has an earlier state of the partitions that were offline.",
+			field: func(s *Settings) any { return &s.Restore.AllowPartial },
+		},
+		{
+			Name: "restore.brokers", Type: Int, Default: "0", Own: true, Limit: atLeast(0),
+			Doc: "The number of brokers that a restore waits for before it places the partitions, including brokers that join. " +
+				"0 means the initial voters that have the broker role or, if there are none, as many brokers as the source had.",
+			field: func(s *Settings) any { return &s.Restore.Brokers },
+		},
+	}
+}
+
+// restoreAccessProperties repeats the properties that give access to a store, for the source of a restore.
+func restoreAccessProperties() (rows []Property) {
+	for _, p := range storeProperties() {
+		for _, a := range storeAccess {
+			if p.Name == storePrefix+a.name {
+				p.Doc = "Like " + p.Name + ", for " + RestoreFrom + ". If none of these properties is set, those of " + StoreURL + " apply."
+				p.Name, p.field = restorePrefix+a.name, func(s *Settings) any { return a.field(&s.Restore.Source) }
+				rows = append(rows, p)
+			}
+		}
+	}
+	return rows
+}
+
+// storeAccess lists the settings that a reader of a store needs besides the URL.
+var storeAccess = []struct {
+	name  string
+	field func(*objectstore.Options) *string
+}{
+	{"endpoint.url", func(o *objectstore.Options) *string { return &o.Endpoint }},
+	{"region", func(o *objectstore.Options) *string { return &o.Region }},
+	{"addressing.style", func(o *objectstore.Options) *string { return &o.Addressing }},
+	{"truststore.location", func(o *objectstore.Options) *string { return &o.CAFile }},
+	{"azure.account", func(o *objectstore.Options) *string { return &o.Account }},
+	{"access.key.id", func(o *objectstore.Options) *string { return &o.AccessKeyID }},
+	{"secret.key", func(o *objectstore.Options) *string { return &o.SecretKey }},
+	{"token", func(o *objectstore.Options) *string { return &o.Token }},
+}

@@ -1,0 +1,78 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/backup/seed"
+	"github.com/chronik-stream/chronik/internal/backup/source"
+	"github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/problem"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// offerRestore makes a cluster that this node bootstraps start from a backup, if restore.from is set.
+func (n *Node) offerRestore(o *cluster.Options) {
+	r := n.cfg.Restore
+	if r.Source.URL == "" {
+		return
+	}
+	o.Restore = &cluster.Restore{Source: r.String(), Brokers: int(r.Brokers), Load: n.loadRestorePoint}
+	if n.roles() != metadata.ControllerOnly {
+		store, _ := n.registeredStore()
+		o.Restore.Broker = &clusterv1.RestoreOffer_Broker{Id: n.cfg.NodeID, Rack: n.cfg.Rack, Store: store}
+	}
+}
+
+func (n *Node) loadRestorePoint(ctx context.Context) (cluster.RestorePoint, error) {
+	store, release, err := n.openStore(n.cfg.Restore.Source, n.env.RestoreStore)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return seed.Load(ctx, seed.Options{
+		Restore: n.cfg.Restore, Store: objectstore.WithTimeout(store, n.cfg.Tiering.RequestTimeout),
+		NewClusterID: n.cfg.ClusterID, Logger: n.loggers.Logger("cluster"),
+	})
+}
+
+// buildArchive combines the node's own store, which may be nil, with the source of a restore.
+func (n *Node) buildArchive(own objectstore.Store) {
+	o := source.Options{Own: own, Image: n.cluster.Image}
+	if own != nil { // the source may be in the same store
+		o.Source, o.Location = own, n.cfg.Tiering.Options.Location()
+	}
+	if from := n.cfg.Restore.Source; from.URL != "" {
+		// A finished restore ignores the setting, so a file that it names may be gone.
+		if store, release, err := n.openStore(from, n.env.RestoreStore); err != nil {
+			n.log.Warn("cannot open the source of the restore", "error", err)
+		} else {
+			o.Source, o.Location, n.releaseStores = store, from.Location(), append(n.releaseStores, release)
+		}
+	}
+	n.archive = source.New(o)
+}
+
+func (n *Node) sourceProblems() []problem.Problem {
+	if n.archive == nil {
+		return nil
+	}
+	if err := n.archive.Check(); err != nil {
+		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf("on node %d, %v", n.cfg.NodeID, err)}}
+	}
+	return nil
+}
+
+// logRestore reports at a node's first start what the static configuration decides about a restored cluster.
+func (n *Node) logRestore() {
+	img := n.cluster.Image()
+	switch origin := img.RestoreOrigin(); {
+	case !n.dir.fresh:
+	case origin == nil && n.cfg.Restore.Source.URL != "":
+		n.log.Warn("ignoring restore.from, because this node has joined an existing cluster")
+	case origin != nil && n.rights == nil && img.ACLs().Len() > 0:
+		n.log.Warn("restored ACLs are not enforced, because this node has no authorizer", "advice", "set authorizer.class.name as on the source")
+	}
+}

@@ -1,0 +1,2 @@
+// Package backup tests backups and restores with whole nodes in fake time.
+package backup
