@@ -21,6 +21,8 @@ type Broker struct {
 	Cordoned bool
 	// Store is the location of the node's object store, without secrets. If it is empty, StoreError may have the reason.
 	Store, StoreError string
+	// Registry is whether registry.listeners is set.
+	Registry bool
 	// PreviousEpoch is the broker epoch in the clean-shutdown file; -1 without one.
 	PreviousEpoch int64
 	// DirectoryEpochs are the broker epochs that Directories have noted (Options.NoteEpoch), 0 where none was. Interrupted are the incarnations of the
@@ -84,7 +86,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 		NodeId: c.o.NodeID, Incarnation: c.o.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
 		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.o.RaftAddr, BootId: b.BootID,
 		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
-		Store: b.Store, StoreError: metadata.Clip(b.StoreError),
+		Store: b.Store, StoreError: metadata.Clip(b.StoreError), Registry: b.Registry,
 	}
 	for i, incarnation := range b.Interrupted {
 		if i == 0 {

@@ -23,7 +23,7 @@ func (c *Config) complete() Errors {
 		return Errors{c.placed(e)}
 	}
 	var errs Errors
-	for _, check := range []func() *Error{c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkStore, c.checkRestore} {
+	for _, check := range []func() *Error{c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkRegistry, c.checkStore, c.checkRestore} {
 		if e := check(); e != nil {
 			errs = append(errs, c.placed(e))
 		}
@@ -195,6 +195,9 @@ func (c *Config) checkPorts() *Error {
 			name = "listeners"
 		}
 		uses = append(uses, use{name, l.Port})
+	}
+	for _, l := range c.RegistryListeners() {
+		uses = append(uses, use{"registry.listeners", l.Port})
 	}
 	uses = append(uses, use{"raft.addr", c.RaftPort()}, use{"admin.addr", adminPort})
 	for i, a := range uses {

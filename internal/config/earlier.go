@@ -125,5 +125,5 @@ func (l *loader) stillIgnored(p *Property) bool {
 		name, _, _ := ParseMapping(item)
 		return slices.Contains(ownPorts, name)
 	})
-	return !listeners && !ownTLS && l.found[authorizerClass].Text == "" // with an authorizer the admin port may have logins
+	return !listeners && !ownTLS && l.found["registry.listeners"].Text == "" && l.found[authorizerClass].Text == "" // with an authorizer the admin port may have logins
 }

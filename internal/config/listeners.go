@@ -250,7 +250,7 @@ func (c *Config) checkListenerNames() *Error {
 }
 
 func (c *Config) hasListener(name string) bool {
-	return slices.Contains(ownPorts, name) || slices.ContainsFunc(c.listeners, func(l Listener) bool { return l.Name == name })
+	return slices.Contains(ownPorts, name) || name == RegistryListener || slices.ContainsFunc(c.listeners, func(l Listener) bool { return l.Name == name })
 }
 
 // chooseInterBroker finds the listener that other nodes use: the one that inter.broker.listener.name names, or that has the name of
@@ -409,6 +409,12 @@ func (c *Config) adminWantsLogins() bool {
 
 // unused reports whether a property that has an effect has none on this node.
 func (c *Config) unused(p *Property) bool {
+	if c.usedByRegistry(p) {
+		return false
+	}
+	if p.listener == RegistryListener && len(c.RegistryListenerList) > 0 {
+		return true
+	}
 	if isOfTiering(p.Name) {
 		return c.Tiering.Options.URL == "" && (c.Restore.Source.URL == "" || !strings.HasPrefix(p.Name, storePrefix))
 	}

@@ -75,7 +75,8 @@ func (l *loader) listenerVariables() {
 			}
 		}
 	}
-	names = slices.Concat(ownPorts, names)
+	hint := "the listeners are " + strings.Join(names, ", ")
+	names = slices.Concat(ownPorts, names, []string{RegistryListener})
 	for _, variable := range l.ofListeners {
 		p := scopedVariable(variable.Flag, names)
 		if variable.Value == "" && (p == nil || !p.emptyDisables) {
@@ -88,7 +89,7 @@ func (l *loader) listenerVariables() {
 			}
 		}
 		if p == nil {
-			e := unknown("property", variable.Flag, nil, "the listeners are "+strings.Join(names[len(ownPorts):], ", "))
+			e := unknown("property", variable.Flag, nil, hint)
 			e.Hint = cmp.Or(underscoreHint(variable.Flag), e.Hint)
 			l.fail(e, "")
 			continue

@@ -182,6 +182,11 @@ type Settings struct {
 	DeadLetterPrefix            string        // errors.deadletterqueue.topic.name.prefix
 	DeadLetterAutoCreate        bool          // errors.deadletterqueue.auto.create.topics.enable
 
+	RegistryListenerList           []string      // registry.listeners
+	RegistryRequestTimeout         time.Duration // registry.request.timeout.ms
+	RegistryMaxBytes               int64         // registry.max.bytes
+	RegistryTopicReplicationFactor int16         // registry.topic.replication.factor; 0 when not set
+
 	TelemetryURL           string // telemetry.otlp.url; empty when not set
 	TelemetryAuthorization string // telemetry.otlp.authorization
 	TelemetryDelta         bool   // telemetry.delta.temporality
@@ -252,6 +257,12 @@ type Topic struct {
 	RemoteCopyLagMillis      int64 // remote.copy.lag.ms
 	RemoteCopyLagBytes       int64 // remote.copy.lag.bytes
 	DeadLetterQueue          bool  // errors.deadletterqueue.group.enable
+
+	KeySchemaValidation   bool   // confluent.key.schema.validation
+	ValueSchemaValidation bool   // confluent.value.schema.validation
+	KeySubjectStrategy    string // confluent.key.subject.name.strategy; see ParseSubjectStrategy
+	ValueSubjectStrategy  string // confluent.value.subject.name.strategy
+	PayloadValidation     bool   // schema.payload.validation
 }
 
 // LeaderThrottled reports whether leader.replication.throttled.replicas names the replica of broker, which leads the partition. A topic without

@@ -46,6 +46,7 @@ var sections = []struct {
 	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},
 	{"Share groups", concat(shareGroupProperties, shareCoordinatorProperties)},
 	{"Transactions", transactionProperties},
+	{"Schema registry", registryProperties},
 	{"Segments and flushes", segmentProperties},
 	{"Compaction", cleanerProperties},
 	{"Replicas", concat(replicaProperties, replicationProperties)},

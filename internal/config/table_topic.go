@@ -8,7 +8,7 @@ import (
 
 // topicProperties declares every topic configuration of Kafka 4.4, and Chronik's own.
 func topicProperties() []Property {
-	return slices.Concat(topicRecordProperties(), topicSegmentProperties(), topicRetentionProperties(), topicReplicaProperties())
+	return slices.Concat(topicRecordProperties(), topicSegmentProperties(), topicRetentionProperties(), topicReplicaProperties(), topicSchemaProperties())
 }
 
 // topicRecordProperties declares the properties of a topic's records and batches.

@@ -173,7 +173,7 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 	b := &metadata.Broker{
 		ID: req.GetNodeId(), Incarnation: incarnation, BootID: req.GetBootId(),
 		RaftAddr: req.GetRaftAddress(), Rack: req.GetRack(), Fenced: true, Roles: metadata.Roles(req.GetRoles()),
-		Cordoned: req.GetCordoned() && d.img.HasMembership(),
+		Cordoned: req.GetCordoned() && d.img.HasMembership(), Registry: req.GetRegistry() && d.img.HasRegistry(),
 	}
 	if d.img.HasTiering() {
 		b.Store, b.StoreError = metadata.Clip(req.GetStore()), metadata.Clip(req.GetStoreError())

@@ -195,6 +195,8 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.registerStore(k.RegisterStore)
 	case *clusterv1.Command_CommitBackup:
 		return d.commitBackup(k.CommitBackup)
+	case *clusterv1.Command_AnnounceRegistry:
+		return d.announceRegistry(k.AnnounceRegistry)
 	case *clusterv1.Command_RenewStoreOwner:
 		return d.renewStoreOwner(k.RenewStoreOwner)
 	case *clusterv1.Command_AdoptStore:

@@ -89,6 +89,9 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 	if err := d.checkNewName(t.GetName()); err != nil {
 		return err
 	}
+	if err := d.checkRegistryCreation(t); err != nil {
+		return err
+	}
 	configs, err := checkConfigs(t)
 	if err != nil {
 		return err
@@ -213,6 +216,9 @@ func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *
 		default:
 			id := topic.ID
 			result.Name, result.TopicId = topic.Name, id[:]
+			if err = d.checkRegistryDeletion(topic.Name); err != nil {
+				break
+			}
 			if err = d.countMutations(len(topic.Partitions)); err == nil {
 				d.emit(&metadatav1.Record{Kind: &metadatav1.Record_TopicRemoved{TopicRemoved: &metadatav1.TopicRemoved{Id: id[:]}}})
 			}

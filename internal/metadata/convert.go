@@ -55,6 +55,7 @@ func brokerOf(r *metadatav1.Broker) *Broker {
 		Cordoned:             r.GetCordoned(),
 		Store:                r.GetStore(),
 		StoreError:           r.GetStoreError(),
+		Registry:             r.GetRegistry(),
 	}
 	for _, l := range r.GetListeners() {
 		b.Listeners = append(b.Listeners, Listener{
@@ -85,6 +86,7 @@ func BrokerRecord(b *Broker) *Record {
 		Cordoned:             b.Cordoned,
 		Store:                b.Store,
 		StoreError:           b.StoreError,
+		Registry:             b.Registry,
 	}
 	for _, l := range b.Listeners {
 		r.Listeners = append(r.Listeners, &clusterv1.Listener{

@@ -159,6 +159,7 @@ func hashBroker(b *Broker) uint64 {
 	c.flag(14, b.Cordoned)
 	c.str(15, b.Store)
 	c.str(16, b.StoreError)
+	c.flag(80, b.Registry)
 	return c.sum()
 }
 

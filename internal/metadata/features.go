@@ -68,6 +68,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: StorageVersion, Max: 2},
 		{Name: TieredVersion, Max: 1},
 		{Name: BackupVersion, Max: 1},
+		{Name: RegistryVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

@@ -5,6 +5,7 @@ const (
 	OffsetsTopic          = "__consumer_offsets"
 	TransactionStateTopic = "__transaction_state"
 	ShareGroupStateTopic  = "__share_group_state"
+	SchemaRegistryTopic   = "__schema_registry"
 )
 
 // InternalTopic is a topic name that is reserved for a coordinator.
@@ -18,6 +19,7 @@ var internalTopics = [...]InternalTopic{
 	{Name: OffsetsTopic},
 	{Name: TransactionStateTopic, Feature: TransactionVersion},
 	{Name: ShareGroupStateTopic, Feature: ShareVersion},
+	{Name: SchemaRegistryTopic, Feature: RegistryVersion},
 }
 
 // InternalTopics returns all reserved topic names, whether their features are enabled or not.

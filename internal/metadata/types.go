@@ -86,6 +86,8 @@ type Broker struct {
 	Cordoned bool
 	// Store is the location of the node's object store, without secrets. If it is empty, StoreError may have the reason.
 	Store, StoreError string
+	// Registry: the node has a listener for the schema registry.
+	Registry bool
 
 	hash uint64
 }

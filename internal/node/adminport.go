@@ -70,7 +70,7 @@ func (n *Node) admit(r *http.Request, profiles bool) error {
 
 // identify finds out who asks: by name and password, or by the certificate.
 func (n *Node) identify(r *http.Request, who *audit.Who) (err error) {
-	setting := func(property string) string { return n.live.Config().ForListener(config.AdminListener, property).Text }
+	setting := func(property string) string { return n.live.Config().ForListener(who.Listener, property).Text }
 	user, password, named := r.BasicAuth()
 	if !named {
 		if r.TLS != nil {

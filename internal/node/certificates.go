@@ -78,7 +78,7 @@ func (n *Node) loadCertificates() error {
 
 // CheckTLS returns the mistakes in the settings of ports with TLS that show without key and trust stores, which may be on another machine.
 func CheckTLS(c *config.Config) (mistakes config.Errors) {
-	ports := slices.Clone(c.Listeners())
+	ports := slices.Concat(c.Listeners(), c.RegistryListeners())
 	if c.RaftListenAddr() != "" {
 		ports = append(ports, config.Listener{Name: config.RaftListener, Protocol: c.PortProtocol(config.RaftListener)})
 	}
@@ -218,7 +218,9 @@ func (n *Node) dialBroker(ctx context.Context, at *metadata.Listener) (net.Conn,
 	if p.SASL() {
 		return nil, errors.New("this node cannot authenticate to other brokers with SASL")
 	}
-	own := slices.DeleteFunc(slices.Clone(n.secured), func(p securedPort) bool { return p.Name == config.RaftListener || p.Name == config.AdminListener })
+	own := slices.DeleteFunc(slices.Clone(n.secured), func(p securedPort) bool {
+		return !slices.ContainsFunc(n.ports, func(c *clientPort) bool { return c.Name == p.Name })
+	})
 	i := max(0, slices.IndexFunc(own, func(p securedPort) bool { return p.Name == at.Name }))
 	if p.TLS() && len(own) == 0 {
 		return nil, fmt.Errorf("listener %s of that broker uses TLS, but this node has no TLS listener", at.Name)

@@ -51,7 +51,7 @@ func (n *Node) listen(ctx context.Context, network, addr string) (net.Listener, 
 
 // hasListener reports whether a listener for clients is to be bound to an address.
 func (n *Node) hasListener(addr string) bool {
-	return slices.ContainsFunc(n.cfg.Listeners(), func(l config.Listener) bool {
+	return slices.ContainsFunc(slices.Concat(n.cfg.Listeners(), n.cfg.RegistryListeners()), func(l config.Listener) bool {
 		ip := net.ParseIP(l.Host)
 		return ip != nil && net.JoinHostPort(ip.String(), strconv.Itoa(int(l.Port))) == addr
 	})

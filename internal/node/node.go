@@ -113,6 +113,9 @@ type Node struct {
 	archive       *source.Store // store and the source of a cluster restore; nil on a dedicated controller
 	releaseStores []func()
 
+	schemas  *binding.Schemas
+	registry registryPorts
+
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
 	shares      *fetch.Manager
@@ -185,6 +188,9 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	if err := n.bindClients(ctx); err != nil {
 		return err
 	}
+	if err := n.bindRegistry(ctx); err != nil {
+		return err
+	}
 	if err := n.loadCertificates(); err != nil {
 		return err
 	}
@@ -240,6 +246,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if err := n.buildTelemetry(); err != nil {
 		return err
 	}
+	n.buildRegistry()
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
@@ -269,6 +276,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.shareState)
 	n.cluster.Subscribe(n.groups)
 	n.cluster.Subscribe(n.txns)
+	n.cluster.Subscribe(n.schemas)
 	n.cluster.Subscribe(n.unclean)
 	n.originals = n.newKafkaOriginals()
 	n.cluster.Subscribe(n.originals)
@@ -324,6 +332,7 @@ func (n *Node) run(ctx context.Context) error {
 		n.parts.start("telemetry", n.forwarder.Run)
 	}
 	n.parts.start("cluster", n.cluster.Run)
+	n.startRegistry()
 
 	err := n.start(ctx)
 	if err == nil {
@@ -391,6 +400,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("share delivery", n.shares.Run)
 	n.parts.start("groups", n.groups.Run)
 	n.parts.start("transactions", n.txns.Run)
+	n.parts.start("schemas", n.schemas.Run)
 
 	n.setPhase("the controller accepts the broker's registration")
 	if err := n.notes.registering(); err != nil {
@@ -425,6 +435,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		n.parts.start("tiered storage", n.tier.Run)
 	}
 	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
+	close(n.registry.ready)
 	n.setPhase("")
 	n.log.Info("ready", "node", n.cfg.NodeID, "kafka", n.advertised.Addr(), "admin", n.admin.Addr(), "cluster_id", n.cluster.ClusterID(),
 		"broker_epoch", epoch, "took", time.Since(began).Round(time.Millisecond))
@@ -475,6 +486,9 @@ func (n *Node) closePorts() {
 	for _, p := range n.ports {
 		p.bound.Close()
 	}
+	for _, l := range n.registry.listeners {
+		l.Close()
+	}
 }
 
 func (n *Node) setPhase(s string) { n.phase.Store(&s) }
@@ -491,6 +505,7 @@ func (n *Node) registration() cluster.Broker {
 		BootID:        n.dir.bootID,
 		Store:         store,
 		StoreError:    storeError,
+		Registry:      len(n.cfg.RegistryListenerList) > 0,
 
 		DirectoryEpochs: []int64{n.dir.registered.Epoch},
 		Interrupted:     n.dir.registered.Begun,

@@ -87,6 +87,9 @@ func (n *Node) configuredClusterOptions() cluster.Options {
 	if c.ShareTopicReplicationFactor != 0 {
 		o.FixedReplication = append(o.FixedReplication, metadata.ShareGroupStateTopic)
 	}
+	if c.RegistryTopicReplicationFactor != 0 {
+		o.FixedReplication = append(o.FixedReplication, metadata.SchemaRegistryTopic)
+	}
 	o.TopicDefaults = func() config.Topic { return n.live.Topic(nil) }
 	if c.Given("cluster.balance.auto") {
 		o.AutoBalance = &c.AutoBalance

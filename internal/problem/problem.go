@@ -19,11 +19,12 @@ const (
 	Queues        Kind = "queues"
 	ObjectStore   Kind = "object-store"
 	Backup        Kind = "backup" // restore points are overdue, or a restore fails
+	Registry      Kind = "schema-registry"
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup}
+	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry}
 }
 
 // Problem is a condition that needs an operator's attention.

@@ -52,13 +52,16 @@ func (s *Set) SASLListeners() []string {
 	return names
 }
 
+const registryListeners = "registry.listeners"
+
 // UsesTLS reports whether any listener, including the controllers', uses TLS.
 func (s *Set) UsesTLS() bool {
 	names := append(s.controllerNames(), config.RaftListener, config.AdminListener)
 	for _, l := range s.Listeners(listeners) {
 		names = append(names, l.Name)
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return s.protocol(name).TLS() })
+	return slices.ContainsFunc(names, func(name string) bool { return s.protocol(name).TLS() }) ||
+		strings.Contains(strings.ToLower(s.Text(registryListeners)), "https:")
 }
 
 // InterBroker returns the name of the listener that Kafka would replicate through.
@@ -115,7 +118,7 @@ func (s *Set) removeItems(property string, matches func(listener string) bool) {
 func (s *Set) dropAbsentListeners() {
 	absent := func(name string) bool {
 		_, present := s.listener(listeners, name)
-		implicit := name == "PLAINTEXT" && !s.Has(listeners)
+		implicit := name == "PLAINTEXT" && !s.Has(listeners) || name == config.RegistryListener && s.Has(registryListeners)
 		return !present && !implicit && name != config.RaftListener && name != config.AdminListener
 	}
 	for _, name := range s.names() {

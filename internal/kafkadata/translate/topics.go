@@ -47,7 +47,7 @@ func (t *translator) reserved(name string) bool {
 		return t.from.Features[metadata.MetadataVersion] < level40 && t.from.Features[metadata.ShareVersion] == 0
 	}
 	internal, collides := metadata.ReservedBy(name)
-	return collides && name != internal.Name || name == "__raft_metadata"
+	return collides && name != internal.Name || name == "__raft_metadata" || name == metadata.SchemaRegistryTopic
 }
 
 // partition returns a leaderless partition in a new epoch. It is not Durable, because Kafka does not flush.

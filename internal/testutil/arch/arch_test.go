@@ -56,6 +56,8 @@ var levels = map[string]int{
 
 	"internal/schema/input": 0, "internal/schema/avro": 1, "internal/schema/protobuf": 1, "internal/schema/jsonschema": 1, "internal/schema": 2,
 
+	"proto/registry/v1": 0, "internal/coordinator/schemas": 3, "internal/coordinator/schemarpc": 3, "internal/registry": 5,
+
 	"internal/ops/serde": 2, "internal/ops/replay": 4,
 
 	"internal/problem": 0, "internal/testutil/wait": 0, "proto/admin/v1": 0,
@@ -82,11 +84,12 @@ var testOnly = []string{"internal/objectstore/storetest", "internal/testutil/wai
 
 // same lists the few imports within one level, each with its reason.
 var same = map[string]string{
-	"internal/config -> internal/objectstore": "the settings hold the options of the store",
-	"internal/ops/serde -> internal/schema":   "decoding uses the registry's wire format and references",
-	"proto/backup/v1 -> proto/cluster/v1":     "a point has the name and the tier pointers that the metadata has",
-	"proto/cluster/v1 -> proto/metadata/v1":   "an answer may carry a record",
-	"proto/metadata/v1 -> proto/cluster/v1":   "a stored result of a command is the answer that was given",
+	"internal/config -> internal/objectstore":                        "the settings hold the options of the store",
+	"internal/ops/serde -> internal/schema":                          "decoding uses the registry's wire format and references",
+	"proto/backup/v1 -> proto/cluster/v1":                            "a point has the name and the tier pointers that the metadata has",
+	"internal/coordinator/schemarpc -> internal/coordinator/schemas": "it carries the results of the state machine",
+	"proto/cluster/v1 -> proto/metadata/v1":                          "an answer may carry a record",
+	"proto/metadata/v1 -> proto/cluster/v1":                          "a stored result of a command is the answer that was given",
 }
 
 // outside lists the packages that may import a library or standard package; no others may.
@@ -98,7 +101,7 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
 	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
-	{"google.golang.org/grpc", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"kafkadata", "peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
 	{"backup", "cluster", "console", "share"},
-	{"admin", "broker"},
+	{"admin", "broker", "registry"},
 	{"node"},
 	{"cli", "testutil"},
 }

@@ -465,7 +465,7 @@ func (x AlterPartitionReassignments_Origin) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AlterPartitionReassignments_Origin.Descriptor instead.
 func (AlterPartitionReassignments_Origin) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
 }
 
 type IdentifyRequest struct {
@@ -1883,10 +1883,12 @@ type RegisterRequest struct {
 	// The node was started with cordoned.log.dirs.
 	Cordoned bool `protobuf:"varint,20,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	// The location of the node's object store, without secrets, or else the reason why it has none.
-	Store         string     `protobuf:"bytes,25,opt,name=store,proto3" json:"store,omitempty"`
-	StoreError    string     `protobuf:"bytes,26,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
-	Roles         Roles      `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
-	Kafka         *KafkaData `protobuf:"bytes,30,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	Store      string     `protobuf:"bytes,25,opt,name=store,proto3" json:"store,omitempty"`
+	StoreError string     `protobuf:"bytes,26,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	Roles      Roles      `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Kafka      *KafkaData `protobuf:"bytes,30,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	// The node has registry.listeners.
+	Registry      bool `protobuf:"varint,80,opt,name=registry,proto3" json:"registry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2061,6 +2063,66 @@ func (x *RegisterRequest) GetKafka() *KafkaData {
 	return nil
 }
 
+func (x *RegisterRequest) GetRegistry() bool {
+	if x != nil {
+		return x.Registry
+	}
+	return false
+}
+
+// AnnounceRegistry adds the schema registry to a registration that predates the feature level.
+type AnnounceRegistry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BrokerId      int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	BrokerEpoch   int64                  `protobuf:"varint,2,opt,name=broker_epoch,json=brokerEpoch,proto3" json:"broker_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceRegistry) Reset() {
+	*x = AnnounceRegistry{}
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceRegistry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceRegistry) ProtoMessage() {}
+
+func (x *AnnounceRegistry) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceRegistry.ProtoReflect.Descriptor instead.
+func (*AnnounceRegistry) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AnnounceRegistry) GetBrokerId() int32 {
+	if x != nil {
+		return x.BrokerId
+	}
+	return 0
+}
+
+func (x *AnnounceRegistry) GetBrokerEpoch() int64 {
+	if x != nil {
+		return x.BrokerEpoch
+	}
+	return 0
+}
+
 type RegisterResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	BrokerEpoch int64                  `protobuf:"varint,1,opt,name=broker_epoch,json=brokerEpoch,proto3" json:"broker_epoch,omitempty"`
@@ -2074,7 +2136,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2148,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2161,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RegisterResponse) GetBrokerEpoch() int64 {
@@ -2152,7 +2214,7 @@ type Beat struct {
 
 func (x *Beat) Reset() {
 	*x = Beat{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2226,7 @@ func (x *Beat) String() string {
 func (*Beat) ProtoMessage() {}
 
 func (x *Beat) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2239,7 @@ func (x *Beat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Beat.ProtoReflect.Descriptor instead.
 func (*Beat) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Beat) GetBrokerId() int32 {
@@ -2270,7 +2332,7 @@ type BeatReply struct {
 
 func (x *BeatReply) Reset() {
 	*x = BeatReply{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2344,7 @@ func (x *BeatReply) String() string {
 func (*BeatReply) ProtoMessage() {}
 
 func (x *BeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2357,7 @@ func (x *BeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatReply.ProtoReflect.Descriptor instead.
 func (*BeatReply) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BeatReply) GetTerm() uint64 {
@@ -2364,7 +2426,7 @@ type PeerAddress struct {
 
 func (x *PeerAddress) Reset() {
 	*x = PeerAddress{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2438,7 @@ func (x *PeerAddress) String() string {
 func (*PeerAddress) ProtoMessage() {}
 
 func (x *PeerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2451,7 @@ func (x *PeerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddress.ProtoReflect.Descriptor instead.
 func (*PeerAddress) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PeerAddress) GetNodeId() int32 {
@@ -2418,7 +2480,7 @@ type RequestId struct {
 
 func (x *RequestId) Reset() {
 	*x = RequestId{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2492,7 @@ func (x *RequestId) String() string {
 func (*RequestId) ProtoMessage() {}
 
 func (x *RequestId) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2505,7 @@ func (x *RequestId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestId.ProtoReflect.Descriptor instead.
 func (*RequestId) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RequestId) GetNode() int32 {
@@ -2479,7 +2541,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2553,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2566,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Client) GetUser() string {
@@ -2562,6 +2624,7 @@ type Command struct {
 	//	*Command_RegisterStore
 	//	*Command_RenewStoreOwner
 	//	*Command_CommitBackup
+	//	*Command_AnnounceRegistry
 	//	*Command_FormCluster
 	//	*Command_ActivateController
 	//	*Command_RepairPartitions
@@ -2574,7 +2637,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2649,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2662,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Command) GetRequestId() *RequestId {
@@ -2909,6 +2972,15 @@ func (x *Command) GetCommitBackup() *CommitBackup {
 	return nil
 }
 
+func (x *Command) GetAnnounceRegistry() *AnnounceRegistry {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AnnounceRegistry); ok {
+			return x.AnnounceRegistry
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetFormCluster() *FormCluster {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_FormCluster); ok {
@@ -3084,6 +3156,10 @@ type Command_CommitBackup struct {
 	CommitBackup *CommitBackup `protobuf:"bytes,70,opt,name=commit_backup,json=commitBackup,proto3,oneof"`
 }
 
+type Command_AnnounceRegistry struct {
+	AnnounceRegistry *AnnounceRegistry `protobuf:"bytes,80,opt,name=announce_registry,json=announceRegistry,proto3,oneof"`
+}
+
 type Command_FormCluster struct {
 	// What the controller tells itself.
 	FormCluster *FormCluster `protobuf:"bytes,50,opt,name=form_cluster,json=formCluster,proto3,oneof"`
@@ -3167,6 +3243,8 @@ func (*Command_RenewStoreOwner) isCommand_Kind() {}
 
 func (*Command_CommitBackup) isCommand_Kind() {}
 
+func (*Command_AnnounceRegistry) isCommand_Kind() {}
+
 func (*Command_FormCluster) isCommand_Kind() {}
 
 func (*Command_ActivateController) isCommand_Kind() {}
@@ -3216,7 +3294,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3228,7 +3306,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3241,7 +3319,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -3532,7 +3610,7 @@ type ConfigEntry struct {
 
 func (x *ConfigEntry) Reset() {
 	*x = ConfigEntry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +3622,7 @@ func (x *ConfigEntry) String() string {
 func (*ConfigEntry) ProtoMessage() {}
 
 func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +3635,7 @@ func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigEntry.ProtoReflect.Descriptor instead.
 func (*ConfigEntry) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ConfigEntry) GetName() string {
@@ -3585,7 +3663,7 @@ type ReplicaAssignment struct {
 
 func (x *ReplicaAssignment) Reset() {
 	*x = ReplicaAssignment{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3675,7 @@ func (x *ReplicaAssignment) String() string {
 func (*ReplicaAssignment) ProtoMessage() {}
 
 func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3688,7 @@ func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaAssignment.ProtoReflect.Descriptor instead.
 func (*ReplicaAssignment) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReplicaAssignment) GetPartition() int32 {
@@ -3637,7 +3715,7 @@ type CreateTopics struct {
 
 func (x *CreateTopics) Reset() {
 	*x = CreateTopics{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3727,7 @@ func (x *CreateTopics) String() string {
 func (*CreateTopics) ProtoMessage() {}
 
 func (x *CreateTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3740,7 @@ func (x *CreateTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics.ProtoReflect.Descriptor instead.
 func (*CreateTopics) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateTopics) GetTopics() []*CreateTopics_Topic {
@@ -3688,7 +3766,7 @@ type CreateTopicsAnswer struct {
 
 func (x *CreateTopicsAnswer) Reset() {
 	*x = CreateTopicsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3700,7 +3778,7 @@ func (x *CreateTopicsAnswer) String() string {
 func (*CreateTopicsAnswer) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3713,7 +3791,7 @@ func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CreateTopicsAnswer) GetTopics() []*CreateTopicsAnswer_Topic {
@@ -3732,7 +3810,7 @@ type DeleteTopics struct {
 
 func (x *DeleteTopics) Reset() {
 	*x = DeleteTopics{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3744,7 +3822,7 @@ func (x *DeleteTopics) String() string {
 func (*DeleteTopics) ProtoMessage() {}
 
 func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3757,7 +3835,7 @@ func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics.ProtoReflect.Descriptor instead.
 func (*DeleteTopics) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DeleteTopics) GetTopics() []*DeleteTopics_Topic {
@@ -3776,7 +3854,7 @@ type DeleteTopicsAnswer struct {
 
 func (x *DeleteTopicsAnswer) Reset() {
 	*x = DeleteTopicsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3788,7 +3866,7 @@ func (x *DeleteTopicsAnswer) String() string {
 func (*DeleteTopicsAnswer) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3801,7 +3879,7 @@ func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DeleteTopicsAnswer) GetTopics() []*DeleteTopicsAnswer_Topic {
@@ -3821,7 +3899,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +3911,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +3924,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CreatePartitions) GetTopics() []*CreatePartitions_Topic {
@@ -3872,7 +3950,7 @@ type CreatePartitionsAnswer struct {
 
 func (x *CreatePartitionsAnswer) Reset() {
 	*x = CreatePartitionsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3884,7 +3962,7 @@ func (x *CreatePartitionsAnswer) String() string {
 func (*CreatePartitionsAnswer) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3897,7 +3975,7 @@ func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CreatePartitionsAnswer) GetTopics() []*CreatePartitionsAnswer_Topic {
@@ -3917,7 +3995,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3929,7 +4007,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +4020,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AllocateProducerIds) GetBrokerId() int32 {
@@ -3969,7 +4047,7 @@ type AllocateProducerIdsAnswer struct {
 
 func (x *AllocateProducerIdsAnswer) Reset() {
 	*x = AllocateProducerIdsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4059,7 @@ func (x *AllocateProducerIdsAnswer) String() string {
 func (*AllocateProducerIdsAnswer) ProtoMessage() {}
 
 func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4072,7 @@ func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIdsAnswer.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIdsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AllocateProducerIdsAnswer) GetFirst() int64 {
@@ -4022,7 +4100,7 @@ type AlterConfigs struct {
 
 func (x *AlterConfigs) Reset() {
 	*x = AlterConfigs{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4034,7 +4112,7 @@ func (x *AlterConfigs) String() string {
 func (*AlterConfigs) ProtoMessage() {}
 
 func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4047,7 +4125,7 @@ func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs.ProtoReflect.Descriptor instead.
 func (*AlterConfigs) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AlterConfigs) GetResources() []*AlterConfigs_Resource {
@@ -4074,7 +4152,7 @@ type AlterConfigsAnswer struct {
 
 func (x *AlterConfigsAnswer) Reset() {
 	*x = AlterConfigsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4086,7 +4164,7 @@ func (x *AlterConfigsAnswer) String() string {
 func (*AlterConfigsAnswer) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4099,7 +4177,7 @@ func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AlterConfigsAnswer) GetResources() []*AlterConfigsAnswer_Resource {
@@ -4123,7 +4201,7 @@ type QuotaEntity struct {
 
 func (x *QuotaEntity) Reset() {
 	*x = QuotaEntity{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4135,7 +4213,7 @@ func (x *QuotaEntity) String() string {
 func (*QuotaEntity) ProtoMessage() {}
 
 func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4148,7 +4226,7 @@ func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaEntity.ProtoReflect.Descriptor instead.
 func (*QuotaEntity) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *QuotaEntity) GetUser() string {
@@ -4183,7 +4261,7 @@ type QuotaValue struct {
 
 func (x *QuotaValue) Reset() {
 	*x = QuotaValue{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4273,7 @@ func (x *QuotaValue) String() string {
 func (*QuotaValue) ProtoMessage() {}
 
 func (x *QuotaValue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4286,7 @@ func (x *QuotaValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaValue.ProtoReflect.Descriptor instead.
 func (*QuotaValue) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *QuotaValue) GetKey() string {
@@ -4236,7 +4314,7 @@ type AlterClientQuotas struct {
 
 func (x *AlterClientQuotas) Reset() {
 	*x = AlterClientQuotas{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4326,7 @@ func (x *AlterClientQuotas) String() string {
 func (*AlterClientQuotas) ProtoMessage() {}
 
 func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4339,7 @@ func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AlterClientQuotas) GetEntries() []*AlterClientQuotas_Entry {
@@ -4288,7 +4366,7 @@ type AlterClientQuotasAnswer struct {
 
 func (x *AlterClientQuotasAnswer) Reset() {
 	*x = AlterClientQuotasAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4378,7 @@ func (x *AlterClientQuotasAnswer) String() string {
 func (*AlterClientQuotasAnswer) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4391,7 @@ func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AlterClientQuotasAnswer) GetResults() []*AlterClientQuotasAnswer_Result {
@@ -4334,7 +4412,7 @@ type AlterScramCredentials struct {
 
 func (x *AlterScramCredentials) Reset() {
 	*x = AlterScramCredentials{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4424,7 @@ func (x *AlterScramCredentials) String() string {
 func (*AlterScramCredentials) ProtoMessage() {}
 
 func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4437,7 @@ func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AlterScramCredentials) GetRemovals() []*AlterScramCredentials_Removal {
@@ -4386,7 +4464,7 @@ type AlterScramCredentialsAnswer struct {
 
 func (x *AlterScramCredentialsAnswer) Reset() {
 	*x = AlterScramCredentialsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4476,7 @@ func (x *AlterScramCredentialsAnswer) String() string {
 func (*AlterScramCredentialsAnswer) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4489,7 @@ func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentialsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AlterScramCredentialsAnswer) GetResults() []*AlterScramCredentialsAnswer_Result {
@@ -4437,7 +4515,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4527,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4540,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Acl) GetResourceType() int32 {
@@ -4524,7 +4602,7 @@ type CreateAcls struct {
 
 func (x *CreateAcls) Reset() {
 	*x = CreateAcls{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +4614,7 @@ func (x *CreateAcls) String() string {
 func (*CreateAcls) ProtoMessage() {}
 
 func (x *CreateAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +4627,7 @@ func (x *CreateAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAcls.ProtoReflect.Descriptor instead.
 func (*CreateAcls) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateAcls) GetAcls() []*Acl {
@@ -4569,7 +4647,7 @@ type CreateAclsAnswer struct {
 
 func (x *CreateAclsAnswer) Reset() {
 	*x = CreateAclsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +4659,7 @@ func (x *CreateAclsAnswer) String() string {
 func (*CreateAclsAnswer) ProtoMessage() {}
 
 func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +4672,7 @@ func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateAclsAnswer) GetResults() []*CreateAclsAnswer_Result {
@@ -4614,7 +4692,7 @@ type DeleteAcls struct {
 
 func (x *DeleteAcls) Reset() {
 	*x = DeleteAcls{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4626,7 +4704,7 @@ func (x *DeleteAcls) String() string {
 func (*DeleteAcls) ProtoMessage() {}
 
 func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4717,7 @@ func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls.ProtoReflect.Descriptor instead.
 func (*DeleteAcls) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteAcls) GetFilters() []*DeleteAcls_Filter {
@@ -4659,7 +4737,7 @@ type DeleteAclsAnswer struct {
 
 func (x *DeleteAclsAnswer) Reset() {
 	*x = DeleteAclsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4749,7 @@ func (x *DeleteAclsAnswer) String() string {
 func (*DeleteAclsAnswer) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4762,7 @@ func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteAclsAnswer) GetResults() []*DeleteAclsAnswer_Result {
@@ -4705,7 +4783,7 @@ type UpdateFeatures struct {
 
 func (x *UpdateFeatures) Reset() {
 	*x = UpdateFeatures{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4717,7 +4795,7 @@ func (x *UpdateFeatures) String() string {
 func (*UpdateFeatures) ProtoMessage() {}
 
 func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4730,7 +4808,7 @@ func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *UpdateFeatures) GetUpdates() []*UpdateFeatures_Update {
@@ -4760,7 +4838,7 @@ type ElectLeaders struct {
 
 func (x *ElectLeaders) Reset() {
 	*x = ElectLeaders{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4772,7 +4850,7 @@ func (x *ElectLeaders) String() string {
 func (*ElectLeaders) ProtoMessage() {}
 
 func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4785,7 +4863,7 @@ func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders.ProtoReflect.Descriptor instead.
 func (*ElectLeaders) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ElectLeaders) GetUnclean() bool {
@@ -4819,7 +4897,7 @@ type ElectLeadersAnswer struct {
 
 func (x *ElectLeadersAnswer) Reset() {
 	*x = ElectLeadersAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4909,7 @@ func (x *ElectLeadersAnswer) String() string {
 func (*ElectLeadersAnswer) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4922,7 @@ func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ElectLeadersAnswer) GetTopics() []*ElectLeadersAnswer_Topic {
@@ -4868,7 +4946,7 @@ type AlterPartitionReassignments struct {
 
 func (x *AlterPartitionReassignments) Reset() {
 	*x = AlterPartitionReassignments{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4880,7 +4958,7 @@ func (x *AlterPartitionReassignments) String() string {
 func (*AlterPartitionReassignments) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4893,7 +4971,7 @@ func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionReassignments.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AlterPartitionReassignments) GetTopics() []*AlterPartitionReassignments_Topic {
@@ -4927,7 +5005,7 @@ type AlterPartitionReassignmentsAnswer struct {
 
 func (x *AlterPartitionReassignmentsAnswer) Reset() {
 	*x = AlterPartitionReassignmentsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4939,7 +5017,7 @@ func (x *AlterPartitionReassignmentsAnswer) String() string {
 func (*AlterPartitionReassignmentsAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4952,7 +5030,7 @@ func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AlterPartitionReassignmentsAnswer) GetTopics() []*AlterPartitionReassignmentsAnswer_Topic {
@@ -4974,7 +5052,7 @@ type RegisterBroker struct {
 
 func (x *RegisterBroker) Reset() {
 	*x = RegisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4986,7 +5064,7 @@ func (x *RegisterBroker) String() string {
 func (*RegisterBroker) ProtoMessage() {}
 
 func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4999,7 +5077,7 @@ func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBroker.ProtoReflect.Descriptor instead.
 func (*RegisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RegisterBroker) GetRequest() *RegisterRequest {
@@ -5030,7 +5108,7 @@ type RegisterBrokerAnswer struct {
 
 func (x *RegisterBrokerAnswer) Reset() {
 	*x = RegisterBrokerAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5042,7 +5120,7 @@ func (x *RegisterBrokerAnswer) String() string {
 func (*RegisterBrokerAnswer) ProtoMessage() {}
 
 func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5133,7 @@ func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBrokerAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterBrokerAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RegisterBrokerAnswer) GetBrokerEpoch() int64 {
@@ -5090,7 +5168,7 @@ type FenceBroker struct {
 
 func (x *FenceBroker) Reset() {
 	*x = FenceBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5180,7 @@ func (x *FenceBroker) String() string {
 func (*FenceBroker) ProtoMessage() {}
 
 func (x *FenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5193,7 @@ func (x *FenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceBroker.ProtoReflect.Descriptor instead.
 func (*FenceBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FenceBroker) GetBrokerId() int32 {
@@ -5149,7 +5227,7 @@ type UnfenceBroker struct {
 
 func (x *UnfenceBroker) Reset() {
 	*x = UnfenceBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5161,7 +5239,7 @@ func (x *UnfenceBroker) String() string {
 func (*UnfenceBroker) ProtoMessage() {}
 
 func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5174,7 +5252,7 @@ func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceBroker.ProtoReflect.Descriptor instead.
 func (*UnfenceBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UnfenceBroker) GetBrokerId() int32 {
@@ -5202,7 +5280,7 @@ type ShutdownBroker struct {
 
 func (x *ShutdownBroker) Reset() {
 	*x = ShutdownBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5214,7 +5292,7 @@ func (x *ShutdownBroker) String() string {
 func (*ShutdownBroker) ProtoMessage() {}
 
 func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5227,7 +5305,7 @@ func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBroker.ProtoReflect.Descriptor instead.
 func (*ShutdownBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ShutdownBroker) GetBrokerId() int32 {
@@ -5256,7 +5334,7 @@ type AssignDirectories struct {
 
 func (x *AssignDirectories) Reset() {
 	*x = AssignDirectories{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5268,7 +5346,7 @@ func (x *AssignDirectories) String() string {
 func (*AssignDirectories) ProtoMessage() {}
 
 func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5281,7 +5359,7 @@ func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories.ProtoReflect.Descriptor instead.
 func (*AssignDirectories) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AssignDirectories) GetBrokerId() int32 {
@@ -5315,7 +5393,7 @@ type AssignDirectoriesAnswer struct {
 
 func (x *AssignDirectoriesAnswer) Reset() {
 	*x = AssignDirectoriesAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5327,7 +5405,7 @@ func (x *AssignDirectoriesAnswer) String() string {
 func (*AssignDirectoriesAnswer) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5340,7 +5418,7 @@ func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AssignDirectoriesAnswer) GetRefused() []*AssignDirectoriesAnswer_Refused {
@@ -5363,7 +5441,7 @@ type AlterPartition struct {
 
 func (x *AlterPartition) Reset() {
 	*x = AlterPartition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5375,7 +5453,7 @@ func (x *AlterPartition) String() string {
 func (*AlterPartition) ProtoMessage() {}
 
 func (x *AlterPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5388,7 +5466,7 @@ func (x *AlterPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition.ProtoReflect.Descriptor instead.
 func (*AlterPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AlterPartition) GetBrokerId() int32 {
@@ -5422,7 +5500,7 @@ type AlterPartitionAnswer struct {
 
 func (x *AlterPartitionAnswer) Reset() {
 	*x = AlterPartitionAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5512,7 @@ func (x *AlterPartitionAnswer) String() string {
 func (*AlterPartitionAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5525,7 @@ func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AlterPartitionAnswer) GetPartitions() []*AlterPartitionAnswer_Partition {
@@ -5471,7 +5549,7 @@ type FailReplicas struct {
 
 func (x *FailReplicas) Reset() {
 	*x = FailReplicas{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5483,7 +5561,7 @@ func (x *FailReplicas) String() string {
 func (*FailReplicas) ProtoMessage() {}
 
 func (x *FailReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5496,7 +5574,7 @@ func (x *FailReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas.ProtoReflect.Descriptor instead.
 func (*FailReplicas) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FailReplicas) GetBrokerId() int32 {
@@ -5531,7 +5609,7 @@ type FailReplicasAnswer struct {
 
 func (x *FailReplicasAnswer) Reset() {
 	*x = FailReplicasAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5621,7 @@ func (x *FailReplicasAnswer) String() string {
 func (*FailReplicasAnswer) ProtoMessage() {}
 
 func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5634,7 @@ func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicasAnswer.ProtoReflect.Descriptor instead.
 func (*FailReplicasAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FailReplicasAnswer) GetCodes() []int32 {
@@ -5580,7 +5658,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5592,7 +5670,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +5683,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetStorage) GetBrokerId() int32 {
@@ -5643,7 +5721,7 @@ type FormCluster struct {
 
 func (x *FormCluster) Reset() {
 	*x = FormCluster{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5733,7 @@ func (x *FormCluster) String() string {
 func (*FormCluster) ProtoMessage() {}
 
 func (x *FormCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5746,7 @@ func (x *FormCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormCluster.ProtoReflect.Descriptor instead.
 func (*FormCluster) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FormCluster) GetClusterId() string {
@@ -5710,7 +5788,7 @@ type ActivateController struct {
 
 func (x *ActivateController) Reset() {
 	*x = ActivateController{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5722,7 +5800,7 @@ func (x *ActivateController) String() string {
 func (*ActivateController) ProtoMessage() {}
 
 func (x *ActivateController) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5735,7 +5813,7 @@ func (x *ActivateController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateController.ProtoReflect.Descriptor instead.
 func (*ActivateController) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ActivateController) GetNode() int32 {
@@ -5764,7 +5842,7 @@ type RepairPartitions struct {
 
 func (x *RepairPartitions) Reset() {
 	*x = RepairPartitions{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5776,7 +5854,7 @@ func (x *RepairPartitions) String() string {
 func (*RepairPartitions) ProtoMessage() {}
 
 func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5789,7 +5867,7 @@ func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairPartitions.ProtoReflect.Descriptor instead.
 func (*RepairPartitions) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
@@ -5805,7 +5883,7 @@ type UnregisterBroker struct {
 
 func (x *UnregisterBroker) Reset() {
 	*x = UnregisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5817,7 +5895,7 @@ func (x *UnregisterBroker) String() string {
 func (*UnregisterBroker) ProtoMessage() {}
 
 func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5830,7 +5908,7 @@ func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBroker.ProtoReflect.Descriptor instead.
 func (*UnregisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UnregisterBroker) GetBrokerId() int32 {
@@ -5866,7 +5944,7 @@ type AdmitNode struct {
 
 func (x *AdmitNode) Reset() {
 	*x = AdmitNode{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5878,7 +5956,7 @@ func (x *AdmitNode) String() string {
 func (*AdmitNode) ProtoMessage() {}
 
 func (x *AdmitNode) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5891,7 +5969,7 @@ func (x *AdmitNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitNode.ProtoReflect.Descriptor instead.
 func (*AdmitNode) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AdmitNode) GetRequest() *JoinRequest {
@@ -5918,7 +5996,7 @@ type LogEndsRequest_Partition struct {
 
 func (x *LogEndsRequest_Partition) Reset() {
 	*x = LogEndsRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5930,7 +6008,7 @@ func (x *LogEndsRequest_Partition) String() string {
 func (*LogEndsRequest_Partition) ProtoMessage() {}
 
 func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5977,7 +6055,7 @@ type LogEndsResponse_LogEnd struct {
 
 func (x *LogEndsResponse_LogEnd) Reset() {
 	*x = LogEndsResponse_LogEnd{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5989,7 +6067,7 @@ func (x *LogEndsResponse_LogEnd) String() string {
 func (*LogEndsResponse_LogEnd) ProtoMessage() {}
 
 func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6050,7 +6128,7 @@ type HighWatermarksRequest_Partition struct {
 
 func (x *HighWatermarksRequest_Partition) Reset() {
 	*x = HighWatermarksRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +6140,7 @@ func (x *HighWatermarksRequest_Partition) String() string {
 func (*HighWatermarksRequest_Partition) ProtoMessage() {}
 
 func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6104,7 +6182,7 @@ type BacklogsRequest_Position struct {
 
 func (x *BacklogsRequest_Position) Reset() {
 	*x = BacklogsRequest_Position{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6116,7 +6194,7 @@ func (x *BacklogsRequest_Position) String() string {
 func (*BacklogsRequest_Position) ProtoMessage() {}
 
 func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6165,7 +6243,7 @@ type BacklogsResponse_Backlog struct {
 
 func (x *BacklogsResponse_Backlog) Reset() {
 	*x = BacklogsResponse_Backlog{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6255,7 @@ func (x *BacklogsResponse_Backlog) String() string {
 func (*BacklogsResponse_Backlog) ProtoMessage() {}
 
 func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6298,7 @@ type RestoreOffer_Broker struct {
 
 func (x *RestoreOffer_Broker) Reset() {
 	*x = RestoreOffer_Broker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6232,7 +6310,7 @@ func (x *RestoreOffer_Broker) String() string {
 func (*RestoreOffer_Broker) ProtoMessage() {}
 
 func (x *RestoreOffer_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6287,7 +6365,7 @@ type CreateTopics_Topic struct {
 
 func (x *CreateTopics_Topic) Reset() {
 	*x = CreateTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6299,7 +6377,7 @@ func (x *CreateTopics_Topic) String() string {
 func (*CreateTopics_Topic) ProtoMessage() {}
 
 func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6312,7 +6390,7 @@ func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
 }
 
 func (x *CreateTopics_Topic) GetName() string {
@@ -6371,7 +6449,7 @@ type CreateTopicsAnswer_Topic struct {
 
 func (x *CreateTopicsAnswer_Topic) Reset() {
 	*x = CreateTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6383,7 +6461,7 @@ func (x *CreateTopicsAnswer_Topic) String() string {
 func (*CreateTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6396,7 +6474,7 @@ func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *CreateTopicsAnswer_Topic) GetName() string {
@@ -6452,7 +6530,7 @@ type DeleteTopics_Topic struct {
 
 func (x *DeleteTopics_Topic) Reset() {
 	*x = DeleteTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6464,7 +6542,7 @@ func (x *DeleteTopics_Topic) String() string {
 func (*DeleteTopics_Topic) ProtoMessage() {}
 
 func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6477,7 +6555,7 @@ func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *DeleteTopics_Topic) GetName() string {
@@ -6506,7 +6584,7 @@ type DeleteTopicsAnswer_Topic struct {
 
 func (x *DeleteTopicsAnswer_Topic) Reset() {
 	*x = DeleteTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6518,7 +6596,7 @@ func (x *DeleteTopicsAnswer_Topic) String() string {
 func (*DeleteTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6531,7 +6609,7 @@ func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
 }
 
 func (x *DeleteTopicsAnswer_Topic) GetName() string {
@@ -6576,7 +6654,7 @@ type CreatePartitions_Topic struct {
 
 func (x *CreatePartitions_Topic) Reset() {
 	*x = CreatePartitions_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6666,7 @@ func (x *CreatePartitions_Topic) String() string {
 func (*CreatePartitions_Topic) ProtoMessage() {}
 
 func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6679,7 @@ func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitions_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37, 0}
 }
 
 func (x *CreatePartitions_Topic) GetName() string {
@@ -6636,7 +6714,7 @@ type CreatePartitionsAnswer_Topic struct {
 
 func (x *CreatePartitionsAnswer_Topic) Reset() {
 	*x = CreatePartitionsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6648,7 +6726,7 @@ func (x *CreatePartitionsAnswer_Topic) String() string {
 func (*CreatePartitionsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6661,7 +6739,7 @@ func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *CreatePartitionsAnswer_Topic) GetName() string {
@@ -6697,7 +6775,7 @@ type AlterConfigs_Change struct {
 
 func (x *AlterConfigs_Change) Reset() {
 	*x = AlterConfigs_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6787,7 @@ func (x *AlterConfigs_Change) String() string {
 func (*AlterConfigs_Change) ProtoMessage() {}
 
 func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +6800,7 @@ func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Change.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Change) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41, 0}
 }
 
 func (x *AlterConfigs_Change) GetName() string {
@@ -6760,7 +6838,7 @@ type AlterConfigs_Resource struct {
 
 func (x *AlterConfigs_Resource) Reset() {
 	*x = AlterConfigs_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +6850,7 @@ func (x *AlterConfigs_Resource) String() string {
 func (*AlterConfigs_Resource) ProtoMessage() {}
 
 func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +6863,7 @@ func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Resource) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41, 1}
 }
 
 func (x *AlterConfigs_Resource) GetType() int32 {
@@ -6828,7 +6906,7 @@ type AlterConfigsAnswer_Resource struct {
 
 func (x *AlterConfigsAnswer_Resource) Reset() {
 	*x = AlterConfigsAnswer_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6840,7 +6918,7 @@ func (x *AlterConfigsAnswer_Resource) String() string {
 func (*AlterConfigsAnswer_Resource) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6853,7 +6931,7 @@ func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer_Resource) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42, 0}
 }
 
 func (x *AlterConfigsAnswer_Resource) GetType() int32 {
@@ -6894,7 +6972,7 @@ type AlterClientQuotas_Entry struct {
 
 func (x *AlterClientQuotas_Entry) Reset() {
 	*x = AlterClientQuotas_Entry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6906,7 +6984,7 @@ func (x *AlterClientQuotas_Entry) String() string {
 func (*AlterClientQuotas_Entry) ProtoMessage() {}
 
 func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6919,7 +6997,7 @@ func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas_Entry.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 0}
 }
 
 func (x *AlterClientQuotas_Entry) GetEntity() *QuotaEntity {
@@ -6946,7 +7024,7 @@ type AlterClientQuotasAnswer_Result struct {
 
 func (x *AlterClientQuotasAnswer_Result) Reset() {
 	*x = AlterClientQuotasAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6958,7 +7036,7 @@ func (x *AlterClientQuotasAnswer_Result) String() string {
 func (*AlterClientQuotasAnswer_Result) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6971,7 +7049,7 @@ func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *AlterClientQuotasAnswer_Result) GetCode() int32 {
@@ -6998,7 +7076,7 @@ type AlterScramCredentials_Removal struct {
 
 func (x *AlterScramCredentials_Removal) Reset() {
 	*x = AlterScramCredentials_Removal{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7010,7 +7088,7 @@ func (x *AlterScramCredentials_Removal) String() string {
 func (*AlterScramCredentials_Removal) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7023,7 +7101,7 @@ func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Removal.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Removal) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 0}
 }
 
 func (x *AlterScramCredentials_Removal) GetUser() string {
@@ -7054,7 +7132,7 @@ type AlterScramCredentials_Credential struct {
 
 func (x *AlterScramCredentials_Credential) Reset() {
 	*x = AlterScramCredentials_Credential{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +7144,7 @@ func (x *AlterScramCredentials_Credential) String() string {
 func (*AlterScramCredentials_Credential) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7157,7 @@ func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Credential.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Credential) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 1}
 }
 
 func (x *AlterScramCredentials_Credential) GetUser() string {
@@ -7135,7 +7213,7 @@ type AlterScramCredentialsAnswer_Result struct {
 
 func (x *AlterScramCredentialsAnswer_Result) Reset() {
 	*x = AlterScramCredentialsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7147,7 +7225,7 @@ func (x *AlterScramCredentialsAnswer_Result) String() string {
 func (*AlterScramCredentialsAnswer_Result) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7160,7 +7238,7 @@ func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use AlterScramCredentialsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48, 0}
 }
 
 func (x *AlterScramCredentialsAnswer_Result) GetUser() string {
@@ -7194,7 +7272,7 @@ type CreateAclsAnswer_Result struct {
 
 func (x *CreateAclsAnswer_Result) Reset() {
 	*x = CreateAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7206,7 +7284,7 @@ func (x *CreateAclsAnswer_Result) String() string {
 func (*CreateAclsAnswer_Result) ProtoMessage() {}
 
 func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7219,7 +7297,7 @@ func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *CreateAclsAnswer_Result) GetCode() int32 {
@@ -7252,7 +7330,7 @@ type DeleteAcls_Filter struct {
 
 func (x *DeleteAcls_Filter) Reset() {
 	*x = DeleteAcls_Filter{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7264,7 +7342,7 @@ func (x *DeleteAcls_Filter) String() string {
 func (*DeleteAcls_Filter) ProtoMessage() {}
 
 func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7277,7 +7355,7 @@ func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls_Filter.ProtoReflect.Descriptor instead.
 func (*DeleteAcls_Filter) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *DeleteAcls_Filter) GetResourceType() int32 {
@@ -7341,7 +7419,7 @@ type DeleteAclsAnswer_Result struct {
 
 func (x *DeleteAclsAnswer_Result) Reset() {
 	*x = DeleteAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7353,7 +7431,7 @@ func (x *DeleteAclsAnswer_Result) String() string {
 func (*DeleteAclsAnswer_Result) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7366,7 +7444,7 @@ func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *DeleteAclsAnswer_Result) GetCode() int32 {
@@ -7401,7 +7479,7 @@ type UpdateFeatures_Update struct {
 
 func (x *UpdateFeatures_Update) Reset() {
 	*x = UpdateFeatures_Update{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7491,7 @@ func (x *UpdateFeatures_Update) String() string {
 func (*UpdateFeatures_Update) ProtoMessage() {}
 
 func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7504,7 @@ func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures_Update.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures_Update) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
 }
 
 func (x *UpdateFeatures_Update) GetName() string {
@@ -7460,7 +7538,7 @@ type ElectLeaders_Topic struct {
 
 func (x *ElectLeaders_Topic) Reset() {
 	*x = ElectLeaders_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7472,7 +7550,7 @@ func (x *ElectLeaders_Topic) String() string {
 func (*ElectLeaders_Topic) ProtoMessage() {}
 
 func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7485,7 +7563,7 @@ func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaders_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
 }
 
 func (x *ElectLeaders_Topic) GetName() string {
@@ -7512,7 +7590,7 @@ type ElectLeadersAnswer_Partition struct {
 
 func (x *ElectLeadersAnswer_Partition) Reset() {
 	*x = ElectLeadersAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7524,7 +7602,7 @@ func (x *ElectLeadersAnswer_Partition) String() string {
 func (*ElectLeadersAnswer_Partition) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7537,7 +7615,7 @@ func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
 }
 
 func (x *ElectLeadersAnswer_Partition) GetIndex() int32 {
@@ -7564,7 +7642,7 @@ type ElectLeadersAnswer_Topic struct {
 
 func (x *ElectLeadersAnswer_Topic) Reset() {
 	*x = ElectLeadersAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7576,7 +7654,7 @@ func (x *ElectLeadersAnswer_Topic) String() string {
 func (*ElectLeadersAnswer_Topic) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7589,7 +7667,7 @@ func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 1}
 }
 
 func (x *ElectLeadersAnswer_Topic) GetName() string {
@@ -7621,7 +7699,7 @@ type AlterPartitionReassignments_Partition struct {
 
 func (x *AlterPartitionReassignments_Partition) Reset() {
 	*x = AlterPartitionReassignments_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7633,7 +7711,7 @@ func (x *AlterPartitionReassignments_Partition) String() string {
 func (*AlterPartitionReassignments_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7646,7 +7724,7 @@ func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AlterPartitionReassignments_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
 }
 
 func (x *AlterPartitionReassignments_Partition) GetIndex() int32 {
@@ -7687,7 +7765,7 @@ type AlterPartitionReassignments_Topic struct {
 
 func (x *AlterPartitionReassignments_Topic) Reset() {
 	*x = AlterPartitionReassignments_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7699,7 +7777,7 @@ func (x *AlterPartitionReassignments_Topic) String() string {
 func (*AlterPartitionReassignments_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7712,7 +7790,7 @@ func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignments_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 1}
 }
 
 func (x *AlterPartitionReassignments_Topic) GetName() string {
@@ -7740,7 +7818,7 @@ type AlterPartitionReassignmentsAnswer_Partition struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7752,7 +7830,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) String() string {
 func (*AlterPartitionReassignmentsAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7765,7 +7843,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflec
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58, 0}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) GetIndex() int32 {
@@ -7799,7 +7877,7 @@ type AlterPartitionReassignmentsAnswer_Topic struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7811,7 +7889,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) String() string {
 func (*AlterPartitionReassignmentsAnswer_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7824,7 +7902,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58, 1}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) GetName() string {
@@ -7852,7 +7930,7 @@ type AssignDirectories_Assignment struct {
 
 func (x *AssignDirectories_Assignment) Reset() {
 	*x = AssignDirectories_Assignment{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7864,7 +7942,7 @@ func (x *AssignDirectories_Assignment) String() string {
 func (*AssignDirectories_Assignment) ProtoMessage() {}
 
 func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7877,7 +7955,7 @@ func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories_Assignment.ProtoReflect.Descriptor instead.
 func (*AssignDirectories_Assignment) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 0}
 }
 
 func (x *AssignDirectories_Assignment) GetTopicId() []byte {
@@ -7913,7 +7991,7 @@ type AssignDirectoriesAnswer_Refused struct {
 
 func (x *AssignDirectoriesAnswer_Refused) Reset() {
 	*x = AssignDirectoriesAnswer_Refused{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8003,7 @@ func (x *AssignDirectoriesAnswer_Refused) String() string {
 func (*AssignDirectoriesAnswer_Refused) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8016,7 @@ func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer_Refused.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer_Refused) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65, 0}
 }
 
 func (x *AssignDirectoriesAnswer_Refused) GetTopicId() []byte {
@@ -7981,7 +8059,7 @@ type AlterPartition_Member struct {
 
 func (x *AlterPartition_Member) Reset() {
 	*x = AlterPartition_Member{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8071,7 @@ func (x *AlterPartition_Member) String() string {
 func (*AlterPartition_Member) ProtoMessage() {}
 
 func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8084,7 @@ func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Member.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Member) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66, 0}
 }
 
 func (x *AlterPartition_Member) GetBrokerId() int32 {
@@ -8043,7 +8121,7 @@ type AlterPartition_Partition struct {
 
 func (x *AlterPartition_Partition) Reset() {
 	*x = AlterPartition_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8055,7 +8133,7 @@ func (x *AlterPartition_Partition) String() string {
 func (*AlterPartition_Partition) ProtoMessage() {}
 
 func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8068,7 +8146,7 @@ func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66, 1}
 }
 
 func (x *AlterPartition_Partition) GetTopicId() []byte {
@@ -8136,7 +8214,7 @@ type AlterPartitionAnswer_Partition struct {
 
 func (x *AlterPartitionAnswer_Partition) Reset() {
 	*x = AlterPartitionAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8148,7 +8226,7 @@ func (x *AlterPartitionAnswer_Partition) String() string {
 func (*AlterPartitionAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8161,7 +8239,7 @@ func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67, 0}
 }
 
 func (x *AlterPartitionAnswer_Partition) GetTopicId() []byte {
@@ -8213,7 +8291,7 @@ type FailReplicas_Partition struct {
 
 func (x *FailReplicas_Partition) Reset() {
 	*x = FailReplicas_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8225,7 +8303,7 @@ func (x *FailReplicas_Partition) String() string {
 func (*FailReplicas_Partition) ProtoMessage() {}
 
 func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8238,7 +8316,7 @@ func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas_Partition.ProtoReflect.Descriptor instead.
 func (*FailReplicas_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68, 0}
 }
 
 func (x *FailReplicas_Partition) GetTopicId() []byte {
@@ -8409,7 +8487,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xbb\x06\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xd7\x06\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -8435,7 +8513,11 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vstore_error\x18\x1a \x01(\tR\n" +
 	"storeError\x12/\n" +
 	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
-	"\x05kafka\x18\x1e \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\"y\n" +
+	"\x05kafka\x18\x1e \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\x12\x1a\n" +
+	"\bregistry\x18P \x01(\bR\bregistry\"R\n" +
+	"\x10AnnounceRegistry\x12\x1b\n" +
+	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"y\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -8474,7 +8556,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xa7\x17\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xfc\x17\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8516,7 +8598,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\ttrim_tier\x18) \x01(\v2\x1c.chronik.cluster.v1.TrimTierH\x00R\btrimTier\x12J\n" +
 	"\x0eregister_store\x18* \x01(\v2!.chronik.cluster.v1.RegisterStoreH\x00R\rregisterStore\x12Q\n" +
 	"\x11renew_store_owner\x18+ \x01(\v2#.chronik.cluster.v1.RenewStoreOwnerH\x00R\x0frenewStoreOwner\x12G\n" +
-	"\rcommit_backup\x18F \x01(\v2 .chronik.cluster.v1.CommitBackupH\x00R\fcommitBackup\x12D\n" +
+	"\rcommit_backup\x18F \x01(\v2 .chronik.cluster.v1.CommitBackupH\x00R\fcommitBackup\x12S\n" +
+	"\x11announce_registry\x18P \x01(\v2$.chronik.cluster.v1.AnnounceRegistryH\x00R\x10announceRegistry\x12D\n" +
 	"\fform_cluster\x182 \x01(\v2\x1f.chronik.cluster.v1.FormClusterH\x00R\vformCluster\x12Y\n" +
 	"\x13activate_controller\x183 \x01(\v2&.chronik.cluster.v1.ActivateControllerH\x00R\x12activateController\x12S\n" +
 	"\x11repair_partitions\x184 \x01(\v2$.chronik.cluster.v1.RepairPartitionsH\x00R\x10repairPartitions\x12>\n" +
@@ -8940,7 +9023,7 @@ func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
+var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
 var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
 	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
@@ -8972,266 +9055,268 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*Listener)(nil),                                    // 27: chronik.cluster.v1.Listener
 	(*FeatureRange)(nil),                                // 28: chronik.cluster.v1.FeatureRange
 	(*RegisterRequest)(nil),                             // 29: chronik.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),                            // 30: chronik.cluster.v1.RegisterResponse
-	(*Beat)(nil),                                        // 31: chronik.cluster.v1.Beat
-	(*BeatReply)(nil),                                   // 32: chronik.cluster.v1.BeatReply
-	(*PeerAddress)(nil),                                 // 33: chronik.cluster.v1.PeerAddress
-	(*RequestId)(nil),                                   // 34: chronik.cluster.v1.RequestId
-	(*Client)(nil),                                      // 35: chronik.cluster.v1.Client
-	(*Command)(nil),                                     // 36: chronik.cluster.v1.Command
-	(*Answer)(nil),                                      // 37: chronik.cluster.v1.Answer
-	(*ConfigEntry)(nil),                                 // 38: chronik.cluster.v1.ConfigEntry
-	(*ReplicaAssignment)(nil),                           // 39: chronik.cluster.v1.ReplicaAssignment
-	(*CreateTopics)(nil),                                // 40: chronik.cluster.v1.CreateTopics
-	(*CreateTopicsAnswer)(nil),                          // 41: chronik.cluster.v1.CreateTopicsAnswer
-	(*DeleteTopics)(nil),                                // 42: chronik.cluster.v1.DeleteTopics
-	(*DeleteTopicsAnswer)(nil),                          // 43: chronik.cluster.v1.DeleteTopicsAnswer
-	(*CreatePartitions)(nil),                            // 44: chronik.cluster.v1.CreatePartitions
-	(*CreatePartitionsAnswer)(nil),                      // 45: chronik.cluster.v1.CreatePartitionsAnswer
-	(*AllocateProducerIds)(nil),                         // 46: chronik.cluster.v1.AllocateProducerIds
-	(*AllocateProducerIdsAnswer)(nil),                   // 47: chronik.cluster.v1.AllocateProducerIdsAnswer
-	(*AlterConfigs)(nil),                                // 48: chronik.cluster.v1.AlterConfigs
-	(*AlterConfigsAnswer)(nil),                          // 49: chronik.cluster.v1.AlterConfigsAnswer
-	(*QuotaEntity)(nil),                                 // 50: chronik.cluster.v1.QuotaEntity
-	(*QuotaValue)(nil),                                  // 51: chronik.cluster.v1.QuotaValue
-	(*AlterClientQuotas)(nil),                           // 52: chronik.cluster.v1.AlterClientQuotas
-	(*AlterClientQuotasAnswer)(nil),                     // 53: chronik.cluster.v1.AlterClientQuotasAnswer
-	(*AlterScramCredentials)(nil),                       // 54: chronik.cluster.v1.AlterScramCredentials
-	(*AlterScramCredentialsAnswer)(nil),                 // 55: chronik.cluster.v1.AlterScramCredentialsAnswer
-	(*Acl)(nil),                                         // 56: chronik.cluster.v1.Acl
-	(*CreateAcls)(nil),                                  // 57: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 58: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 59: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 60: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 61: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 62: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 63: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 64: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 65: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 66: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 67: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 68: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 69: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 70: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 71: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 72: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 73: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 74: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 75: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 76: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 77: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 78: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 79: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 80: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 81: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 82: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 83: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 84: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 85: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 86: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 87: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*RestoreOffer_Broker)(nil),                         // 88: chronik.cluster.v1.RestoreOffer.Broker
-	(*CreateTopics_Topic)(nil),                          // 89: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 90: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 91: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 92: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 93: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 94: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 95: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 96: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 97: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 98: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 99: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 100: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 101: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 102: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*CreateAclsAnswer_Result)(nil),                     // 103: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 104: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 105: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 106: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 107: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 108: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 109: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 110: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 111: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 112: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 113: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 114: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 115: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 116: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 117: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 118: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 119: chronik.cluster.v1.FailReplicas.Partition
-	(*KafkaData)(nil),                                   // 120: chronik.cluster.v1.KafkaData
-	(*SetNodeStates)(nil),                               // 121: chronik.cluster.v1.SetNodeStates
-	(*SetRebalancing)(nil),                              // 122: chronik.cluster.v1.SetRebalancing
-	(*FinishImport)(nil),                                // 123: chronik.cluster.v1.FinishImport
-	(*AdoptStore)(nil),                                  // 124: chronik.cluster.v1.AdoptStore
-	(*RestoreTopic)(nil),                                // 125: chronik.cluster.v1.RestoreTopic
-	(*CompleteRestore)(nil),                             // 126: chronik.cluster.v1.CompleteRestore
-	(*CommitTier)(nil),                                  // 127: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 128: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 129: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 130: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 131: chronik.cluster.v1.CommitBackup
+	(*AnnounceRegistry)(nil),                            // 30: chronik.cluster.v1.AnnounceRegistry
+	(*RegisterResponse)(nil),                            // 31: chronik.cluster.v1.RegisterResponse
+	(*Beat)(nil),                                        // 32: chronik.cluster.v1.Beat
+	(*BeatReply)(nil),                                   // 33: chronik.cluster.v1.BeatReply
+	(*PeerAddress)(nil),                                 // 34: chronik.cluster.v1.PeerAddress
+	(*RequestId)(nil),                                   // 35: chronik.cluster.v1.RequestId
+	(*Client)(nil),                                      // 36: chronik.cluster.v1.Client
+	(*Command)(nil),                                     // 37: chronik.cluster.v1.Command
+	(*Answer)(nil),                                      // 38: chronik.cluster.v1.Answer
+	(*ConfigEntry)(nil),                                 // 39: chronik.cluster.v1.ConfigEntry
+	(*ReplicaAssignment)(nil),                           // 40: chronik.cluster.v1.ReplicaAssignment
+	(*CreateTopics)(nil),                                // 41: chronik.cluster.v1.CreateTopics
+	(*CreateTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.CreateTopicsAnswer
+	(*DeleteTopics)(nil),                                // 43: chronik.cluster.v1.DeleteTopics
+	(*DeleteTopicsAnswer)(nil),                          // 44: chronik.cluster.v1.DeleteTopicsAnswer
+	(*CreatePartitions)(nil),                            // 45: chronik.cluster.v1.CreatePartitions
+	(*CreatePartitionsAnswer)(nil),                      // 46: chronik.cluster.v1.CreatePartitionsAnswer
+	(*AllocateProducerIds)(nil),                         // 47: chronik.cluster.v1.AllocateProducerIds
+	(*AllocateProducerIdsAnswer)(nil),                   // 48: chronik.cluster.v1.AllocateProducerIdsAnswer
+	(*AlterConfigs)(nil),                                // 49: chronik.cluster.v1.AlterConfigs
+	(*AlterConfigsAnswer)(nil),                          // 50: chronik.cluster.v1.AlterConfigsAnswer
+	(*QuotaEntity)(nil),                                 // 51: chronik.cluster.v1.QuotaEntity
+	(*QuotaValue)(nil),                                  // 52: chronik.cluster.v1.QuotaValue
+	(*AlterClientQuotas)(nil),                           // 53: chronik.cluster.v1.AlterClientQuotas
+	(*AlterClientQuotasAnswer)(nil),                     // 54: chronik.cluster.v1.AlterClientQuotasAnswer
+	(*AlterScramCredentials)(nil),                       // 55: chronik.cluster.v1.AlterScramCredentials
+	(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
+	(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
+	(*CreateAcls)(nil),                                  // 58: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 59: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 60: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 61: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 62: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 63: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 64: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 65: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 66: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 67: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 68: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 69: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 70: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 71: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 72: chronik.cluster.v1.AssignDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 73: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 74: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 75: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 76: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 77: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 78: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 79: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 80: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 81: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 82: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 83: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 84: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 85: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 86: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 87: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 88: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*RestoreOffer_Broker)(nil),                         // 89: chronik.cluster.v1.RestoreOffer.Broker
+	(*CreateTopics_Topic)(nil),                          // 90: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 91: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 92: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 93: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 94: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 95: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 96: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 97: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 98: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 99: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 100: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 101: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 102: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 103: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*CreateAclsAnswer_Result)(nil),                     // 104: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 105: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 106: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 107: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 108: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 109: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 110: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 111: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 112: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 113: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 114: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 115: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 116: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 117: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 118: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 119: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 120: chronik.cluster.v1.FailReplicas.Partition
+	(*KafkaData)(nil),                                   // 121: chronik.cluster.v1.KafkaData
+	(*SetNodeStates)(nil),                               // 122: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 123: chronik.cluster.v1.SetRebalancing
+	(*FinishImport)(nil),                                // 124: chronik.cluster.v1.FinishImport
+	(*AdoptStore)(nil),                                  // 125: chronik.cluster.v1.AdoptStore
+	(*RestoreTopic)(nil),                                // 126: chronik.cluster.v1.RestoreTopic
+	(*CompleteRestore)(nil),                             // 127: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 128: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 129: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 130: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 131: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 132: chronik.cluster.v1.CommitBackup
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
-	83,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	84,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	85,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	86,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
-	87,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	84,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	85,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	86,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	87,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	88,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
 	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
-	33,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
+	34,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
 	1,   // 8: chronik.cluster.v1.Hello.roles:type_name -> chronik.cluster.v1.Roles
-	120, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
+	121, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
 	20,  // 10: chronik.cluster.v1.Hello.restore:type_name -> chronik.cluster.v1.RestoreOffer
-	88,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
+	89,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
 	19,  // 12: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
 	28,  // 13: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
 	1,   // 14: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	120, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	121, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	18,  // 16: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	33,  // 17: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	34,  // 17: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
 	27,  // 18: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
 	28,  // 19: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	101, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	102, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
 	1,   // 21: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
-	120, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	121, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	2,   // 23: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
 	3,   // 24: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	33,  // 25: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	34,  // 26: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	35,  // 27: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	40,  // 28: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	42,  // 29: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	44,  // 30: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	46,  // 31: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	48,  // 32: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	52,  // 33: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	61,  // 34: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	62,  // 35: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	64,  // 36: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	54,  // 37: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	57,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	59,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	121, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
-	122, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	123, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
-	124, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
-	125, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
-	66,  // 45: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	68,  // 46: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	69,  // 47: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	70,  // 48: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	71,  // 49: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	73,  // 50: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	75,  // 51: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	77,  // 52: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	126, // 53: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
-	127, // 54: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	128, // 55: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	129, // 56: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	130, // 57: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	131, // 58: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
-	78,  // 59: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	79,  // 60: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	80,  // 61: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	82,  // 62: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	81,  // 63: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	41,  // 64: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	43,  // 65: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	45,  // 66: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	47,  // 67: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	49,  // 68: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	53,  // 69: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	63,  // 70: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	65,  // 71: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	55,  // 72: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	58,  // 73: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	60,  // 74: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	67,  // 75: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	72,  // 76: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	74,  // 77: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	76,  // 78: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	89,  // 79: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	90,  // 80: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	91,  // 81: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	92,  // 82: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	93,  // 83: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	94,  // 84: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	96,  // 85: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	97,  // 86: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	98,  // 87: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	99,  // 88: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	100, // 89: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	101, // 90: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	102, // 91: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	56,  // 92: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	103, // 93: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	104, // 94: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	105, // 95: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	106, // 96: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	107, // 97: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	109, // 98: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	111, // 99: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 100: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	113, // 101: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	29,  // 102: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 103: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	114, // 104: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	115, // 105: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	117, // 106: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	118, // 107: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	119, // 108: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 109: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 110: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	22,  // 111: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	39,  // 112: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	38,  // 113: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	39,  // 114: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 115: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	95,  // 116: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	50,  // 117: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	51,  // 118: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	56,  // 119: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 120: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	108, // 121: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	110, // 122: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	112, // 123: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	116, // 124: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 125: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 126: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	21,  // 127: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	25,  // 128: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	29,  // 129: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	31,  // 130: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	36,  // 131: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 132: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 133: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 134: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 135: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	22,  // 136: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	24,  // 137: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 138: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 139: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	21,  // 140: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	26,  // 141: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	30,  // 142: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	32,  // 143: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	37,  // 144: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 145: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 146: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 147: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 148: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	23,  // 149: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	37,  // 150: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	138, // [138:151] is the sub-list for method output_type
-	125, // [125:138] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	34,  // 25: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	35,  // 26: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	36,  // 27: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	41,  // 28: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	43,  // 29: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	45,  // 30: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	47,  // 31: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	49,  // 32: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	53,  // 33: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	62,  // 34: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	63,  // 35: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	65,  // 36: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	55,  // 37: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	58,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	60,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	122, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	123, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	124, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
+	125, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
+	126, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
+	67,  // 45: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	69,  // 46: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	70,  // 47: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	71,  // 48: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	72,  // 49: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	74,  // 50: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	76,  // 51: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	78,  // 52: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	127, // 53: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
+	128, // 54: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	129, // 55: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	130, // 56: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	131, // 57: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	132, // 58: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	30,  // 59: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
+	79,  // 60: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	80,  // 61: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	81,  // 62: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	83,  // 63: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	82,  // 64: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	42,  // 65: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	44,  // 66: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	46,  // 67: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	48,  // 68: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	50,  // 69: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	54,  // 70: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	64,  // 71: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	66,  // 72: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	56,  // 73: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	59,  // 74: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	61,  // 75: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	68,  // 76: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	73,  // 77: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	75,  // 78: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	77,  // 79: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	90,  // 80: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	91,  // 81: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	92,  // 82: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	93,  // 83: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	94,  // 84: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	95,  // 85: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	97,  // 86: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	98,  // 87: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	99,  // 88: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	100, // 89: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	101, // 90: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	102, // 91: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	103, // 92: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	57,  // 93: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	104, // 94: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	105, // 95: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	106, // 96: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	107, // 97: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	108, // 98: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	110, // 99: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	112, // 100: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 101: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	114, // 102: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	29,  // 103: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 104: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	115, // 105: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	116, // 106: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	118, // 107: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	119, // 108: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	120, // 109: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 110: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 111: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	22,  // 112: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	40,  // 113: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	39,  // 114: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	40,  // 115: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 116: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	96,  // 117: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	51,  // 118: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	52,  // 119: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	57,  // 120: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 121: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	109, // 122: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	111, // 123: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	113, // 124: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	117, // 125: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 126: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 127: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	21,  // 128: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	25,  // 129: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	29,  // 130: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	32,  // 131: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	37,  // 132: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 133: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 134: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 135: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 136: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	22,  // 137: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	24,  // 138: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 139: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 140: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	21,  // 141: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	26,  // 142: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	31,  // 143: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	33,  // 144: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	38,  // 145: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 146: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 147: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 148: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 149: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	23,  // 150: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	38,  // 151: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	139, // [139:152] is the sub-list for method output_type
+	126, // [126:139] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9245,7 +9330,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	file_chronik_cluster_v1_restore_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
 	file_chronik_cluster_v1_cluster_proto_msgTypes[11].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[28].OneofWrappers = []any{
+	file_chronik_cluster_v1_cluster_proto_msgTypes[29].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
 		(*Command_CreatePartitions)(nil),
@@ -9277,13 +9362,14 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_RegisterStore)(nil),
 		(*Command_RenewStoreOwner)(nil),
 		(*Command_CommitBackup)(nil),
+		(*Command_AnnounceRegistry)(nil),
 		(*Command_FormCluster)(nil),
 		(*Command_ActivateController)(nil),
 		(*Command_RepairPartitions)(nil),
 		(*Command_AdmitNode)(nil),
 		(*Command_UnregisterBroker)(nil),
 	}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[29].OneofWrappers = []any{
+	file_chronik_cluster_v1_cluster_proto_msgTypes[30].OneofWrappers = []any{
 		(*Answer_CreateTopics)(nil),
 		(*Answer_DeleteTopics)(nil),
 		(*Answer_CreatePartitions)(nil),
@@ -9300,17 +9386,17 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Answer_AlterPartition)(nil),
 		(*Answer_FailReplicas)(nil),
 	}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[42].OneofWrappers = []any{}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[43].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[96].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[102].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[44].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[97].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[103].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_cluster_proto_rawDesc), len(file_chronik_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   112,
+			NumMessages:   113,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

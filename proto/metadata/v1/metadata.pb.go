@@ -965,8 +965,10 @@ type Broker struct {
 	// The node was started with cordoned.log.dirs. Written from chronik.membership.version 1 on.
 	Cordoned bool `protobuf:"varint,14,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	// As in RegisterRequest. Written from chronik.tiered.version 1 on.
-	Store         string `protobuf:"bytes,15,opt,name=store,proto3" json:"store,omitempty"`
-	StoreError    string `protobuf:"bytes,16,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	Store      string `protobuf:"bytes,15,opt,name=store,proto3" json:"store,omitempty"`
+	StoreError string `protobuf:"bytes,16,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	// The node has registry.listeners. Written from chronik.registry.version 1 on.
+	Registry      bool `protobuf:"varint,80,opt,name=registry,proto3" json:"registry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1111,6 +1113,13 @@ func (x *Broker) GetStoreError() string {
 		return x.StoreError
 	}
 	return ""
+}
+
+func (x *Broker) GetRegistry() bool {
+	if x != nil {
+		return x.Registry
+	}
+	return false
 }
 
 // BrokerChange sets the fields that are present.
@@ -3086,7 +3095,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\xc5\x04\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\xe1\x04\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x14\n" +
@@ -3105,7 +3114,8 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\bcordoned\x18\x0e \x01(\bR\bcordoned\x12\x14\n" +
 	"\x05store\x18\x0f \x01(\tR\x05store\x12\x1f\n" +
 	"\vstore_error\x18\x10 \x01(\tR\n" +
-	"storeError\"\xe4\x01\n" +
+	"storeError\x12\x1a\n" +
+	"\bregistry\x18P \x01(\bR\bregistry\"\xe4\x01\n" +
 	"\fBrokerChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x1b\n" +
 	"\x06fenced\x18\x02 \x01(\bH\x00R\x06fenced\x88\x01\x01\x129\n" +

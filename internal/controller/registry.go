@@ -1,0 +1,56 @@
+package controller
+
+import (
+	"strings"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// announceRegistry completes a registration from before the feature level.
+func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.Answer, *metadata.Error) {
+	old, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
+	if err != nil {
+		return nil, err
+	}
+	if err := d.img.RequireFeature("schemas", metadata.RegistryVersion, 1); err != nil {
+		return nil, err
+	}
+	if !old.Registry {
+		b := *old
+		b.Registry = true
+		d.emit(metadata.BrokerRecord(&b))
+	}
+	return d.ok(), nil
+}
+
+// The checks below protect the only copy of the schemas. Without it, stored records cannot be decoded, and their IDs
+// would be assigned again.
+
+func (d *decision) isRegistryTopic(name string) bool {
+	return name == metadata.SchemaRegistryTopic && d.img.HasRegistry()
+}
+
+func (d *decision) checkRegistryCreation(t *clusterv1.CreateTopics_Topic) *metadata.Error {
+	if d.isRegistryTopic(t.GetName()) && !t.GetInternal() {
+		return metadata.Errorf(metadata.CodeInvalidTopic,
+			"the name %s is reserved for the schema registry, which creates the topic on first use; choose another name", t.GetName())
+	}
+	return nil
+}
+
+func (d *decision) checkRegistryRetention(topic string, configs map[string]string) *metadata.Error {
+	if d.isRegistryTopic(topic) && strings.TrimSpace(configs["cleanup.policy"]) != "compact" {
+		return metadata.Errorf(metadata.CodeInvalidConfig, "retention would delete the schemas in %s; keep cleanup.policy=compact", topic)
+	}
+	return nil
+}
+
+func (d *decision) checkRegistryDeletion(topic string) *metadata.Error {
+	if d.isRegistryTopic(topic) && d.img.ServesRegistry() {
+		return metadata.Errorf(metadata.CodePolicyViolation,
+			"%s holds all schemas; to discard them, first restart all nodes without registry.listeners", topic)
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package binding
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
+)
+
+// SchemaOptions configure the schema registry of a node.
+type SchemaOptions struct {
+	MaxBytes   int64 // registry.max.bytes
+	Listens    bool  // the node has registry.listeners
+	Controller Controller
+	Peers      schemarpc.Conn
+	// Serve handles an API request on the leader, with Read and Update.
+	Serve func(context.Context, *registryv1.Request) (*registryv1.Response, error)
+}
+
+// Schemas is the Coordinator on __schema_registry, and this node's client of its leader (schemas_client.go). Every node has
+// one, because a broker without registry.listeners can lead the topic, and validates records.
+type Schemas struct {
+	*Coordinator[*schemas.Machine]
+	settings SchemaOptions
+
+	term        atomic.Pointer[schemaTerm]
+	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
+	unannounced chan struct{}                    // has a token if the node's registration may lack the registry
+}
+
+type publishedSchemas struct {
+	usage   schemas.Usage
+	corrupt error
+}
+
+// NewSchemas returns a registry without a shard. o.Topic.WriteTimeout also bounds the calls to the leader.
+func NewSchemas(o Options, settings SchemaOptions) *Schemas {
+	s := &Schemas{settings: settings, unannounced: make(chan struct{}, 1)}
+	s.term.Store(newSchemaTerm(o.NodeID, -1))
+	s.Coordinator = New(o, schemas.Topic, func(int32) *schemas.Machine {
+		var own *publishedSchemas // a machine may be dropped after its successor has loaded
+		return schemas.New(schemas.Options{MaxBytes: settings.MaxBytes, Publish: func(state *schemas.State, corrupt error) {
+			if state == nil {
+				s.published.CompareAndSwap(own, nil)
+				return
+			}
+			own = &publishedSchemas{state.Usage(), corrupt}
+			s.published.Store(own)
+		}})
+	})
+	s.gauge("subjects", "Subjects in the schema registry, including soft-deleted ones.", func(u schemas.Usage) int64 { return int64(u.Subjects) })
+	s.gauge("versions", "Versions in the schema registry, including soft-deleted ones.", func(u schemas.Usage) int64 { return int64(u.Versions) })
+	s.gauge("schemas", "Schema IDs in use.", func(u schemas.Usage) int64 { return int64(u.Schemas) })
+	s.gauge("bytes", "Approximate memory of the schema registry, which registry.max.bytes limits.", func(u schemas.Usage) int64 { return u.Bytes })
+	return s
+}
+
+func (s *Schemas) gauge(name, help string, value func(schemas.Usage) int64) {
+	opts := prometheus.GaugeOpts{Name: "chronik_registry_" + name, Help: help + " 0 unless the node leads " + schemas.Topic + "."}
+	s.o.Registerer.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 {
+		if p := s.published.Load(); p != nil {
+			return float64(value(p.usage))
+		}
+		return 0
+	}))
+}
+
+// Run runs the coordinator until ctx is done.
+func (s *Schemas) Run(ctx context.Context) error {
+	var announcer sync.WaitGroup
+	defer announcer.Wait()
+	if s.settings.Listens {
+		announcer.Go(func() { s.announce(ctx) })
+	}
+	return s.Coordinator.Run(ctx)
+}
+
+// OnImage implements metadata.Subscriber.
+func (s *Schemas) OnImage(img *metadata.Image, d *metadata.Delta) {
+	if !img.HasRegistry() {
+		return // a topic with the registry's name belongs to a user
+	}
+	s.Coordinator.OnImage(img, d)
+	s.follow(img)
+	if b := img.Broker(s.o.NodeID); s.settings.Listens && b != nil && !b.Registry {
+		select {
+		case s.unannounced <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// announce adds the registry to a registration that predates the feature level.
+func (s *Schemas) announce(ctx context.Context) {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.unannounced:
+		case <-retry:
+		}
+		if b := s.Image().Broker(s.o.NodeID); b != nil && !b.Registry {
+			// The retry finds out from the image whether the command took effect.
+			_, _ = s.settings.Controller.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AnnounceRegistry{
+				AnnounceRegistry: &clusterv1.AnnounceRegistry{BrokerId: b.ID, BrokerEpoch: b.Epoch},
+			}})
+			retry = time.After(time.Second)
+		}
+	}
+}
+
+// NewTopic returns the request that creates __schema_registry. An unclean election would assign IDs twice.
+func (s *Schemas) NewTopic() *clusterv1.CreateTopics_Topic { return s.newCleanTopic(0) }
+
+// Problems implements problem.Source.
+func (s *Schemas) Problems() []problem.Problem {
+	switch p, limit := s.published.Load(), s.settings.MaxBytes; {
+	case p == nil:
+	case p.corrupt != nil:
+		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.o.NodeID, p.corrupt)}}
+	case p.usage.Bytes > limit-limit/10:
+		return []problem.Problem{{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
+			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently", p.usage.Bytes, limit)}}
+	}
+	return nil
+}
+
+func hasSchemas(img *metadata.Image) bool {
+	return img.HasRegistry() && img.TopicByName(schemas.Topic) != nil
+}
+
+// Read returns a state with every acknowledged write. It succeeds on the leader and, until the first write, on every node
+// that reaches the quorum.
+func (s *Schemas) Read(ctx context.Context) (*schemas.State, error) {
+	if absent, err := s.absent(ctx); absent || err != nil {
+		return new(schemas.State), err
+	}
+	return await(ctx, s.Submit, "", func(m *schemas.Machine, _ coordinator.Now, done func(*schemas.State, error)) coordinator.Result {
+		return m.Read(done)
+	})
+}
+
+// absent reports whether it is certain that the topic does not exist. This node's image alone may be stale.
+func (s *Schemas) absent(ctx context.Context) (bool, error) {
+	if hasSchemas(s.settings.Controller.Image()) {
+		return false, nil
+	}
+	if err := s.o.Quorum.Sync(ctx); err != nil {
+		return false, fmt.Errorf("cannot reach the metadata quorum: %w", err)
+	}
+	return !hasSchemas(s.settings.Controller.Image()), nil
+}
+
+// Update applies a change on the leader. If wrote is set together with an error, the change may still take effect.
+func (s *Schemas) Update(ctx context.Context, change schemas.Change) (wrote bool, _ error) {
+	switch absent, err := s.absent(ctx); {
+	case err != nil:
+		return false, err
+	case absent:
+		return false, s.createFor(ctx, change)
+	}
+	wrote, err := await(ctx, s.SubmitWrite, "", func(m *schemas.Machine, now coordinator.Now, done func(bool, error)) coordinator.Result {
+		return m.Update(now, change, done)
+	})
+	if errors.Is(err, coordinator.ErrTooLarge) {
+		return false, schemas.Errorf(schemas.CodeTooLarge, "The change exceeds %d bytes; split it into smaller ones.", s.o.Topic.MaxEventBytes())
+	}
+	return wrote || errors.Is(err, coordinator.ErrTimedOut), err
+}
+
+// createFor creates the topic if a change of the empty registry has records. The request must then be sent to the leader.
+func (s *Schemas) createFor(ctx context.Context, change schemas.Change) error {
+	if records, err := change(new(schemas.State), 0); err != nil || len(records) == 0 {
+		return err
+	}
+	if err := s.settings.Controller.Image().RequireFeature("schemas", metadata.RegistryVersion, 1); err != nil {
+		return schemas.Errorf(schemas.CodeNotPermitted, "The registry is read-only: %s.", err.Message)
+	}
+	if _, err := CreateTopic(ctx, s.settings.Controller, s.NewTopic()); err != nil {
+		return fmt.Errorf("cannot create %s: %w", schemas.Topic, err)
+	}
+	return coordinator.ErrLoading
+}

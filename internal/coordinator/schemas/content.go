@@ -1,0 +1,130 @@
+package schemas
+
+import (
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"hash"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// Content is what identifies a schema: equal contents share an ID. The JSON form is both the API's and the stored one.
+type Content struct {
+	Type       schema.Type `json:"schemaType,omitempty"`
+	References []Reference `json:"references,omitempty"`
+	Metadata   *Metadata   `json:"metadata,omitempty"`
+	RuleSet    *RuleSet    `json:"ruleSet,omitempty"`
+	Text       string      `json:"schema,omitempty"`
+}
+
+// Reference points to a version of a subject. In a request, the version may be Latest.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+func (r Reference) key() string { return versionKey(r.Subject, r.Version) }
+
+// digest returns the identity of a content. Retired schemas store it, so its input must never change.
+func (c *Content) digest() string {
+	h := hasher{Hash: sha256.New(), delimited: true}
+	h.text(string(c.Type))
+	h.content(c)
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+// guid returns the GUID that Confluent's registry derives from the same content. It is an MD5 of the fields without
+// delimiters, so different contents can have the same.
+func (c *Content) guid() string {
+	h := hasher{Hash: md5.New()}
+	h.content(c)
+	return schema.GUID(h.Sum(nil)).String()
+}
+
+// ParseGUID returns the canonical form of a GUID, which may lack the dashes.
+func ParseGUID(text string) (string, bool) {
+	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	if err != nil || len(b) != len(schema.GUID{}) {
+		return "", false
+	}
+	return schema.GUID(b).String(), true
+}
+
+type hasher struct {
+	hash.Hash
+	delimited bool // whether texts and lists start with their length
+}
+
+func (h hasher) int32(n int32) { h.Write(binary.BigEndian.AppendUint32(nil, uint32(n))) }
+
+func (h hasher) length(n int) {
+	if h.delimited {
+		h.int32(int32(n))
+	}
+}
+
+func (h hasher) text(texts ...string) {
+	for _, s := range texts {
+		h.length(len(s))
+		_, _ = io.WriteString(h, s) // a hash never fails
+	}
+}
+
+func (h hasher) list(texts []string) {
+	h.length(len(texts))
+	h.text(texts...)
+}
+
+func (h hasher) flag(set bool) bool {
+	if set {
+		h.text("\x01")
+	} else {
+		h.text("")
+	}
+	return set
+}
+
+func (h hasher) pairs(m map[string]string) {
+	h.length(len(m))
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		h.text(key, m[key])
+	}
+}
+
+func (h hasher) content(c *Content) {
+	h.text(c.Text)
+	h.length(len(c.References))
+	for _, r := range c.References {
+		h.text(r.Name, r.Subject)
+		h.int32(r.Version)
+	}
+	if m := c.Metadata; h.flag(m != nil) {
+		h.length(len(m.Tags))
+		for _, path := range slices.Sorted(maps.Keys(m.Tags)) {
+			h.text(path)
+			h.list(m.Tags[path])
+		}
+		h.pairs(m.Properties)
+		h.list(m.Sensitive)
+	}
+	if set := c.RuleSet; h.flag(set != nil) {
+		for _, rules := range [][]Rule{set.Migration, set.Domain, set.Encoding} {
+			h.length(len(rules))
+			for _, r := range rules {
+				h.text(r.Name, r.Doc, r.Kind, r.Mode, r.Type)
+				h.list(r.Tags)
+				h.pairs(r.Params)
+				h.text(r.Expr, r.OnSuccess, r.OnFailure)
+				h.flag(r.Disabled)
+			}
+		}
+		h.text(set.EnableAt)
+	}
+}

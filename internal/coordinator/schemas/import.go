@@ -1,0 +1,69 @@
+package schemas
+
+import "cmp"
+
+// prepareImport prepares a registration that keeps its ID. Nothing is inherited or compared, and nothing is overwritten.
+func (s *State) prepareImport(sub *Submission) (*Registration, error) {
+	c, err := s.compile(sub, All)
+	if err != nil {
+		return nil, err
+	}
+	r := &Registration{
+		base:    s,
+		schema:  Schema{ID: sub.ID, Content: c.Content, GUID: c.guid(), digest: c.digest()},
+		version: Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
+	}
+	if r.schema.GUID, err = s.importedGUID(&r.schema, sub.GUID); err != nil {
+		return nil, err
+	}
+	old := s.versions.get(r.version.key())
+	if sub.Version <= 0 {
+		old = last(collect(s.uses.under(number(sub.ID)+name(sub.Subject)), Live))
+	}
+	conflict := s.checkImport(&r.schema)
+	if old != nil && old.ID != sub.ID {
+		conflict = Errorf(CodeNotPermitted, "Version %d of subject '%s' has schema %d, and cannot be overwritten; delete it permanently first.",
+			old.Number, old.Subject, old.ID)
+	}
+	switch mode := s.Mode(sub.Subject); {
+	case conflict == nil && old != nil && old.Deleted == sub.Deleted:
+		return &Registration{Existing: old}, nil
+	case mode != Import:
+		return nil, wrongMode(sub.Subject, mode, Import)
+	case conflict != nil:
+		return nil, conflict
+	case old != nil:
+		r.version.Number, r.version.Millis = old.Number, cmp.Or(sub.Millis, old.Millis)
+	case sub.Version <= 0:
+		r.version.Number, err = s.nextVersion(sub.Subject)
+	}
+	return r, err
+}
+
+// importedGUID returns the requested GUID, or else the one that the ID has or would get.
+func (s *State) importedGUID(wanted *Schema, requested string) (string, error) {
+	if requested != "" {
+		guid, valid := ParseGUID(requested)
+		if !valid {
+			return "", invalidSchema("%.60q is not a GUID.", requested)
+		}
+		return guid, nil
+	}
+	if old := s.schemas.get(number(wanted.ID)); old != nil {
+		return old.GUID, nil
+	}
+	return s.unambiguousGUID(wanted), nil
+}
+
+// checkImport returns an error if an ID has, or once had, another content or GUID.
+func (s *State) checkImport(wanted *Schema) error {
+	switch old := s.schemas.get(number(wanted.ID)); {
+	case old == nil:
+	case old.digest != wanted.digest:
+		return Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: the ID was assigned to another schema, "+
+			"and IDs are never reused.", wanted.ID)
+	case old.GUID != wanted.GUID:
+		return Errorf(CodeNotPermitted, "Schema %d has the GUID %s, which cannot change to %s.", wanted.ID, old.GUID, wanted.GUID)
+	}
+	return nil
+}

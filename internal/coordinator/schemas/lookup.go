@@ -1,0 +1,184 @@
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// Submission is a schema as a client sends it to a subject.
+type Submission struct {
+	Subject string
+	// Content has nil metadata or rules to inherit those of the latest version, and empty ones to have none.
+	Content
+	Normalize bool
+	// Version is 0 unless the client expects a number, or Latest to compare the schema with the latest version only.
+	Version int32
+	// Guard sees the subjects that the schema references directly.
+	Guard Guard
+
+	// An ID makes the submission an import. The other fields are optional, and apply only to imports.
+	ID      int32
+	GUID    string
+	Millis  int64
+	Deleted bool
+}
+
+// candidate is a valid submission in canonical form.
+type candidate struct {
+	Content
+	parsed *schema.Schema
+}
+
+// compile parses a submission. The filter selects the versions that it may reference.
+func (s *State) compile(sub *Submission, f Filter) (*candidate, error) {
+	if len(sub.Text) > schema.MaxSize {
+		return nil, Errorf(CodeTooLarge, "The schema is larger than %d bytes; split it with references.", schema.MaxSize)
+	}
+	if len(sub.References) > schema.MaxReferences {
+		return nil, invalidSchema("it has more than %d references.", schema.MaxReferences)
+	}
+	if err := sub.RuleSet.check(); err != nil {
+		return nil, err
+	}
+	c := &candidate{Content: Content{Metadata: mergeMetadata(sub.Metadata), RuleSet: mergeRuleSets(sub.RuleSet)}}
+	for _, r := range sub.References {
+		subject, err := ParseSubject(r.Subject)
+		if err != nil || subject == Global || r.Name == "" {
+			return nil, invalidSchema("a reference needs a name, a valid subject and a version.")
+		}
+		v, err := s.referenced(Reference{Subject: subject, Version: r.Version}, f, sub.Guard)
+		if err != nil {
+			return nil, err
+		}
+		c.References = append(c.References, Reference{Name: r.Name, Subject: subject, Version: v.Number})
+	}
+	err := c.parse(s, sub)
+	if errors.Is(err, schema.ErrInvalid) {
+		err = invalidSchema("%s", strings.TrimPrefix(err.Error(), schema.ErrInvalid.Error()+": "))
+	}
+	return c, err
+}
+
+func (c *candidate) parse(s *State, sub *Submission) error {
+	dependencies, err := s.dependencies(c.References, nil)
+	if err != nil {
+		return err
+	}
+	if c.Type, err = schema.ParseType(string(sub.Type)); err != nil {
+		return err
+	}
+	if c.parsed, err = schema.Parse(c.Type, sub.Text, dependencies); err != nil {
+		return err
+	}
+	// An import ignores the setting, which may have been enabled after the source registered the schema.
+	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {
+		slices.SortStableFunc(c.References, func(a, b Reference) int { return strings.Compare(a.Name, b.Name) })
+		if c.parsed, err = schema.Parse(c.Type, c.parsed.Normalized(), dependencies); err != nil {
+			return err
+		}
+	}
+	c.Text = c.parsed.Text()
+	return nil
+}
+
+// completed returns the candidate with the metadata and rules that a new version would get.
+func (s *State) completed(c *candidate, sub *Submission) *candidate {
+	metadata, rules := sub.Metadata, sub.RuleSet
+	if v := last(s.Versions(sub.Subject, Live)); v != nil {
+		metadata, rules = cmp.Or(metadata, s.SchemaOf(v).Metadata), cmp.Or(rules, s.SchemaOf(v).RuleSet)
+	}
+	config, full := s.Config(sub.Subject), *c
+	full.Metadata = mergeMetadata(config.DefaultMetadata, metadata, config.OverrideMetadata)
+	full.RuleSet = mergeRuleSets(config.DefaultRuleSet, rules, config.OverrideRuleSet)
+	return &full
+}
+
+// Lookup returns the newest version of a subject that has a schema.
+func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version, error) {
+	if err := s.CheckSubject(sub.Subject, f); err != nil {
+		return nil, err
+	}
+	c, err := s.compile(sub, All)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), c, s.completed(c, sub))
+	if v == nil && err == nil {
+		err = ErrNotFound
+	}
+	return v, err
+}
+
+// find returns the newest version that has the first candidate, or else the next. It prefers live versions. Unless wanted
+// is empty, it must be the version's versionProperty, or its number if it has none.
+func (s *State) find(ctx context.Context, versions []*Version, wanted string, candidates ...*candidate) (deleted *Version, _ error) {
+	for _, c := range candidates {
+		metadata := c.Metadata.withVersion("")
+		for _, v := range slices.Backward(versions) {
+			if err := ctx.Err(); err != nil {
+				return nil, err
+			}
+			stored := s.SchemaOf(v)
+			switch {
+			case !s.sameSchema(c, stored):
+			case !reflect.DeepEqual(c.RuleSet, stored.RuleSet) || !reflect.DeepEqual(metadata, stored.Metadata.withVersion("")):
+			case wanted != "" && wanted != cmp.Or(stored.Metadata.property(versionProperty), strconv.Itoa(int(v.Number))):
+			case v.Deleted:
+				deleted = cmp.Or(deleted, v)
+			default:
+				return v, nil
+			}
+		}
+	}
+	return deleted, nil
+}
+
+func (s *State) sameSchema(c *candidate, stored *Schema) bool {
+	if c.Type == schema.Avro && stored.Type == schema.Avro && len(c.References) == 0 && len(stored.References) > 0 {
+		// Java's generated classes carry their schema with all references inlined.
+		parsed, err := s.Parse(stored, nil)
+		return err == nil && parsed.Format("resolved") == c.Text
+	}
+	return c.Type == stored.Type && c.Text == stored.Text && slices.Equal(c.References, stored.References)
+}
+
+// Check returns the reasons why a submission is not compatible with versions of its subject, which are ordered oldest first.
+func (s *State) Check(ctx context.Context, sub *Submission, versions []*Version) ([]string, error) {
+	c, err := s.compile(sub, Live)
+	if err != nil {
+		return nil, err
+	}
+	return s.conflicts(ctx, s.completed(c, sub), s.Config(sub.Subject), versions)
+}
+
+// conflicts parses one version at a time, so that its memory does not grow with the subject.
+func (s *State) conflicts(ctx context.Context, c *candidate, config Config, versions []*Version) ([]string, error) {
+	if config.Level == schema.None {
+		return nil, nil
+	}
+	for _, v := range slices.Backward(versions) {
+		stored := s.SchemaOf(v)
+		if config.Group != "" && stored.Metadata.property(config.Group) != c.Metadata.property(config.Group) {
+			continue
+		}
+		old, err := s.Parse(stored, nil)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		messages, err := c.parsed.Check(ctx, config.Level, []schema.Version{{Number: int(v.Number), Schema: old}})
+		if errors.Is(err, schema.ErrLimit) {
+			err = invalidSchema("%v", err)
+		}
+		if err != nil || len(messages) > 0 || !config.Level.Transitive() {
+			return messages, err
+		}
+	}
+	return nil, nil
+}

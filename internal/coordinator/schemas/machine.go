@@ -1,0 +1,122 @@
+package schemas
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
+
+// Change returns the records of a write, given the newest state. It runs on the shard's goroutine and must be quick.
+type Change func(s *State, nowMillis int64) ([]coordinator.Record, error)
+
+// Options connect a machine to its node.
+type Options struct {
+	// MaxBytes bounds Usage.Bytes. Existing state always loads, and accepts changes that do not grow it.
+	MaxBytes int64
+	// Publish receives each committed state, or why it is unusable, and nil when the machine is dropped. It must not block.
+	Publish func(s *State, corrupt error)
+}
+
+// Machine holds the registry on the leader of Topic. It implements coordinator.Machine.
+type Machine struct {
+	o         Options
+	newest    *State
+	committed *State
+	pending   []pendingState // ordered by position
+	loaded    bool
+	corrupt   error
+}
+
+// pendingState is the state after the records of a position that has not committed.
+type pendingState struct {
+	position coordinator.Position
+	state    *State
+}
+
+// New returns an empty machine.
+func New(o Options) *Machine {
+	empty := new(State)
+	return &Machine{o: o, newest: empty, committed: empty}
+}
+
+// Read returns a state that has every acknowledged write and no uncommitted one. It does not wait for writes in
+// progress, so it works below the min ISR.
+func (m *Machine) Read(done func(*State, error)) coordinator.Result {
+	// An earlier leader may have acknowledged inherited records, so the reply must wait for their commit.
+	state, inherited := m.committed, len(m.pending) > 0 && m.pending[0].position == coordinator.Inherited
+	if inherited {
+		state = m.newest
+	}
+	corrupt := m.corrupt
+	return coordinator.Result{NoWait: !inherited, Replies: []coordinator.Reply{func(err error) { done(state, cmp.Or(err, corrupt)) }}}
+}
+
+// Update applies a change. done learns whether it wrote records: with an error, those may still commit.
+func (m *Machine) Update(now coordinator.Now, change Change, done func(wrote bool, err error)) coordinator.Result {
+	records, rejection := m.decide(now, change)
+	if rejection != nil {
+		records = nil
+	}
+	return coordinator.Result{Records: records, Replies: []coordinator.Reply{func(err error) { done(len(records) > 0, cmp.Or(err, rejection)) }}}
+}
+
+func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Record, error) {
+	if m.corrupt != nil {
+		return nil, m.corrupt
+	}
+	records, err := change(m.newest, now.Millis)
+	if err != nil {
+		return nil, err
+	}
+	next, err := m.newest.Apply(records...)
+	if err == nil && next.bytes > max(m.o.MaxBytes, m.newest.bytes) {
+		err = Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
+	}
+	return records, err
+}
+
+// Apply implements coordinator.Machine.
+func (m *Machine) Apply(r coordinator.Record) error {
+	next, err := m.newest.Apply(r)
+	if err != nil {
+		return err
+	}
+	m.newest = next
+	switch n := len(m.pending); {
+	case r.Position == coordinator.Committed:
+		m.committed = next
+	case n > 0 && m.pending[n-1].position == r.Position:
+		m.pending[n-1].state = next
+	default:
+		m.pending = append(m.pending, pendingState{r.Position, next})
+	}
+	return nil
+}
+
+// Committed implements coordinator.Machine.
+func (m *Machine) Committed(upTo coordinator.Position) {
+	for len(m.pending) > 0 && m.pending[0].position <= upTo {
+		m.committed = m.pending[0].state
+		m.pending = slices.Delete(m.pending, 0, 1)
+	}
+	if m.loaded {
+		m.o.Publish(m.committed, m.corrupt)
+	}
+}
+
+// Loaded implements coordinator.Machine.
+func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
+	m.loaded, m.corrupt = true, m.newest.verify()
+	m.o.Publish(m.committed, m.corrupt)
+	return coordinator.Result{}
+}
+
+// Expire implements coordinator.Machine. The machine sets no timers.
+func (*Machine) Expire(coordinator.Now, any) coordinator.Result { return coordinator.Result{} }
+
+// Unload implements coordinator.Machine.
+func (m *Machine) Unload() []coordinator.Reply {
+	m.o.Publish(nil, nil)
+	return nil
+}

@@ -1,0 +1,130 @@
+package schemas
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Topic stores the registry.
+const Topic = metadata.SchemaRegistryTopic
+
+// Kind is the type of a record.
+type Kind string
+
+// The kinds of records.
+const (
+	KindCounter Kind = "counter"
+	KindSchema  Kind = "schema"
+	KindVersion Kind = "version"
+	KindConfig  Kind = "config"
+	KindMode    Kind = "mode"
+)
+
+// Key is the key of a record. Its text is kind/number/subject.
+type Key struct {
+	Kind Kind
+	// Number is the ID of a schema or the number of a version, and otherwise 0.
+	Number int32
+	// Subject is Global for the counter, schemas and global settings.
+	Subject string
+}
+
+// ParseKey decodes a key. known is false, without an error, for a kind that this release does not have.
+func ParseKey(data []byte) (k Key, known bool, err error) {
+	kind, rest, _ := strings.Cut(string(data), "/")
+	digits, subject, _ := strings.Cut(rest, "/")
+	n, _ := strconv.ParseInt(digits, 10, 32) // the comparison below rejects anything but a number
+	k = Key{Kind: Kind(kind), Number: int32(n), Subject: subject}
+	var valid bool
+	switch k.Kind {
+	case KindCounter:
+		valid = n == 0 && subject == Global
+	case KindSchema:
+		valid = n > 0 && subject == Global
+	case KindVersion:
+		valid = n > 0 && subject != Global
+	case KindConfig, KindMode:
+		valid = n == 0
+	default:
+		return Key{}, false, nil
+	}
+	if !valid || strings.Contains(subject, "\x00") || !bytes.Equal(k.encode(), data) {
+		return Key{}, false, fmt.Errorf("invalid key %.100q", data)
+	}
+	return k, true, nil
+}
+
+func (k Key) encode() []byte { return fmt.Appendf(nil, "%s/%d/%s", k.Kind, k.Number, k.Subject) }
+
+func (k Key) tombstone() coordinator.Record { return coordinator.Record{Key: k.encode()} }
+
+func (k Key) record(value any) coordinator.Record {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(value) // values consist of texts, integers and booleans
+	return coordinator.Record{Key: k.encode(), Value: bytes.TrimSpace(b.Bytes())}
+}
+
+// Schema is the meaning of an ID.
+type Schema struct {
+	ID   int32  `json:"-"`
+	GUID string `json:"guid"`
+	Content
+	// Retired is the digest of a schema that no version uses anymore. It replaces Content, and keeps an import from
+	// giving the ID or the GUID another meaning.
+	Retired string `json:"retired,omitempty"`
+
+	digest string
+	size   int // of the record's value
+}
+
+func (s *Schema) record() coordinator.Record { return Key{Kind: KindSchema, Number: s.ID}.record(s) }
+
+// Version assigns a schema to a version number of a subject.
+type Version struct {
+	Subject string `json:"-"`
+	Number  int32  `json:"-"`
+	ID      int32  `json:"id"`
+	// Millis is the time of the registration.
+	Millis  int64 `json:"ts"`
+	Deleted bool  `json:"deleted,omitempty"`
+}
+
+func (v *Version) key() string { return versionKey(v.Subject, v.Number) }
+
+func (v *Version) recordKey() Key {
+	return Key{Kind: KindVersion, Number: v.Number, Subject: v.Subject}
+}
+
+func (v *Version) record() coordinator.Record { return v.recordKey().record(v) }
+
+func versionKey(subject string, n int32) string { return name(subject) + number(n) }
+
+type counterValue struct {
+	LastID int32 `json:"lastId"`
+}
+
+type modeValue struct {
+	Subject string `json:"-"`
+	Mode    Mode   `json:"mode"`
+}
+
+// decode returns nil for a tombstone.
+func decode[V any](value []byte) (*V, error) {
+	if value == nil {
+		return nil, nil
+	}
+	v := new(V)
+	if !bytes.HasPrefix(value, []byte("{")) {
+		return nil, errors.New("the value is not a JSON object")
+	}
+	return v, json.Unmarshal(value, v)
+}

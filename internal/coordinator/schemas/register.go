@@ -1,0 +1,176 @@
+package schemas
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
+
+// Registration is a submission that has passed all slow checks against one State.
+type Registration struct {
+	// Existing is the version that already has the schema, so that there is nothing to commit. Otherwise it is nil.
+	Existing *Version
+
+	base    *State
+	schema  Schema  // its ID is 0 unless it is imported
+	version Version // likewise
+}
+
+// Prepare parses a submission and checks its compatibility. It may take long.
+func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registration, error) {
+	if submitted.Version < Latest {
+		return nil, Errorf(CodeInvalidVersion, "Invalid version %d; use a positive number, or -1 for the next version.", submitted.Version)
+	}
+	if submitted.ID != 0 {
+		return s.prepareImport(submitted)
+	}
+	sub, live := *submitted, s.Versions(submitted.Subject, Live)
+	if v := last(live); v != nil && strings.TrimSpace(sub.Text) == "" { // only the metadata or the rules change
+		latest := s.SchemaOf(v)
+		sub.Type, sub.Text, sub.References = latest.Type, latest.Text, latest.References
+	}
+	sent, err := s.compile(&sub, Live)
+	if err != nil {
+		return nil, err
+	}
+	c := s.completed(sent, &sub)
+	if v, err := s.findRegistered(ctx, &sub, sent, c); v != nil || err != nil {
+		return &Registration{Existing: v}, err
+	}
+	if mode := s.Mode(sub.Subject); mode != ReadWrite {
+		return nil, wrongMode(sub.Subject, mode, ReadWrite)
+	}
+	next, err := s.nextVersion(sub.Subject)
+	if err != nil {
+		return nil, err
+	}
+	if sub.Version > 0 && sub.Version != next {
+		return nil, invalidSchema("the next version of subject '%s' is %d, not %d.", sub.Subject, next, sub.Version)
+	}
+	if sub.Version != 0 || c.Metadata.property(versionProperty) != "" {
+		c.Metadata = c.Metadata.withVersion(strconv.Itoa(int(next)))
+	}
+	messages, err := s.conflicts(ctx, c, s.Config(sub.Subject), live)
+	if err != nil {
+		return nil, err
+	}
+	if len(messages) > 0 {
+		return nil, Errorf(CodeIncompatible, "Schema being registered is incompatible with an earlier schema for subject \"%s\", details: [%s]",
+			sub.Subject, strings.Join(messages, ", "))
+	}
+	return &Registration{
+		base:    s,
+		schema:  Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
+		version: Version{Subject: sub.Subject, Number: next},
+	}, nil
+}
+
+// findRegistered returns the live version that makes a registration unnecessary, as sent or as completed.
+func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, completed *candidate) (*Version, error) {
+	versions := s.Versions(sub.Subject, Live)
+	switch {
+	case sub.Version == Latest:
+		versions = versions[max(0, len(versions)-1):]
+	case sub.Version > 0:
+		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.Number != sub.Version })
+	}
+	c, candidates := s.Config(sub.Subject), []*candidate{sent, completed}
+	if c.DefaultMetadata != nil || c.OverrideMetadata != nil || c.DefaultRuleSet != nil || c.OverrideRuleSet != nil {
+		candidates = candidates[1:] // a version from before these settings lacks their rules
+	}
+	return s.find(ctx, versions, sub.Metadata.property(versionProperty), candidates...)
+}
+
+func (s *State) nextVersion(subject string) (int32, error) {
+	v := last(s.Versions(subject, All))
+	switch {
+	case v == nil:
+		return 1, nil
+	case v.Number == math.MaxInt32:
+		return 0, Errorf(CodeNotPermitted, "Subject '%s' has reached the highest version number; use another subject.", subject)
+	}
+	return v.Number + 1, nil
+}
+
+// Number returns the number of the version that Commit adds.
+func (r *Registration) Number() int32 { return r.version.Number }
+
+// Commit returns the new version with its schema and its records. s is the newest state. The error is ErrChanged if
+// anything that Prepare read differs in it.
+func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []coordinator.Record, error) {
+	v := r.version
+	if !r.holdsIn(s) {
+		return nil, nil, nil, ErrChanged
+	}
+	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && s.versions.get(v.key()) == nil {
+		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, maxVersions)
+	}
+	stored, records, err := s.identify(r.schema)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if v.ID == 0 { // the new version replaces soft-deleted ones with the same schema
+		for old := range s.uses.under(number(stored.ID) + name(v.Subject)) {
+			if old.Deleted && first(s.referrers.under(old.key())) == nil {
+				records = append(records, old.recordKey().tombstone())
+			}
+		}
+	}
+	if v.ID = stored.ID; v.Millis == 0 {
+		v.Millis = nowMillis
+	}
+	return &v, stored, append(records, v.record()), nil
+}
+
+func (r *Registration) holdsIn(s *State) bool {
+	base, subject := r.base, r.version.Subject
+	return s.subjects.get(subject) == base.subjects.get(subject) && s.Mode(subject) == base.Mode(subject) &&
+		s.configs.get(subject) == base.configs.get(subject) && s.configs.get(Global) == base.configs.get(Global) &&
+		!slices.ContainsFunc(r.schema.References, func(ref Reference) bool { return s.versions.get(ref.key()) != base.versions.get(ref.key()) })
+}
+
+// identify returns the stored schema for a content, and the records that add it if it is new.
+func (s *State) identify(wanted Schema) (*Schema, []coordinator.Record, error) {
+	if wanted.ID != 0 {
+		if err := s.checkImport(&wanted); err != nil {
+			return nil, nil, err
+		}
+		if stored := s.Schema(wanted.ID); stored != nil {
+			return stored, nil, nil
+		}
+	} else {
+		if stored := first(s.digests.under(wanted.digest)); stored != nil {
+			return stored, nil, nil
+		}
+		if s.lastID == math.MaxInt32 {
+			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", s.lastID)
+		}
+		wanted.ID, wanted.GUID = s.lastID+1, s.unambiguousGUID(&wanted)
+	}
+	if s.guidTaken(wanted.GUID, wanted.digest) {
+		return nil, nil, Errorf(CodeNotPermitted, "GUID %s belongs to another schema.", wanted.GUID)
+	}
+	records := []coordinator.Record{wanted.record()}
+	if wanted.ID > s.lastID {
+		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: wanted.ID}))
+	}
+	return &wanted, records, nil
+}
+
+// unambiguousGUID returns the schema's GUID or, if another content has that, the start of its digest.
+func (s *State) unambiguousGUID(wanted *Schema) string {
+	if !s.guidTaken(wanted.GUID, wanted.digest) {
+		return wanted.GUID
+	}
+	guid, _ := ParseGUID(wanted.digest[:32])
+	return guid
+}
+
+func (s *State) guidTaken(guid, digest string) bool {
+	other := first(s.guids.under(guid))
+	return other != nil && other.digest != digest
+}

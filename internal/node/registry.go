@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
+	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
+	"github.com/chronik-stream/chronik/internal/platform/accept"
+	"github.com/chronik-stream/chronik/internal/platform/turns"
+	"github.com/chronik-stream/chronik/internal/registry"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+	"github.com/chronik-stream/chronik/internal/security/oauth"
+	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
+)
+
+// registrySegmentBytes holds the largest batch of __schema_registry.
+const registrySegmentBytes = 16 << 20
+
+// registryPorts are the bound registry.listeners. The zero value has none.
+type registryPorts struct {
+	listeners []net.Listener // in the order of the configuration
+	tokens    *oauth.Checker // nil without an identity provider
+	server    *registry.Server
+	ready     chan struct{}
+}
+
+func (n *Node) bindRegistry(ctx context.Context) (err error) {
+	var keeper *certs.Keeper
+	for _, l := range n.cfg.RegistryListeners() {
+		if l.Protocol.TLS() && keeper == nil {
+			if keeper, err = n.secure(l); err != nil {
+				return err
+			}
+			if _, err := mappingRules(n.cfg, &l); err != nil {
+				return err
+			}
+		}
+		bound, err := n.listen(ctx, "tcp", l.Addr())
+		if err != nil {
+			return bindError("schema registry", l.Addr(), "registry.listeners", "registry.listeners", err)
+		}
+		bound = (&turns.Limit{Most: registry.MaxConnections}).Listen(accept.Retry(bound, n.log))
+		if l.Protocol.TLS() {
+			bound = tls.NewListener(bound, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return keeper.Server(), nil }})
+		}
+		n.registry.listeners = append(n.registry.listeners, bound)
+	}
+	if len(n.registry.listeners) > 0 && n.cfg.RegistryAuthenticates() {
+		n.registry.tokens, err = n.newTokens(&config.Listener{Name: config.RegistryListener, Protocol: config.SASLPlaintext})
+	}
+	return err
+}
+
+// buildRegistry creates the coordinator and the API, which every node needs, and the server if the node has listeners.
+func (n *Node) buildRegistry() {
+	c, listens := n.cfg, len(n.registry.listeners) > 0
+	o := n.coordinatorOptions("registry", binding.TopicSettings{
+		Partitions: 1, ReplicationFactor: c.RegistryTopicReplicationFactor, SegmentBytes: registrySegmentBytes, WriteTimeout: c.RegistryRequestTimeout,
+	})
+	var api *registry.API
+	n.schemas = binding.NewSchemas(o, binding.SchemaOptions{
+		MaxBytes: c.RegistryMaxBytes, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
+		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
+			return api.Serve(ctx, req)
+		},
+	})
+	api = registry.NewAPI(registry.APIOptions{
+		Store: n.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
+		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
+		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
+			n.broker.Refused(who, op, on, name, rule)
+		},
+	})
+	schemarpc.Register(n.cluster, n.schemas.Local())
+	n.registry.ready = make(chan struct{})
+	if !listens {
+		return
+	}
+	front := registry.Options{
+		Call: n.schemas.Call, Authorization: n.rights, Ready: n.registry.ready, Timeout: c.RegistryRequestTimeout,
+		Logger: o.Logger, Registerer: n.env.Registry,
+	}
+	if c.RegistryAuthenticates() {
+		front.Authenticate = n.authenticateForRegistry
+	}
+	n.registry.server = registry.NewServer(front)
+}
+
+// startRegistry serves the listeners. Requests wait until the node is ready.
+func (n *Node) startRegistry() {
+	r := &n.registry
+	if r.server == nil {
+		return
+	}
+	for i, l := range n.cfg.RegistryListeners() {
+		addr, authenticates := r.listeners[i].Addr().String(), n.cfg.RegistryAuthenticates()
+		n.log.Info("schema registry started", "registry", addr, "tls", l.Protocol.TLS(), "authentication", authenticates)
+		if authenticates && !l.Protocol.TLS() && !local(addr) {
+			n.log.Warn("schema registry receives passwords in plaintext", "registry", addr, "advice", "use https in registry.listeners")
+		}
+	}
+	if r.tokens != nil {
+		n.parts.start("OAuth key refresh", r.tokens.Run)
+	}
+	n.parts.start("schema registry", func(ctx context.Context) error { return r.server.Run(ctx, r.listeners...) })
+}
+
+// authenticateForRegistry implements registry.Options.Authenticate.
+func (n *Node) authenticateForRegistry(r *http.Request, who *audit.Who) error {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return n.checkBearer(r.Context(), strings.TrimSpace(token), who)
+	}
+	err := n.identify(r, who)
+	switch _, _, named := r.BasicAuth(); {
+	case err == nil || named && !errors.Is(err, admin.ErrLogin): // the password was not checked
+		return err
+	case named:
+		return fmt.Errorf("the user name or the password is wrong; %w", registry.ErrUnauthenticated)
+	case errors.Is(err, admin.ErrLogin):
+		return registry.ErrUnauthenticated
+	}
+	return fmt.Errorf("the client certificate names no user: %v; %w", err, registry.ErrUnauthenticated)
+}
+
+func (n *Node) checkBearer(ctx context.Context, token string, who *audit.Who) error {
+	if n.registry.tokens == nil {
+		return fmt.Errorf("the node has no sasl.oauthbearer.jwks.endpoint.url to verify tokens; %w", registry.ErrUnauthenticated)
+	}
+	t, err := n.registry.tokens.Check(ctx, token, func(work func()) error { return n.broker.InTurn(ctx, who.Address, work) })
+	switch {
+	case err == nil:
+		who.User = t.User
+		return nil
+	case errors.Is(err, oauth.ErrUndecided):
+		return errors.New("the bearer token cannot be verified now")
+	}
+	n.audit.Refused(*who, audit.LogIn, "BEARER", err.Error())
+	return fmt.Errorf("the bearer token is invalid; %w", registry.ErrUnauthenticated)
+}
+
+// RegistryAddrs returns the bound addresses of the schema registry.
+func (n *Node) RegistryAddrs() (addrs []string) {
+	for _, l := range n.registry.listeners {
+		addrs = append(addrs, l.Addr().String())
+	}
+	return addrs
+}

@@ -1,0 +1,172 @@
+// Package registry serves the HTTP API of Confluent Schema Registry.
+//
+// A request passes two parts. The Server of any node bounds it, authenticates it and forwards it. The API, on the leader of
+// __schema_registry, routes it, authorizes it and computes the response from an immutable schemas.State. A request
+// therefore takes one round trip between nodes, and no node holds a copy that could be stale.
+//
+// # Concurrency
+//
+// All work runs in the goroutine of its request. Work that grows with schemas or with the registry takes a turn, so that it
+// leaves half of the processors to the broker.
+package registry
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"runtime"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/platform/turns"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
+)
+
+// Store is the registry's state on its leader. binding.Schemas implements it.
+type Store interface {
+	// Read returns a state with every acknowledged write.
+	Read(ctx context.Context) (*schemas.State, error)
+	// Update applies a change. If wrote is set together with an error, the change may still take effect.
+	Update(ctx context.Context, change schemas.Change) (wrote bool, err error)
+}
+
+// APIOptions are what the API needs from its node. All fields are required.
+type APIOptions struct {
+	Store     Store
+	ACLs      func() *acl.Set
+	ClusterID func() string
+	Version   string
+	Audit     *audit.Log
+	// Denied records a missing permission.
+	Denied func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string)
+}
+
+// API computes responses. It is safe for concurrent use.
+type API struct {
+	o    APIOptions
+	work *turns.Turns
+}
+
+// NewAPI returns an API.
+func NewAPI(o APIOptions) *API { return &API{o: o, work: turns.New(runtime.GOMAXPROCS(0) / 2)} }
+
+// call is one request.
+type call struct {
+	*API
+	ctx   context.Context
+	state *schemas.State
+	access
+
+	vars  map[string]string // the variables in the route's path
+	query url.Values
+	body  []byte
+
+	hasTurn bool
+}
+
+// Serve handles a request. A rejection is a response. An error means that the request may be sent to the leader again.
+func (a *API) Serve(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
+	c := &call{API: a, ctx: ctx, access: a.accessOf(req.GetCaller()), body: req.GetBody()}
+	defer c.giveTurn()
+	result, err := c.serve(req)
+	if err == nil {
+		var body []byte
+		if body, err = encode(result); err == nil {
+			return &registryv1.Response{Status: http.StatusOK, Body: body}, nil
+		}
+	}
+	if rejection, final := errors.AsType[*schemas.Error](err); final {
+		return rejected(rejection), nil
+	}
+	return nil, err
+}
+
+func (c *call) serve(req *registryv1.Request) (any, error) {
+	r, vars, err := match(req.GetMethod(), string(req.GetPath()))
+	if err != nil {
+		return nil, err
+	}
+	c.vars = vars
+	if c.query, err = url.ParseQuery(string(req.GetQuery())); err != nil {
+		return nil, schemas.Errorf(http.StatusBadRequest, "Invalid query: %.100s.", err.Error())
+	}
+	if c.state, err = c.o.Store.Read(c.ctx); err != nil {
+		return nil, err
+	}
+	return r.handle(c)
+}
+
+// takeTurn precedes slow work. The turn lasts until the request waits for the log, or has its response.
+func (c *call) takeTurn() error {
+	if c.hasTurn {
+		return nil
+	}
+	if _, err := c.work.Take(c.ctx, c.who.Address); err != nil {
+		return errBusy
+	}
+	c.hasTurn = true
+	return nil
+}
+
+var errBusy = errors.New("too many other requests are in progress")
+
+func (c *call) giveTurn() {
+	if c.hasTurn {
+		c.hasTurn = false
+		c.work.Give()
+	}
+}
+
+// update applies a change, and audits it under the last permission that was required. The change may run after update has
+// returned an error, so its results are valid only without one.
+func (c *call) update(action, subject string, change schemas.Change, details ...string) error {
+	c.giveTurn()
+	on := "subject " + subject
+	if subject == schemas.Global {
+		on = "schema registry"
+	}
+	wrote, err := c.o.Store.Update(c.ctx, change)
+	switch {
+	case wrote && err == nil:
+		c.o.Audit.Changed(c.who, action, on, c.rule, details...)
+	case wrote:
+		c.o.Audit.Unanswered(c.who, action, on, c.rule, details...)
+	}
+	return err
+}
+
+// maxResponse leaves room in the 16 MiB of a message between nodes.
+const maxResponse = 15 << 20
+
+var errResponseTooLarge = schemas.Errorf(schemas.CodeTooLarge, "The response exceeds %d MiB; request less with limit and offset.", maxResponse>>20)
+
+// verbatim is a result that needs no encoding.
+type verbatim []byte
+
+func encode(result any) ([]byte, error) {
+	if body, ok := result.(verbatim); ok {
+		return body, nil
+	}
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(result); err != nil {
+		return nil, err
+	}
+	if b.Len() > maxResponse {
+		return nil, errResponseTooLarge
+	}
+	return bytes.TrimSpace(b.Bytes()), nil
+}
+
+func rejected(e *schemas.Error) *registryv1.Response {
+	body, err := encode(e)
+	if err != nil {
+		body, _ = encode(&schemas.Error{Code: e.Code, Message: e.Message[:maxResponse/8]}) // escaping grows text at most sixfold
+	}
+	return &registryv1.Response{Status: int32(e.Code.Status()), Body: body}
+}

@@ -1,0 +1,145 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"mime"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
+)
+
+// mediaTypes are those of requests and responses, in the order of preference.
+var mediaTypes = []string{"application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(r.Context(), s.o.Timeout)
+	defer cancel()
+	resp, err := s.forward(w, r.WithContext(ctx))
+	if size := int64(len(resp.GetBody())); size > smallBody {
+		if s.responses.TryAcquire(size) {
+			defer s.responses.Release(size)
+		} else {
+			err = errBusy
+		}
+	}
+	if rejection, final := errors.AsType[*schemas.Error](err); final {
+		resp = rejected(rejection)
+	} else if err != nil {
+		resp = rejected(&schemas.Error{Code: schemas.CodeUnavailable, Message: "The schema registry is unavailable: " + err.Error() + ". Retry later."})
+	}
+	s.requests.WithLabelValues(strconv.Itoa(int(resp.GetStatus()))).Inc()
+	s.duration.Observe(time.Since(began).Seconds())
+
+	accepted := slices.IndexFunc(mediaTypes, func(t string) bool { return strings.Contains(r.Header.Get("Accept"), t) })
+	w.Header().Set("Content-Type", mediaTypes[max(accepted, 0)])
+	w.Header().Set("Content-Length", strconv.Itoa(len(resp.GetBody())))
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if resp.GetStatus() == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="SchemaRegistry", charset="UTF-8"`)
+	}
+	w.WriteHeader(int(resp.GetStatus()))
+	_, _ = w.Write(resp.GetBody()) // the client has left
+}
+
+func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Response, error) {
+	ctx := r.Context()
+	select {
+	case <-s.o.Ready:
+	case <-ctx.Done():
+		return nil, errors.New("the node is starting")
+	}
+	caller, err := s.identify(r)
+	if err != nil {
+		return nil, err
+	}
+	// EscapedPath alone would turn %2F into a slash if the path also has a character that should have been escaped.
+	path := cmp.Or(r.URL.RawPath, r.URL.EscapedPath())
+	if _, _, err := match(r.Method, path); err != nil {
+		return nil, err // also without a leader, because serializers probe for paths
+	}
+	req := &registryv1.Request{Method: r.Method, Path: []byte(path), Query: []byte(r.URL.RawQuery), Caller: caller}
+	if r.Method == http.MethodPost || r.Method == http.MethodPut {
+		release, err := s.admitBody(r)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+		if req.Body, err = readBody(w, r); err != nil {
+			return nil, err
+		}
+	}
+	calls := s.writes
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		calls = s.reads
+	}
+	if _, err := calls.Take(ctx, caller.GetAddress()); err != nil {
+		return nil, errBusy
+	}
+	defer calls.Give()
+	return s.o.Call(ctx, req)
+}
+
+func (s *Server) identify(r *http.Request) (*registryv1.Caller, error) {
+	if s.crossOrigin.Check(r) != nil {
+		return nil, schemas.Errorf(codeForbidden, "The registry accepts no changes from the web pages of other sites.")
+	}
+	who := audit.Who{Listener: config.RegistryListener}
+	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
+	if s.o.Authenticate != nil {
+		if err := s.o.Authenticate(r, &who); errors.Is(err, ErrUnauthenticated) {
+			return nil, schemas.Errorf(http.StatusUnauthorized, "Unauthorized: %v.", err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	caller := &registryv1.Caller{User: []byte(who.User), Address: who.Address, NoAuthorizer: s.o.Authorization == nil}
+	if a := s.o.Authorization; a != nil {
+		caller.SuperUser, caller.AllowIfNoAcl = slices.Contains(a.SuperUsers, principalOf(who.User)), a.AllowIfNoACL
+	}
+	return caller, nil
+}
+
+var errBodyTooLarge = schemas.Errorf(http.StatusRequestEntityTooLarge, "The request body exceeds %d MiB.", maxBody>>20)
+
+// admitBody checks the headers of a body, and reserves its memory.
+func (s *Server) admitBody(r *http.Request) (release func(), _ error) {
+	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // an invalid type counts as none
+	size := r.ContentLength
+	switch {
+	case mediaType != "" && mediaType != "application/octet-stream" && !slices.Contains(mediaTypes, mediaType):
+		return nil, schemas.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type; send Content-Type: application/json.")
+	case size > maxBody:
+		return nil, errBodyTooLarge
+	case size < 0:
+		size = maxBody
+	case size <= smallBody:
+		return func() {}, nil
+	}
+	if s.bodies.Acquire(r.Context(), size) != nil {
+		return nil, errBusy
+	}
+	return func() { s.bodies.Release(size) }, nil
+}
+
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, errBodyTooLarge
+	} else if err != nil {
+		return nil, schemas.Errorf(http.StatusBadRequest, "Cannot read the request body: %v.", err)
+	}
+	return body, nil
+}

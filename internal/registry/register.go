@@ -1,0 +1,125 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+)
+
+// submission returns the schema in the body, for the subject in the path.
+func (c *call) submission(op acl.Operation) (*schemas.Submission, error) {
+	subject, err := c.subject(op)
+	if err != nil {
+		return nil, err
+	}
+	var body struct {
+		schemas.Content
+		Version      int32             `json:"version"`
+		ID           int32             `json:"id"`
+		GUID         string            `json:"guid"`
+		Millis       int64             `json:"ts"`
+		Deleted      bool              `json:"deleted"`
+		TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
+		TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
+	}
+	if err := c.decode(&body); err != nil {
+		return nil, err
+	}
+	if len(body.TagsToAdd)+len(body.TagsToRemove) > 0 {
+		return nil, schemas.Errorf(schemas.CodeInvalidSchema, "The registry does not edit schema tags; put them into the schema or its metadata.")
+	}
+	return &schemas.Submission{
+		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
+		ID: max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted,
+	}, nil
+}
+
+func (c *call) lookup() (any, error) {
+	sub, err := c.submission(acl.Describe)
+	if err != nil {
+		return nil, err
+	}
+	sub.ID = 0 // clients send back whole entities
+	return c.found(c.state.Lookup(c.ctx, sub, c.filter()))
+}
+
+func (c *call) register() (any, error) {
+	sub, err := c.submission(acl.Write)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		e, err := c.tryRegister(sub)
+		if !errors.Is(err, schemas.ErrChanged) {
+			return e, err
+		}
+		if c.state, err = c.o.Store.Read(c.ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// tryRegister checks a submission against the request's state, and commits it unless that has changed.
+func (c *call) tryRegister(sub *schemas.Submission) (*entity, error) {
+	if err := c.takeTurn(); err != nil {
+		return nil, err
+	}
+	action := "register schema"
+	if sub.ID != 0 {
+		if err := c.require(acl.AlterConfigs, schemas.Global); err != nil {
+			return nil, err
+		}
+		action = "import schema " + strconv.Itoa(int(sub.ID))
+	}
+	r, err := c.state.Prepare(c.ctx, sub)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Existing != nil:
+		return entityOf(r.Existing, c.state.SchemaOf(r.Existing)), nil
+	}
+	e := new(entity)
+	return e, c.update(action, sub.Subject, func(s *schemas.State, now int64) ([]coordinator.Record, error) {
+		v, stored, records, err := r.Commit(s, now)
+		if err == nil {
+			*e = *entityOf(v, stored)
+		}
+		return records, err
+	}, "version", strconv.Itoa(int(r.Number())))
+}
+
+func (c *call) checkCompatibility() (any, error) {
+	sub, err := c.submission(acl.Describe)
+	if err != nil {
+		return nil, err
+	}
+	sub.ID = 0
+	versions := c.state.Versions(sub.Subject, schemas.Live)
+	if c.vars["version"] != "" {
+		n, err := c.versionNumber()
+		if err != nil {
+			return nil, err
+		}
+		if v, err := c.state.Version(sub.Subject, n, schemas.Live); err == nil {
+			versions = []*schemas.Version{v}
+		} else if n != schemas.Latest { // any schema can be the first version
+			return nil, schemas.Errorf(schemas.CodeVersionNotFound, "Version %d not found.", n)
+		}
+	}
+	messages, err := c.state.Check(c.ctx, sub, versions)
+	if e, ok := errors.AsType[*schemas.Error](err); ok && e.Code == schemas.CodeInvalidSchema && c.flag("verbose") {
+		messages, err = []string{e.Message}, nil
+	}
+	result := struct {
+		Compatible bool     `json:"is_compatible"`
+		Messages   []string `json:"messages,omitzero"`
+	}{Compatible: len(messages) == 0}
+	if c.flag("verbose") {
+		result.Messages = append([]string{}, messages...)
+	}
+	return result, err
+}

@@ -1,0 +1,213 @@
+package registry
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+)
+
+// entity is a version with its schema, as the API returns it.
+type entity struct {
+	Subject string `json:"subject,omitempty"`
+	Version int32  `json:"version"`
+	ID      int32  `json:"id"`
+	GUID    string `json:"guid"`
+	schemas.Content
+	Millis  int64    `json:"ts"`
+	Deleted bool     `json:"deleted"`
+	Aliases []string `json:"aliases,omitempty"`
+	MaxID   int32    `json:"maxId,omitempty"`
+}
+
+func entityOf(v *schemas.Version, s *schemas.Schema) *entity {
+	return &entity{Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Content, Millis: v.Millis, Deleted: v.Deleted}
+}
+
+// formatted returns a version in the form that the parameter "format" selects.
+func (c *call) formatted(v *schemas.Version, stored *schemas.Schema) (*entity, error) {
+	e, format := entityOf(v, stored), strings.ToLower(c.query.Get("format"))
+	var guard schemas.Guard
+	switch {
+	case format == "resolved" && stored.Type == schema.Avro:
+		guard = c.guard // the result contains the referenced schemas
+	case format != "serialized" || stored.Type != schema.Protobuf:
+		return e, nil
+	}
+	if err := c.takeTurn(); err != nil {
+		return nil, err
+	}
+	parsed, err := c.state.Parse(stored, guard)
+	if err != nil {
+		return nil, err
+	}
+	e.Text = parsed.Format(format)
+	return e, nil
+}
+
+// uses returns the visible versions of the schema whose ID or GUID is in the path. There is at least one.
+func (c *call) uses() (visible []*schemas.Version, _ error) {
+	var found []*schemas.Schema
+	if guid, valid := schemas.ParseGUID(c.vars["guid"]); valid {
+		found = c.state.ByGUID(guid)
+	} else if id, err := strconv.ParseInt(c.vars["id"], 10, 32); err == nil && c.state.Schema(int32(id)) != nil {
+		found = append(found, c.state.Schema(int32(id)))
+	}
+	var hidden *schemas.Version
+	for _, s := range found {
+		for v := range c.state.Uses(s.ID) {
+			if c.visible(v.Subject) {
+				visible = append(visible, v)
+			} else {
+				hidden = cmp.Or(hidden, v)
+			}
+		}
+	}
+	switch name := cmp.Or(c.vars["id"], c.vars["guid"]); {
+	case len(visible) > 0:
+		return visible, nil
+	case hidden == nil:
+		return nil, schemas.Errorf(schemas.CodeSchemaNotFound, "Schema %.40s not found", name)
+	default:
+		_ = c.require(acl.Describe, hidden.Subject) // audits the denial; its error would reveal the subject
+		return nil, schemas.Errorf(codeForbidden, "User is denied operation %s on all subjects of schema %.40s.", acl.Describe, name)
+	}
+}
+
+// schemaByID describes a schema by one of its versions. It prefers the subject in the query, and then live versions.
+func (c *call) schemaByID() (*entity, error) {
+	uses, err := c.uses()
+	if err != nil {
+		return nil, err
+	}
+	wanted := c.state.Target(strings.TrimPrefix(c.query.Get("subject"), ":.:"))
+	rank := func(v *schemas.Version) (n int) {
+		if v.Subject != wanted {
+			n += 2
+		}
+		if v.Deleted {
+			n++
+		}
+		return n
+	}
+	v := slices.MinFunc(uses, func(a, b *schemas.Version) int { return rank(a) - rank(b) })
+	return c.formatted(v, c.state.SchemaOf(v))
+}
+
+func (c *call) getSchema() (any, error) {
+	e, err := c.schemaByID()
+	if err == nil && c.flag("fetchMaxId") {
+		e.MaxID = c.state.LastID()
+	}
+	return e, err
+}
+
+func (c *call) getSchemaText() (any, error) { return textOf(c.schemaByID()) }
+
+func textOf(e *entity, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	return verbatim(e.Text), nil
+}
+
+// listUses lists one item for each visible version that has a schema. Equal neighbors are listed once.
+func listUses[T comparable](c *call, f schemas.Filter, item func(*schemas.Version) T) (any, error) {
+	uses, err := c.uses()
+	if err != nil {
+		return nil, err
+	}
+	var items []T
+	for _, v := range uses {
+		if f.Accepts(v.Deleted) {
+			items = append(items, item(v))
+		}
+	}
+	return page(c, slices.Values(slices.Compact(items)), unlimited)
+}
+
+func (c *call) listSchemaSubjects() (any, error) {
+	return listUses(c, c.filter(), func(v *schemas.Version) string { return v.Subject })
+}
+
+func (c *call) listSchemaVersions() (any, error) {
+	type item struct {
+		Subject string `json:"subject"`
+		Version int32  `json:"version"`
+	}
+	return listUses(c, c.filter(), func(v *schemas.Version) item { return item{v.Subject, v.Number} })
+}
+
+func (c *call) listSchemaIDs() (any, error) {
+	type item struct {
+		Context string `json:"context"`
+		ID      int32  `json:"id"`
+	}
+	return listUses(c, schemas.All, func(v *schemas.Version) item { return item{defaultContext, v.ID} })
+}
+
+// maxListedSchemas is Confluent's default and maximum for a page of schemas.
+const maxListedSchemas = 1000
+
+func (c *call) listSchemas() (any, error) { return page(c, c.matchingSchemas, maxListedSchemas) }
+
+func (c *call) matchingSchemas(yield func(*entity) bool) {
+	prefix, ruleType, withAliases := c.subjectPrefix(), c.query.Get("ruleType"), c.flag("aliases")
+	hasPrefix := func(subject string) bool { return strings.HasPrefix(subject, prefix) }
+	walked := prefix
+	if withAliases {
+		walked = "" // an alias with the prefix may point anywhere
+	}
+	for subject := range where(c.state.Subjects(walked, c.filter()), c.visible) {
+		var aliases []string
+		if withAliases {
+			aliases = slices.Collect(where(slices.Values(c.state.AliasesOf(subject)), c.visible))
+		}
+		if !hasPrefix(subject) && !slices.ContainsFunc(aliases, hasPrefix) {
+			continue
+		}
+		versions := c.state.Versions(subject, c.filter())
+		if c.flag("latestOnly") {
+			versions = versions[len(versions)-1:]
+		}
+		for _, v := range versions {
+			e := entityOf(v, c.state.SchemaOf(v))
+			e.Aliases = aliases
+			if (ruleType == "" || e.RuleSet.HasType(ruleType)) && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+func (c *call) listRetiredIDs() (any, error) {
+	if err := c.requireSettings(schemas.Global); err != nil {
+		return nil, err
+	}
+	type item struct {
+		ID   int32  `json:"id"`
+		GUID string `json:"guid"`
+	}
+	return page(c, func(yield func(item) bool) {
+		for s := range c.state.Retired() {
+			if !yield(item{s.ID, s.GUID}) {
+				return
+			}
+		}
+	}, unlimited)
+}
+
+func where[T any](values iter.Seq[T], keep func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for v := range values {
+			if keep(v) && !yield(v) {
+				return
+			}
+		}
+	}
+}
