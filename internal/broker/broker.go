@@ -144,6 +144,8 @@ type Options struct {
 	Unclean func() []string
 	// Tier is nil without an object store.
 	Tier *tier.Manager
+	// Restores is nil on a dedicated controller.
+	Restores Restores
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

@@ -25,6 +25,9 @@ var envelopeOperations = map[string]envelopeOperation{
 	"describe_tier": {acl.Describe, (*Broker).describeTier},
 	"adopt_store":   {acl.Alter, (*Broker).adoptStore},
 	"finish_import": {acl.Alter, (*Broker).finishImport},
+
+	"restore_topic":     {acl.Alter, (*Broker).restoreTopic},
+	"describe_restores": {acl.Describe, (*Broker).describeRestores},
 }
 
 // serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.

@@ -31,6 +31,13 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
 		metadata.BrokerRecord(&metadata.Broker{ID: 5, Roles: metadata.ControllerOnly, Store: "s3://b", StoreError: "why"}),
 		metadata.StoreOwnerRecord(metadata.StoreOwner{Sequence: 3, Token: 4, Sweeper: 1, Adoption: 2, Prefer: metadata.PreferStore}),
+		metadata.RestoreRecord(metadata.ID{4}, metadata.Restore{
+			Point: metadata.BackupPoint{Cluster: "c", ID: 1, Nonce: 2, Time: 3, Partial: true}, Source: metadata.ID{5}, WholeCluster: true, Finished: 4,
+		}),
+		metadata.PartitionRecord(metadata.ID{4}, &metadata.Partition{
+			Index: 1, Leader: metadata.NoLeader, Replicas: []int32{1}, Directories: make([]metadata.ID, 1), ISR: []int32{1},
+			Restoring: true, Barrier: metadata.ProducerBarrier{Offset: 5, LeaderEpoch: 6},
+		}),
 		metadata.TierRemovedRecord(metadata.ID{4}),
 		metadata.TierRecord(metadata.ID{3}, 0, metadata.TierPointer{
 			Version: 1, Manifest: metadata.ObjectName{Cluster: "c", Version: 1, Epoch: 2, Nonce: 3},
@@ -180,7 +187,9 @@ func TestSampleIsComplete(t *testing.T) {
 	walk = func(path string, v reflect.Value) {
 		switch v.Kind() {
 		case reflect.Pointer:
-			walk(path, v.Elem())
+			if values[path] = values[path] || !v.IsNil(); !v.IsNil() {
+				walk(path, v.Elem())
+			}
 		case reflect.Slice:
 			values[path] = values[path] || v.Len() > 0
 			for i := range v.Len() {

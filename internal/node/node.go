@@ -34,6 +34,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
+	"github.com/chronik-stream/chronik/internal/backup/restore"
 	"github.com/chronik-stream/chronik/internal/backup/source"
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
@@ -110,7 +111,8 @@ type Node struct {
 	tier   *tier.Manager     // likewise
 	remote *remote.Reader    // likewise
 
-	archive       *source.Store // store and the source of a cluster restore; nil on a dedicated controller
+	archive       *source.Store    // store and the source of a cluster restore; nil on a dedicated controller
+	restores      *restore.Manager // likewise
 	releaseStores []func()
 
 	schemas  *binding.Schemas
@@ -238,6 +240,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	if err := n.buildTier(); err != nil {
 		return err
 	}
+	n.buildRestores()
 	if n.users, err = n.initialUsers(); err != nil {
 		return err
 	}
@@ -433,6 +436,9 @@ func (n *Node) startSteps(ctx context.Context) error {
 	}
 	if n.tier != nil {
 		n.parts.start("tiered storage", n.tier.Run)
+	}
+	if n.restores != nil {
+		n.parts.start("restores", n.restores.Run)
 	}
 	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
 	close(n.registry.ready)

@@ -169,7 +169,7 @@ func (n *Node) replicaOptions() replica.Options {
 		DirectoryID:  n.dir.id,
 		Kept:         n.dir.kept(),
 		Resolve:      n.live.Topic,
-		RestorePause: func() time.Duration { return n.live.Config().Backup.RestorePause },
+		RestorePause: n.restorePause,
 		Created:      n.assignDirectories,
 		Follow:       func(p *replica.Partition, leader, epoch int32) { n.fetchers.Follow(p, leader, epoch) },
 		ChangeISRs:   n.changeISRs,
@@ -274,6 +274,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Problems:   n.problems,
 		ProblemsOf: n.cluster.ProblemsOf,
 		Tier:       n.tier,
+		Restores:   n.brokerRestores(),
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,

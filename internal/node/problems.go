@@ -27,6 +27,9 @@ func (n *Node) problems() (all []problem.Problem) {
 	} {
 		all = append(all, source.Problems()...)
 	}
+	if n.restores != nil {
+		all = append(all, n.restores.Problems()...)
+	}
 	return append(all, n.tierProblems()...)
 }
 

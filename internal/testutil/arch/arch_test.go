@@ -70,7 +70,7 @@ var levels = map[string]int{
 
 	"proto/backup/v1": 0, "internal/backup/point": 3, "internal/backup/archive": 4,
 
-	"internal/backup/source": 4, "internal/backup/seed": 5,
+	"internal/backup/source": 4, "internal/backup/seed": 5, "internal/backup/restore": 5,
 
 	"chroniktest": 7,
 

@@ -1,0 +1,128 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// parallelSearches is the most points that a search loads at a time.
+const parallelSearches = 8
+
+// Plan finds a topic in the store. It returns the command that starts the restore, and the part of the response that
+// the point determines. It changes nothing.
+func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*clusterv1.RestoreTopic, *adminv1.RestoreTopicResponse, error) {
+	img, name := m.o.Cluster.Image(), cmp.Or(req.GetNewName(), req.GetTopic())
+	if err := img.RequireBackup(); err != nil {
+		return nil, nil, err
+	}
+	if img.TopicByName(name) != nil { // the controller decides, but the search may take long
+		return nil, nil, metadata.Errorf(metadata.CodeTopicAlreadyExists, "topic %s already exists; delete it, or choose another name with --as", name)
+	}
+	s, err := m.search(ctx, cmp.Or(req.GetCluster(), img.ClusterID()), req)
+	if err != nil {
+		return nil, nil, clientError(err)
+	}
+	c, err := s.contents.get(ctx)
+	if err != nil {
+		return nil, nil, clientError(err)
+	}
+	t, logs := c.image.TopicByName(req.GetTopic()), c.logs(req.GetTopic())
+	cmd := &clusterv1.RestoreTopic{
+		Name: name, Point: s.name.Message(), SourceName: t.Name, SourceId: t.ID[:], NumPartitions: int32(len(logs)),
+	}
+	for i, p := range t.Partitions {
+		cmd.ReplicationFactor = max(cmd.ReplicationFactor, int32(len(p.Target())))
+		cmd.LeaderEpoch = max(cmd.LeaderEpoch, p.LeaderEpoch, logs[i].LastEpoch)
+	}
+	for _, setting := range slices.Sorted(maps.Keys(t.Configs)) {
+		if !strings.HasSuffix(setting, ".replication.throttled.replicas") { // it names the brokers of the source
+			cmd.Configs = append(cmd.Configs, &clusterv1.RestoreTopic_Config{Name: setting, Value: t.Configs[setting]})
+		}
+	}
+	resp := &adminv1.RestoreTopicResponse{SourceReplicationFactor: cmd.ReplicationFactor, Excluded: logs[0].Excluded}
+	if req.GetOffsets() {
+		if resp.Offsets, err = s.committedOffsets(ctx, c, t); err != nil {
+			return nil, nil, clientError(err)
+		}
+	}
+	return cmd, resp, nil
+}
+
+// search returns the newest of the requested points that contains the topic. It does not skip an unreadable point,
+// because the operator would get older records without noticing.
+func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.RestoreTopicRequest) (*source, error) {
+	selector, err := point.ParseSelector(req.GetPoint())
+	if err != nil {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "%s", err)
+	}
+	a := archive.New(m.o.Store, cluster)
+	points, err := a.Points(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the restore points: %w", err)
+	}
+	points, err = selector.Candidates(points, req.GetAllowPartial())
+	if errors.Is(err, point.ErrPartial) {
+		err = fmt.Errorf("%w; use --allow-partial to restore it anyway", err)
+	}
+	if err != nil {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cluster %s: %s", metadata.Clip(cluster), err)
+	}
+	for rest, n := points, 1; len(rest) > 0; rest, n = rest[n:], min(2*n, parallelSearches, len(rest)-n) {
+		found, errs := make([]*source, n), make([]error, n)
+		var loads sync.WaitGroup
+		for i, p := range rest[:n] {
+			loads.Go(func() { found[i], errs[i] = openIfContains(ctx, a, p, req.GetTopic()) })
+		}
+		loads.Wait()
+		for i, s := range found {
+			if errs[i] != nil {
+				return nil, fmt.Errorf("cannot read restore point %d (--point selects another): %w", rest[i].ID, errs[i])
+			} else if s != nil {
+				return s, nil
+			}
+		}
+	}
+	where := fmt.Sprintf("restore point %d", points[0].ID)
+	if len(points) > 1 {
+		where = fmt.Sprintf("restore points %d to %d", points[len(points)-1].ID, points[0].ID)
+	}
+	return nil, metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not in %s of cluster %s", metadata.Clip(req.GetTopic()), where, cluster)
+}
+
+// openIfContains returns nil if a point lacks a topic, or has expired since it was listed.
+func openIfContains(ctx context.Context, a *archive.Archive, p metadata.BackupPoint, topic string) (*source, error) {
+	if _, err := a.Root(ctx, p); errors.Is(err, objectstore.ErrNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	s := newSource(a, p)
+	if c, err := s.contents.get(ctx); err != nil || c.logs(topic) == nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// clientError gives an error of the store a code that tells the client whether a retry can succeed.
+func clientError(err error) error {
+	if _, coded := errors.AsType[*metadata.Error](err); coded {
+		return err
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return metadata.Errorf(metadata.CodeRequestTimedOut, "the restore was not started: %s", err)
+	}
+	return metadata.Errorf(metadata.CodeUnknownServerError, "%s", err)
+}

@@ -1,0 +1,32 @@
+package node
+
+import (
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/backup/restore"
+	"github.com/chronik-stream/chronik/internal/broker"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+)
+
+// buildRestores creates the part that restores partitions, unless the node is a dedicated controller.
+func (n *Node) buildRestores() {
+	if n.archive == nil {
+		return
+	}
+	n.restores = restore.New(restore.Options{
+		NodeID: n.cfg.NodeID, Store: objectstore.WithTimeout(n.archive, n.cfg.Tiering.RequestTimeout),
+		Cluster: n.cluster, Replicas: n.replicas, Tier: n.tier, Pause: n.restorePause,
+		Clock: n.env.Clock, Logger: n.loggers.Logger("backup"),
+	})
+	n.cluster.Subscribe(n.restores)
+}
+
+func (n *Node) restorePause() time.Duration { return n.live.Config().Backup.RestorePause }
+
+// brokerRestores returns a nil interface on a dedicated controller.
+func (n *Node) brokerRestores() broker.Restores {
+	if n.restores == nil {
+		return nil
+	}
+	return n.restores
+}
