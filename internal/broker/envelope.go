@@ -28,6 +28,10 @@ var envelopeOperations = map[string]envelopeOperation{
 
 	"restore_topic":     {acl.Alter, (*Broker).restoreTopic},
 	"describe_restores": {acl.Describe, (*Broker).describeRestores},
+	"backup_status":     {acl.Describe, (*Broker).backupStatus},
+	"list_backups":      {acl.Describe, (*Broker).listBackups},
+	"create_backup":     {acl.Alter, (*Broker).createBackup},
+	"delete_backup":     {acl.Alter, (*Broker).deleteBackup},
 }
 
 // serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.

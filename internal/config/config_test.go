@@ -81,9 +81,10 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	}
 	var s Settings
 	left := fields(&s)
+	maps.Copy(left, fields(&s.Backup))
 	maps.Copy(left, fields(&s.Tiering))
 	maps.Copy(left, fields(&s.Tiering.Options))
-	for _, derived := range []any{&s.Tiering, &s.Tiering.Options, &s.Tiering.Untranslated, &s.Tiering.Options.CreateDir} {
+	for _, derived := range []any{&s.Backup, &s.Tiering, &s.Tiering.Options, &s.Tiering.Untranslated, &s.Tiering.Options.CreateDir} {
 		delete(left, derived)
 	}
 	maps.Copy(left, fields(&s.Restore))

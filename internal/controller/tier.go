@@ -153,6 +153,10 @@ func (d *decision) adoptStore(c *clusterv1.AdoptStore) (*clusterv1.Answer, *meta
 		return d.ok(), nil
 	}
 	follows := c.GetSequence() > owner.Sequence
+	if old := d.img.Backup(); follows && old.Sequence > 0 && d.img.RequireTiering() == nil {
+		// The other copy may have swept the objects that this state refers to, so the next backup starts afresh.
+		d.emit(metadata.BackupState{Cluster: old.Cluster, Sequence: old.Sequence + 1}.Record())
+	}
 	owner.Sequence, owner.Token, owner.Adoption = c.GetSequence(), c.GetToken(), c.GetSequence()
 	return d.replaceStoreOwner(owner, follows)
 }

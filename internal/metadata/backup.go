@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"strings"
-
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -86,11 +84,6 @@ func (i *Image) RequireBackup() *Error {
 		}
 	}
 	return i.requireStore("a backup")
-}
-
-// BackupExcluded reports whether the topic has backup.exclude=true.
-func (t *Topic) BackupExcluded() bool {
-	return strings.EqualFold(strings.TrimSpace(t.Configs["backup.exclude"]), "true")
 }
 
 func (d *Draft) setBackup(r *clusterv1.BackupState) {

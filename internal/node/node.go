@@ -34,6 +34,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/admin/exporter"
+	"github.com/chronik-stream/chronik/internal/backup"
 	"github.com/chronik-stream/chronik/internal/backup/restore"
 	"github.com/chronik-stream/chronik/internal/backup/source"
 	"github.com/chronik-stream/chronik/internal/broker"
@@ -107,6 +108,7 @@ type Node struct {
 	exporter *exporter.Exporter
 	listener *listener.Listener
 
+	backup *backup.Manager
 	store  objectstore.Store // nil without tiered storage
 	tier   *tier.Manager     // likewise
 	remote *remote.Reader    // likewise
@@ -241,6 +243,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 		return err
 	}
 	n.buildRestores()
+	n.buildBackup()
 	if n.users, err = n.initialUsers(); err != nil {
 		return err
 	}
@@ -436,6 +439,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	}
 	if n.tier != nil {
 		n.parts.start("tiered storage", n.tier.Run)
+		n.parts.start("backup", n.backup.Run)
 	}
 	if n.restores != nil {
 		n.parts.start("restores", n.restores.Run)

@@ -275,6 +275,7 @@ func (n *Node) brokerOptions() broker.Options {
 		ProblemsOf: n.cluster.ProblemsOf,
 		Tier:       n.tier,
 		Restores:   n.brokerRestores(),
+		Backup:     n.backup,
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,

@@ -23,6 +23,7 @@ func (n *Node) problems() (all []problem.Problem) {
 		n.deadLetters,
 		n.shares,
 		n.shareState,
+		n.backup,
 		n.schemas,
 	} {
 		all = append(all, source.Problems()...)

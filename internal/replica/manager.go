@@ -80,6 +80,7 @@ type Manager struct {
 	remote  Remote // nil without an object store
 	links   links
 	linger  linger
+	hold    hold
 	deposed atomic.Bool
 
 	table sync.RWMutex

@@ -45,6 +45,7 @@ type Partition struct {
 	failedIn    int32        // the leader epoch by the image at that time: the log was used in no later one
 	damaged     error        // why the log should be replaced, although it can be used
 	refused     bool         // it was said that no other replica can take the place of this one
+	backup      purgeLease   // see KeepTombstones
 	kept        bool         // the log has been in sync since this process started
 	waiters     []registered // in the order they came
 	subs        []*Subscription
@@ -434,7 +435,7 @@ func (p *Partition) advanceLocked(n *Notifications) {
 	}
 	old := p.hw.Load()
 	hw := old
-	if v.err == nil && p.lead != nil && v.log.Err() == nil { // a log that has failed vouches for nothing
+	if v.err == nil && p.lead != nil && v.log.Err() == nil && !p.m.hold.active() { // a log that has failed vouches for nothing
 		m := p.momentLocked(v)
 		if to, moves := p.lead.watermark(&m); moves {
 			hw = max(old, to)

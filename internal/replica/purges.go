@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
@@ -89,7 +90,23 @@ func (p *Partition) purgeLimit() int64 {
 	if p.lead == nil {
 		return math.MaxInt64
 	}
-	return p.lead.purgeLimit(p.m.img.Load())
+	limit := p.lead.purgeLimit(p.m.img.Load())
+	if time.Now().Before(p.backup.until) {
+		limit = min(limit, p.backup.from)
+	}
+	return limit
+}
+
+type purgeLease struct {
+	from  int64
+	until time.Time
+}
+
+// KeepTombstones extends the second rule to an unfinished copy in a backup, for a limited time. It replaces earlier calls.
+func (p *Partition) KeepTombstones(from int64, d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.backup = purgeLease{from, time.Now().Add(d)}
 }
 
 // mayReadPurged reports whether a follower may read below the purge offset in a leader epoch.

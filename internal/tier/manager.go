@@ -30,6 +30,15 @@ type Cluster interface {
 	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
 }
 
+// Backups is the other user of the cluster's prefix in the store.
+type Backups interface {
+	// Enabled reports whether the cluster writes restore points.
+	Enabled() bool
+	// Garbage returns those of the unreferenced keys that no restore point needs either, and the keys that backups no
+	// longer need. img is newer than keys. The result is valid even if there is an error.
+	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) ([]string, error)
+}
+
 // Options configure a Manager. All fields are required.
 type Options struct {
 	NodeID   int32
@@ -49,6 +58,7 @@ type Manager struct {
 	o       Options
 	metrics *metrics
 	quota   quota
+	backups Backups // may be nil
 
 	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
 	owned    atomic.Bool                                    // the result of the last conclusive owner check
@@ -65,6 +75,9 @@ func New(o Options) *Manager {
 	m.metrics = newMetrics(m)
 	return m
 }
+
+// SetBackups connects the manager to backups. It must precede Run.
+func (m *Manager) SetBackups(b Backups) { m.backups = b }
 
 // Run works until ctx is done. The broker must be registered.
 func (m *Manager) Run(ctx context.Context) error {

@@ -110,6 +110,9 @@ func addresses(img *metadata.Image) (list []string) {
 	return list
 }
 
+// Owned reports whether this broker has verified that its cluster owns the store.
+func (m *Manager) Owned() bool { return m.owned.Load() }
+
 func (m *Manager) checkInterval() time.Duration {
 	return max(m.o.Settings().TaskInterval, minCheckInterval)
 }

@@ -67,6 +67,9 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 				"other no longer runs, run 'chronik-server cluster adopt-store'; if this is the original, stop the copy and add "+
 				"'--prefer local'; to run both, use 'chronik-server fork-cluster'",
 			m.o.Location, err)}}
+	case err != nil && !hasTieredTopic(m.o.Cluster.Image()) && m.backups != nil && m.backups.Enabled():
+		return []problem.Problem{{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
+			"node %d cannot use the object store %s, so no restore points are written: %v", m.o.NodeID, m.o.Location, err)}}
 	case err != nil && !hasTieredTopic(m.o.Cluster.Image()):
 		// A configuration that was written for Kafka may name a store that this cluster never needs.
 		return []problem.Problem{{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(

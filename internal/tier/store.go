@@ -40,13 +40,21 @@ func (m *Manager) delete(ctx context.Context, key string) error {
 	return m.request(ctx, opDelete, func(ctx context.Context) error { return m.o.Store.Delete(ctx, key) })
 }
 
-// putData writes a data object within the copy quota. The context of write has the request's deadline.
-func (m *Manager) putData(ctx context.Context, size int64, write func(context.Context) error) error {
+// Admit waits until the copy quota allows an upload, and returns an error if the cluster does not own the store.
+func (m *Manager) Admit(ctx context.Context, size int64) error {
 	if err := m.quota.take(ctx, size, func() int64 { return m.o.Settings().CopyBytesPerSecond }); err != nil {
 		return err
 	}
-	if !m.owned.Load() {
+	if !m.Owned() {
 		return errOwnerChanged
+	}
+	return nil
+}
+
+// putData writes a data object within the copy quota. The context of write has the request's deadline.
+func (m *Manager) putData(ctx context.Context, size int64, write func(context.Context) error) error {
+	if err := m.Admit(ctx, size); err != nil {
+		return err
 	}
 	if err := m.request(ctx, opPut, write); err != nil {
 		return err

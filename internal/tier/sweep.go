@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -56,6 +57,10 @@ func (s *sweeper) sweep(ctx context.Context) error {
 		return interrupted(err)
 	}
 	found, unreadable := m.findGarbage(ctx, img, keys)
+	if m.backups != nil {
+		found, err = m.backups.Garbage(ctx, img, keys, found)
+		unreadable = cmp.Or(unreadable, err)
+	}
 	var confirmed []string
 	garbage := map[string]bool{}
 	for _, key := range found {

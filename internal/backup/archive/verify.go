@@ -132,7 +132,9 @@ func (v *verification) record(err error, affected ...Partition) error {
 }
 
 func (v *verification) finish() Report {
-	byName := func(a, b Partition) int { return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index)) }
+	byName := func(a, b Partition) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+	}
 	r := v.report
 	r.Objects = len(v.objects)
 	for _, key := range slices.Sorted(maps.Keys(v.faults)) {

@@ -76,4 +76,6 @@ func (s Selector) Candidates(points []metadata.BackupPoint, allowPartial bool) (
 }
 
 // FormatTime returns the time of a point in a form that ParseSelector accepts.
-func FormatTime(p metadata.BackupPoint) string { return time.UnixMilli(p.Time).UTC().Format(time.RFC3339) }
+func FormatTime(p metadata.BackupPoint) string {
+	return time.UnixMilli(p.Time).UTC().Format(time.RFC3339)
+}

@@ -68,7 +68,7 @@ var levels = map[string]int{
 
 	"internal/tier/object": 1, "internal/tier/cache": 1, "internal/tier/manifest": 2, "internal/tier/remote": 4, "internal/tier": 4,
 
-	"proto/backup/v1": 0, "internal/backup/point": 3, "internal/backup/archive": 4,
+	"proto/backup/v1": 0, "internal/backup/point": 3, "internal/backup/archive": 4, "internal/backup": 5,
 
 	"internal/backup/source": 4, "internal/backup/seed": 5, "internal/backup/restore": 5,
 
@@ -101,8 +101,8 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
 	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
-	{"google.golang.org/grpc", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
-	{"google.golang.org/grpc/", []string{"proto/", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc/", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

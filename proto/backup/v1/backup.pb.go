@@ -193,17 +193,15 @@ func (x *ReleaseResponse) GetPartitions() []*Held {
 	return nil
 }
 
-// Held is the state of a partition during a hold. See replica.Held.
+// Held is the state of a partition during a hold. See replica.Committed.
 type Held struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	TopicId     []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	Index       int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	LeaderEpoch int32                  `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
-	Start       int64                  `protobuf:"varint,4,opt,name=start,proto3" json:"start,omitempty"`
-	End         int64                  `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
-	CompactedTo int64                  `protobuf:"varint,6,opt,name=compacted_to,json=compactedTo,proto3" json:"compacted_to,omitempty"`
-	// The tiered history may include objects of another cluster.
-	Borrows       bool `protobuf:"varint,7,opt,name=borrows,proto3" json:"borrows,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index         int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	LeaderEpoch   int32                  `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	Start         int64                  `protobuf:"varint,4,opt,name=start,proto3" json:"start,omitempty"`
+	End           int64                  `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
+	CompactedTo   int64                  `protobuf:"varint,6,opt,name=compacted_to,json=compactedTo,proto3" json:"compacted_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,13 +278,6 @@ func (x *Held) GetCompactedTo() int64 {
 	return 0
 }
 
-func (x *Held) GetBorrows() bool {
-	if x != nil {
-		return x.Borrows
-	}
-	return false
-}
-
 type UploadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sequence number in the names of new objects.
@@ -349,15 +340,10 @@ type Task struct {
 	Position    *Position              `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// The chain need not cover the records below this offset.
 	Floor int64 `protobuf:"varint,5,opt,name=floor,proto3" json:"floor,omitempty"`
-	// Small ranges may share an object with those of other partitions.
-	Pack bool `protobuf:"varint,6,opt,name=pack,proto3" json:"pack,omitempty"`
-	// Without a purpose, the task reduces a large backlog before a cut.
-	//
-	// Types that are valid to be assigned to Purpose:
-	//
-	//	*Task_Cut
-	//	*Task_RewriteTo
-	Purpose       isTask_Purpose `protobuf_oneof:"purpose"`
+	// The chain must reach the state of this cut. Without a cut or a rewrite, the task only reduces a large backlog.
+	Cut *Held `protobuf:"bytes,6,opt,name=cut,proto3" json:"cut,omitempty"`
+	// The chain replaces another one, so its extents share no objects.
+	Rewrite       bool `protobuf:"varint,7,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,55 +413,19 @@ func (x *Task) GetFloor() int64 {
 	return 0
 }
 
-func (x *Task) GetPack() bool {
+func (x *Task) GetCut() *Held {
 	if x != nil {
-		return x.Pack
+		return x.Cut
+	}
+	return nil
+}
+
+func (x *Task) GetRewrite() bool {
+	if x != nil {
+		return x.Rewrite
 	}
 	return false
 }
-
-func (x *Task) GetPurpose() isTask_Purpose {
-	if x != nil {
-		return x.Purpose
-	}
-	return nil
-}
-
-func (x *Task) GetCut() *Held {
-	if x != nil {
-		if x, ok := x.Purpose.(*Task_Cut); ok {
-			return x.Cut
-		}
-	}
-	return nil
-}
-
-func (x *Task) GetRewriteTo() int64 {
-	if x != nil {
-		if x, ok := x.Purpose.(*Task_RewriteTo); ok {
-			return x.RewriteTo
-		}
-	}
-	return 0
-}
-
-type isTask_Purpose interface {
-	isTask_Purpose()
-}
-
-type Task_Cut struct {
-	// The chain must reach the state of this cut.
-	Cut *Held `protobuf:"bytes,7,opt,name=cut,proto3,oneof"`
-}
-
-type Task_RewriteTo struct {
-	// The chain replaces another one when it has reached this offset.
-	RewriteTo int64 `protobuf:"varint,8,opt,name=rewrite_to,json=rewriteTo,proto3,oneof"`
-}
-
-func (*Task_Cut) isTask_Purpose() {}
-
-func (*Task_RewriteTo) isTask_Purpose() {}
 
 type UploadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -686,7 +636,6 @@ type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BacklogBytes  int64                  `protobuf:"varint,1,opt,name=backlog_bytes,json=backlogBytes,proto3" json:"backlog_bytes,omitempty"`
 	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	Borrows       bool                   `protobuf:"varint,3,opt,name=borrows,proto3" json:"borrows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,13 +684,6 @@ func (x *StatusResponse) GetError() string {
 	return ""
 }
 
-func (x *StatusResponse) GetBorrows() bool {
-	if x != nil {
-		return x.Borrows
-	}
-	return false
-}
-
 var File_chronik_backup_v1_backup_proto protoreflect.FileDescriptor
 
 const file_chronik_backup_v1_backup_proto_rawDesc = "" +
@@ -755,29 +697,25 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\x0fReleaseResponse\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.chronik.backup.v1.HeldR\n" +
-	"partitions\"\xbf\x01\n" +
+	"partitions\"\xa5\x01\n" +
 	"\x04Held\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x14\n" +
 	"\x05start\x18\x04 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x03R\x03end\x12!\n" +
-	"\fcompacted_to\x18\x06 \x01(\x03R\vcompactedTo\x12\x18\n" +
-	"\aborrows\x18\a \x01(\bR\aborrows\"Z\n" +
+	"\fcompacted_to\x18\x06 \x01(\x03R\vcompactedTo\"Z\n" +
 	"\rUploadRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12-\n" +
-	"\x05tasks\x18\x02 \x03(\v2\x17.chronik.backup.v1.TaskR\x05tasks\"\x96\x02\n" +
+	"\x05tasks\x18\x02 \x03(\v2\x17.chronik.backup.v1.TaskR\x05tasks\"\xee\x01\n" +
 	"\x04Task\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x127\n" +
 	"\bposition\x18\x04 \x01(\v2\x1b.chronik.backup.v1.PositionR\bposition\x12\x14\n" +
-	"\x05floor\x18\x05 \x01(\x03R\x05floor\x12\x12\n" +
-	"\x04pack\x18\x06 \x01(\bR\x04pack\x12+\n" +
-	"\x03cut\x18\a \x01(\v2\x17.chronik.backup.v1.HeldH\x00R\x03cut\x12\x1f\n" +
-	"\n" +
-	"rewrite_to\x18\b \x01(\x03H\x00R\trewriteToB\t\n" +
-	"\apurpose\"E\n" +
+	"\x05floor\x18\x05 \x01(\x03R\x05floor\x12)\n" +
+	"\x03cut\x18\x06 \x01(\v2\x17.chronik.backup.v1.HeldR\x03cut\x12\x18\n" +
+	"\arewrite\x18\a \x01(\bR\arewrite\"E\n" +
 	"\x0eUploadResponse\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\xed\x01\n" +
 	"\x06Result\x12\x14\n" +
@@ -788,11 +726,10 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\abacklog\x18\x05 \x01(\x03R\abacklog\x12'\n" +
 	"\x0fcompacted_bytes\x18\x06 \x01(\x03R\x0ecompactedBytes\"\x0f\n" +
 	"\rCreateRequest\"\x0f\n" +
-	"\rStatusRequest\"e\n" +
+	"\rStatusRequest\"K\n" +
 	"\x0eStatusResponse\x12#\n" +
 	"\rbacklog_bytes\x18\x01 \x01(\x03R\fbacklogBytes\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\x12\x18\n" +
-	"\aborrows\x18\x03 \x01(\bR\aborrows2\x8e\x03\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error2\x8e\x03\n" +
 	"\x06Backup\x12G\n" +
 	"\x04Hold\x12\x1e.chronik.backup.v1.HoldRequest\x1a\x1f.chronik.backup.v1.HoldResponse\x12P\n" +
 	"\aRelease\x12!.chronik.backup.v1.ReleaseRequest\x1a\".chronik.backup.v1.ReleaseResponse\x12M\n" +
@@ -861,10 +798,6 @@ func file_chronik_backup_v1_backup_proto_init() {
 		return
 	}
 	file_chronik_backup_v1_point_proto_init()
-	file_chronik_backup_v1_backup_proto_msgTypes[6].OneofWrappers = []any{
-		(*Task_Cut)(nil),
-		(*Task_RewriteTo)(nil),
-	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1,0 +1,44 @@
+package backup
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// The values of the label "operation".
+const (
+	opPut    = "put"
+	opGet    = "get"
+	opList   = "list"
+	opDelete = "delete"
+)
+
+type metrics struct {
+	requests      *prometheus.CounterVec
+	uploadedBytes prometheus.Counter
+	failures      prometheus.Counter
+}
+
+func newMetrics(m *Manager) *metrics {
+	s := &metrics{
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "chronik_backup_requests_total", Help: "Requests to the object store for writing, listing and expiring restore points.",
+		}, []string{"operation"}),
+		uploadedBytes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "chronik_backup_uploaded_bytes_total", Help: "Bytes written to the object store for restore points.",
+		}),
+		failures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "chronik_backup_failed_attempts_total", Help: "Attempts to write a restore point that failed and were retried.",
+		}),
+	}
+	for _, op := range []string{opPut, opGet, opList, opDelete} {
+		s.requests.WithLabelValues(op)
+	}
+	m.o.Registerer.MustRegister(s.requests, s.uploadedBytes, s.failures,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chronik_backup_newest_point_age_seconds",
+			Help: "The age of the newest complete restore point or, without one, how long this node has waited for it. 0 while backups are disabled.",
+		}, func() float64 { return m.age().Seconds() }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chronik_backup_interval_seconds", Help: "The value of backup.interval.ms, in seconds.",
+		}, func() float64 { return m.o.Settings().Interval.Seconds() }),
+	)
+	return s
+}

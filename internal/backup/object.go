@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"sort"
+
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+const (
+	// objectBytes is the size at which a data object ends.
+	objectBytes = 64 << 20
+	// packBelow is the size below which a partition's new records share an object with those of others.
+	packBelow = 8 << 20
+)
+
+// run is the content of an extent. Its batches are read from their segment files during the upload.
+type run struct {
+	parts []*io.SectionReader
+	info  object.Info
+}
+
+// rangeReader verifies the batches of a job's snapshot, and divides them into runs.
+type rangeReader struct {
+	job      *job
+	segments []storage.SnapshotSegment // the first is being read
+	batches  *segment.Verifier
+}
+
+func newRangeReader(j *job) *rangeReader { return &rangeReader{job: j, segments: j.snapshot.Segments} }
+
+// next returns the run that starts at an offset, or nil after the last batch.
+func (r *rangeReader) next(start int64) (*run, error) {
+	b, result := object.NewBuilder(start), &run{}
+	for len(r.segments) > 0 && b.Size() < objectBytes {
+		if r.batches == nil {
+			r.batches = r.job.snapshot.Verify(r.segments[0])
+		}
+		before := b.Size()
+		done, err := r.fill(b)
+		if bad, corrupt := errors.AsType[*segment.RangeError](err); corrupt {
+			r.job.log.Suspect(max(bad.From, start)) // starts the repair from another replica
+		}
+		if err != nil {
+			return nil, err
+		}
+		if size := b.Size() - before; size > 0 {
+			result.parts = append(result.parts, io.NewSectionReader(r.segments[0].File, r.batches.Pos()-size, size))
+		}
+		if done {
+			r.close()
+			r.segments = r.segments[1:]
+		}
+	}
+	if b.Size() == 0 {
+		return nil, nil
+	}
+	// A restore rebuilds the transaction index from the markers, so the footer lists no aborted transactions.
+	footer, info := b.Finish(nil)
+	result.parts, result.info = append(result.parts, io.NewSectionReader(bytes.NewReader(footer), 0, int64(len(footer)))), info
+	return result, nil
+}
+
+// fill adds batches until the run is full or the segment is done.
+func (r *rangeReader) fill(b *object.Builder) (done bool, err error) {
+	for b.Size() < objectBytes {
+		next, err := r.batches.Next()
+		if _, corrupt := errors.AsType[*segment.RangeError](err); !corrupt && errors.Is(err, io.EOF) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		batch, err := r.batches.Whole(&next)
+		if err == nil {
+			err = b.Add(batch)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+func (r *rangeReader) close() {
+	if r.batches != nil {
+		r.batches.Close()
+		r.batches = nil
+	}
+}
+
+// dataObject is a sequence of runs.
+type dataObject struct {
+	name  point.Name
+	parts []*io.SectionReader
+	ends  []int64 // the position after each part
+	size  int64
+}
+
+func (o *dataObject) add(r *run) point.Extent {
+	e := point.Extent{Object: o.name, Pos: o.size, Size: r.info.Size, FooterSize: int32(r.info.FooterSize), Start: r.info.Base, End: r.info.End}
+	for _, part := range r.parts {
+		o.size += part.Size()
+		o.parts, o.ends = append(o.parts, part), append(o.ends, o.size)
+	}
+	return e
+}
+
+// ReadAt implements io.ReaderAt.
+func (o *dataObject) ReadAt(p []byte, pos int64) (n int, err error) {
+	for i := sort.Search(len(o.ends), func(i int) bool { return o.ends[i] > pos }); n < len(p); i++ {
+		if i == len(o.parts) {
+			return n, io.EOF
+		}
+		part, rest := o.parts[i], o.ends[i]-pos-int64(n)
+		want := int(min(rest, int64(len(p)-n)))
+		got, err := part.ReadAt(p[n:n+want], part.Size()-rest)
+		if n += got; got < want {
+			return n, err
+		}
+	}
+	return n, nil
+}

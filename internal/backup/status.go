@@ -1,0 +1,138 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
+	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
+)
+
+const (
+	statusTimeout = 2 * time.Second
+	// overdueGrace keeps an ordinary failover from being a problem when the interval is short.
+	overdueGrace = 30 * time.Second
+)
+
+// status is what this node reports about backups.
+type status struct {
+	mu           sync.Mutex
+	backlog      int64
+	failure      string    // of the coordinator's last attempt
+	waitingSince time.Time // for the first complete point
+}
+
+func (s *status) set(backlog int64, failure error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.backlog, s.failure = backlog, ""
+	if failure != nil {
+		s.failure = strings.ToValidUTF8(failure.Error(), "?")
+	}
+}
+
+func (s *status) get() (backlog int64, failure string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.backlog, s.failure
+}
+
+// age returns the age of the newest complete point or, without one, the time since age was first asked for it.
+func (m *Manager) age() time.Duration {
+	s, complete, enabled := &m.status, m.o.Cluster.Image().Backup().Complete, m.Enabled()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !enabled || complete.ID > 0 {
+		s.waitingSince = time.Time{}
+	}
+	switch {
+	case !enabled:
+		return 0
+	case complete.ID > 0:
+		return time.Duration(max(m.o.Clock.NowMillis()-complete.Time, 0)) * time.Millisecond
+	case s.waitingSince.IsZero():
+		s.waitingSince = time.Now()
+	}
+	return time.Since(s.waitingSince)
+}
+
+// Status describes the cluster's backups.
+type Status struct {
+	Settings config.Backup
+	State    metadata.BackupState
+	// Store is the location of the object store, if there is one.
+	Store string
+	// Now is this node's time, in milliseconds.
+	Now int64
+	// Coordinator is -1 if there is none.
+	Coordinator int32
+	// Backlog is the size of the records to upload before the next cut. It is nil if the coordinator does not respond.
+	Backlog *int64
+	// Failure explains why the last attempt failed, or why backups cannot run.
+	Failure string
+}
+
+// Status returns the status, with the coordinator's part if that responds.
+func (m *Manager) Status(ctx context.Context) Status {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	_ = m.o.Cluster.Sync(ctx) // without a quorum, the last known state is the best answer
+	img := m.o.Cluster.Image()
+	s := Status{Settings: m.o.Settings(), State: img.Backup(), Now: m.o.Clock.NowMillis(), Coordinator: coordinatorOf(img)}
+	if b := img.Broker(m.o.NodeID); b != nil {
+		s.Store = b.Store
+	}
+	if err := m.available(img); err != nil {
+		s.Failure = err.Error()
+		return s
+	}
+	if s.Coordinator < 0 {
+		s.Failure = errNotOwned.Error()
+		return s
+	}
+	if resp, err := m.client(s.Coordinator).Status(ctx, &backupv1.StatusRequest{}); err != nil {
+		s.Failure = fmt.Sprintf("the coordinator, broker %d, does not respond: %v", s.Coordinator, plain(err))
+	} else {
+		s.Backlog, s.Failure = new(resp.GetBacklogBytes()), resp.GetError()
+	}
+	return s
+}
+
+// available returns an error if the cluster cannot have backups.
+func (m *Manager) available(img *metadata.Image) error {
+	if err := img.RequireBackup(); err != nil {
+		return err
+	}
+	if m.store == nil {
+		return metadata.Errorf(metadata.CodeInvalidConfig, "node %d has no object store; set remote.storage.url on all brokers", m.o.NodeID)
+	}
+	return nil
+}
+
+// Problems implements problem.Source. Its problems are warnings, because they are no reason to stop a rolling restart.
+func (m *Manager) Problems() []problem.Problem {
+	img, age := m.o.Cluster.Image(), m.age()
+	var message string
+	switch err := img.RequireBackup(); {
+	case !m.Enabled():
+	case err != nil:
+		message = "backup.enable is true, but no restore points are written: " + err.Message
+	case coordinatorOf(img) == m.o.NodeID && age > missedIntervals*m.o.Settings().Interval+overdueGrace:
+		message = fmt.Sprintf("the newest complete restore point is %v old", age.Round(time.Second))
+		if img.Backup().Complete.ID == 0 {
+			message = "there is no complete restore point yet"
+		}
+		backlog, failure := m.status.get()
+		message += ": " + cmp.Or(failure, fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20))
+	}
+	if message == "" {
+		return nil
+	}
+	return []problem.Problem{{Kind: problem.Backup, Warning: true, Message: message}}
+}

@@ -1,0 +1,204 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// references records which objects the indexes refer to, so that a sweep reads only the new indexes. It belongs to the
+// sweeper's goroutine, except for lost.
+//
+// An object never returns after an index has dropped it. So the range of the sequence numbers that refer to it is
+// all that must be kept, however many points share it.
+type references struct {
+	read    map[point.Name]bool // the indexes that the maps include
+	objects map[point.Name]span
+	tiered  map[string]span
+	// histories has the keys of each partition's last tier pointer, which the next point often has too.
+	histories map[manifest.Partition]history
+
+	swept int64 // the sequence number of the backup state at the previous sweep
+	lost  atomic.Pointer[map[point.Name]bool]
+}
+
+type span struct{ first, last int64 }
+
+type history struct {
+	pointer metadata.TierPointer
+	keys    []string
+}
+
+func widen[K comparable](spans map[K]span, key K, sequence int64) {
+	s, found := spans[key]
+	if !found {
+		s.first = sequence
+	}
+	spans[key] = span{min(s.first, sequence), max(s.last, sequence)}
+}
+
+// Garbage implements tier.Backups.
+func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) (garbage []string, err error) {
+	cluster, state, r := img.ClusterID(), img.Backup(), &m.references
+	var points []metadata.BackupPoint
+	stored := map[point.Name]string{}
+	for _, key := range keys {
+		if p, ok := point.ParseRootKey(cluster, key); ok {
+			points = append(points, p)
+		} else if name, _, ok := point.ParseKey(cluster, key); ok {
+			stored[name] = key
+		}
+	}
+	slices.SortFunc(points, point.Compare)
+	pinned := append(img.RestoreSources(), state.Latest, state.Complete)
+	if m.o.Replicas.Directory().ClockReliable() {
+		for _, p := range point.Expired(points, m.o.Clock.NowMillis(), m.o.Settings().Retention) {
+			if !slices.Contains(pinned, p) {
+				garbage = append(garbage, point.RootKey(p))
+			}
+		}
+	}
+
+	// An expired point keeps its objects until its root is gone, so that every listed point can be restored.
+	indexes := map[point.Name]bool{}
+	for _, p := range slices.Concat(points, pinned) {
+		if p.Cluster == cluster {
+			indexes[point.IndexOf(p)] = true
+		}
+	}
+	if state.Nonce != 0 {
+		indexes[point.Name{Sequence: state.Sequence, Nonce: state.Nonce}] = true
+	}
+	if err := r.update(ctx, archive.New(m.store, cluster), cluster, indexes); err != nil {
+		return garbage, err // the unreadable index may refer to any object
+	}
+	for name, key := range stored {
+		if _, used := r.objects[name]; !used && name.Sequence <= state.Sequence {
+			garbage = append(garbage, key)
+		}
+	}
+	for _, key := range unreferenced {
+		if _, used := r.tiered[key]; !used {
+			garbage = append(garbage, key)
+		}
+	}
+	r.findLost(stored, state.Sequence)
+	return garbage, nil
+}
+
+// update makes the maps describe exactly a set of indexes.
+func (r *references) update(ctx context.Context, a *archive.Archive, cluster string, indexes map[point.Name]bool) error {
+	if r.read == nil || len(indexes) == 0 {
+		r.read, r.objects, r.tiered, r.histories = map[point.Name]bool{}, map[point.Name]span{}, map[string]span{}, nil
+	}
+	var sequences []int64
+	var unreadable error
+	for _, name := range slices.SortedFunc(maps.Keys(indexes), func(a, b point.Name) int { return cmp.Compare(a.Sequence, b.Sequence) }) {
+		sequences = append(sequences, name.Sequence)
+		if r.read[name] {
+			continue
+		}
+		switch err := r.add(ctx, a, cluster, name); {
+		case err == nil:
+			r.read[name] = true
+		case !archive.IsFault(err):
+			return err
+		default:
+			unreadable = fmt.Errorf("restore point %d is unreadable, and keeps all objects until it expires or is deleted: %w", name.Sequence, err)
+			r.noteUnreadable(cluster, err)
+		}
+	}
+	if unreadable != nil {
+		return unreadable
+	}
+	unused := func(s span) bool {
+		i, _ := slices.BinarySearch(sequences, s.first)
+		return i == len(sequences) || sequences[i] > s.last
+	}
+	maps.DeleteFunc(r.read, func(name point.Name, _ bool) bool { return !indexes[name] })
+	maps.DeleteFunc(r.objects, func(_ point.Name, s span) bool { return unused(s) })
+	maps.DeleteFunc(r.tiered, func(_ string, s span) bool { return unused(s) })
+	return nil
+}
+
+func (r *references) add(ctx context.Context, a *archive.Archive, cluster string, name point.Name) error {
+	widen(r.objects, name, name.Sequence)
+	x, base, err := a.LoadIndex(ctx, name)
+	if err != nil {
+		return err
+	}
+	if base.Name != (point.Name{}) {
+		widen(r.objects, base.Name, name.Sequence)
+	}
+	histories := map[manifest.Partition]history{}
+	for _, l := range x.Logs {
+		for _, chain := range []*point.Chain{&l.Chain, l.Next} {
+			for i := 0; chain != nil && i < len(chain.Extents); i++ {
+				widen(r.objects, chain.Extents[i].Object, name.Sequence)
+			}
+		}
+		if l.Tier.Empty() || l.Tier.Manifest.Cluster != cluster {
+			continue
+		}
+		id := manifest.Partition{Topic: l.Topic, Index: l.Index}
+		if histories[id], err = r.history(ctx, a, id, l); err != nil {
+			return err
+		}
+		for _, key := range histories[id].keys {
+			widen(r.tiered, key, name.Sequence)
+		}
+	}
+	r.histories = histories
+	return nil
+}
+
+func (r *references) history(ctx context.Context, a *archive.Archive, id manifest.Partition, l *point.Log) (history, error) {
+	if h := r.histories[id]; h.pointer == l.Tier {
+		return h, nil
+	}
+	t, err := a.Tiered(ctx, l)
+	h := history{l.Tier, t.Keys}
+	for _, stored := range t.Ranges {
+		h.keys = append(h.keys, stored.Key)
+	}
+	return h, err
+}
+
+// findLost notes the objects of the newest index that the store lacks. Those committed since the previous sweep may
+// be newer than the listing.
+func (r *references) findLost(stored map[point.Name]string, sequence int64) {
+	lost := map[point.Name]bool{}
+	for name, s := range r.objects {
+		if _, found := stored[name]; !found && s.last == sequence && name.Sequence <= r.swept {
+			lost[name] = true
+		}
+	}
+	r.swept = sequence
+	r.lost.Store(&lost)
+}
+
+// noteUnreadable keeps later indexes from referring to a missing or corrupt base.
+func (r *references) noteUnreadable(cluster string, err error) {
+	if bad, named := errors.AsType[*archive.ObjectError](err); named {
+		if name, kind, _ := point.ParseKey(cluster, bad.Key); kind == point.KindBase {
+			r.lost.Store(&map[point.Name]bool{name: true})
+		}
+	}
+}
+
+// takeLost returns the result of findLost once.
+func (r *references) takeLost() map[point.Name]bool {
+	if lost := r.lost.Swap(nil); lost != nil {
+		return *lost
+	}
+	return nil
+}
