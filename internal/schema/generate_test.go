@@ -180,8 +180,14 @@ func (g jsonGenerator) schema(depth int) object {
 			s["enum"] = []any{g.document(1), "b2"}
 		case kind == 4 || depth == 0:
 			rules := []object{
-				{"const": g.document(1)}, {"multipleOf": g.pick(2, 0.5)}, {"pattern": "^a"}, {"uniqueItems": true}, {"required": []string{g.name()}},
-				{"dependentRequired": object{"a": []string{"b"}}}, {"dependencies": object{"b": []string{"a"}}}, {"items": object{"$ref": "#"}},
+				{"const": g.document(1)},
+				{"multipleOf": g.pick(2, 0.5)},
+				{"pattern": "^a"},
+				{"uniqueItems": true},
+				{"required": []string{g.name()}},
+				{"dependentRequired": object{"a": []string{"b"}}},
+				{"dependencies": object{"b": []string{"a"}}},
+				{"items": object{"$ref": "#"}},
 			}
 			for keyword, value := range rules[g.IntN(len(rules))] {
 				s[keyword] = value

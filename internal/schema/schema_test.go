@@ -19,6 +19,10 @@ const (
 	proto2 = `syntax = "proto2"; `
 	proto3 = `syntax = "proto3"; `
 	modern = `"$schema":"https://json-schema.org/draft/2020-12/schema"`
+
+	// extended declares the file option o, whose type has the extension e.
+	extended = proto2 + `package p; import "google/protobuf/descriptor.proto"; message O { extensions 1; }
+		extend O { optional string e = 1; } extend google.protobuf.FileOptions { optional O o = 5000; } `
 )
 
 // parse also checks what Text, Normalized and Format promise.
@@ -100,6 +104,8 @@ var identityCases = []struct {
 		proto2 + `message M { message A {} oneof o { int32 a = 1; int32 b = 4; } optional group G = 3 { required bytes x = 1 [default = "\0\xff"]; }
 			extensions 10 to 20; reserved "y", "z"; } extend M { optional double e = 10 [default = inf]; } service S { rpc Get(M) returns (stream M); }`, equivalent,
 	},
+	{Protobuf, extended + `option (o).(e) = "\"[.";`, extended + `option (o) = { [p.e]: "\"[." };`, identical},
+	{Protobuf, extended + `option (o).(e) = "\"[.";`, extended + `option (o).(e) = "\"[";`, different},
 	{Protobuf, `edition = "2023"; message M { int32 a = 1 [features.field_presence = IMPLICIT]; }`, `edition = "2023"; message M { int32 a = 1; }`, different},
 
 	{JSON, " {\r\n\t\"type\" : \"string\" } ", `{"type":"string"}`, identical},

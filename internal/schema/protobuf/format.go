@@ -38,7 +38,25 @@ func format(file linker.Result, sorted bool) (_ string, err error) {
 	var text boundedText
 	printer := protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true, OmitComments: protoprint.CommentsAll}
 	err = printer.PrintProtoFile(orderedFile{file, o}, &text)
-	return text.String(), err
+	return trimExtensionDots(text.String()), err
+}
+
+// trimExtensionDots changes [.name] to [name] outside of strings. The printer qualifies an extension in an option's value
+// like any other name, but the grammar allows no leading dot there.
+func trimExtensionDots(text string) string {
+	out, quoted := make([]byte, 0, len(text)), false
+	for i := 0; i < len(text); i++ {
+		switch out = append(out, text[i]); {
+		case text[i] == '"':
+			quoted = !quoted
+		case text[i] == '\\' && i+1 < len(text):
+			i++
+			out = append(out, text[i])
+		case !quoted && strings.HasPrefix(text[i:], "[."):
+			i++
+		}
+	}
+	return string(out)
 }
 
 // boundedText stops the printer when full names have made a text far larger than any that is accepted.
