@@ -33,6 +33,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/kafka"
 	"github.com/chronik-stream/chronik/internal/cli/offline"
 	"github.com/chronik-stream/chronik/internal/cli/records"
+	"github.com/chronik-stream/chronik/internal/cli/schemas"
 	"github.com/chronik-stream/chronik/internal/cli/txn"
 	"github.com/chronik-stream/chronik/internal/cli/webconsole"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -112,7 +113,7 @@ func (p *Program) root() *cobra.Command {
 	}
 	for _, cmd := range []*cobra.Command{
 		admin.TopicCommand(shared), admin.PartitionCommand(shared), records.ProduceCommand(shared), records.ConsumeCommand(shared), admin.GroupCommand(shared),
-		records.ReplayCommand(shared), txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared),
+		records.ReplayCommand(shared), schemas.Command(shared), txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared),
 		admin.NodeCommand(shared), bench.Command(shared), webconsole.Command(shared),
 	} {
 		cmd.GroupID = "use"

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/console/view"
 	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
 // Access is the way in which users are admitted.
@@ -38,6 +39,8 @@ type Config struct {
 	Connect func(ctx context.Context) (*kgo.Client, error)
 	SignIn  func(ctx context.Context, user, password string) (*kgo.Client, error)
 	User    string // of the configured identity, for display
+	// RegistryOf, if set, returns the schema registry client of a user who has signed in. It replaces that of Decoder.
+	RegistryOf func(user, password string) (*subjects.Client, error)
 
 	BasePath     string   // "", or a path without a final slash
 	AllowedHosts []string // names under which browsers reach the console, beside localhost
@@ -100,6 +103,8 @@ func pages() map[string]page {
 		"/topics/{topic}/replays":    {"replays", "Topics", (*request).replays},
 		"/groups":                    {"groups", "Groups", (*request).groups},
 		"/group":                     {"group", "Groups", (*request).group},
+		"/schemas":                   {"subjects", "Schemas", (*request).subjects},
+		"/subject":                   {"subject", "Schemas", (*request).subject},
 		"/transactions":              {"transactions", "Transactions", (*request).transactions},
 		"/users":                     {"users", "Users", (*request).users},
 		"/acls":                      {"acls", "ACLs", (*request).acls},

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
 // statusError is an error as a user sees it.
@@ -34,6 +35,12 @@ var (
 func explain(err error) *statusError {
 	if known, ok := errors.AsType[*statusError](err); ok {
 		return known
+	}
+	if rejected := explainRegistry(err); rejected != nil {
+		return rejected
+	}
+	if errors.As(err, new(*subjects.UnreachableError)) {
+		return &statusError{http.StatusServiceUnavailable, err.Error()}
 	}
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		return explain(shards.Errs[0].Err)

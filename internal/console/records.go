@@ -114,6 +114,9 @@ func (r *request) produce() (outcome, error) {
 	if len(key) > 0 {
 		record.Key = key
 	}
+	if err := r.encode(record); err != nil {
+		return outcome{}, err
+	}
 	return r.send(record)
 }
 

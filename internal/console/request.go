@@ -93,6 +93,7 @@ func (s *Server) frame(r *http.Request, section string) view.Page {
 	return view.Page{
 		Section: section, Topic: r.PathValue("topic"), Query: r.URL.Query(), Version: s.config.Version,
 		ReadOnly: s.config.ReadOnly, CanSignOut: s.config.Access != Anonymous,
+		HasRegistry: s.config.Decoder.Registry != nil || s.config.RegistryOf != nil,
 	}
 }
 

@@ -67,7 +67,7 @@ func (s *scan) requireLeaders() error {
 }
 
 func (r *request) decoder() (*serde.Decoder, error) {
-	return r.server.config.Decoder.WithChoices(r.get("key-as"), r.get("value-as"), r.get("headers-as"))
+	return r.schemas.WithChoices(r.get("key-as"), r.get("value-as"), r.get("headers-as"))
 }
 
 func (r *request) criteria() messages.Criteria {

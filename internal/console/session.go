@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/console/monitor"
+	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 const (
@@ -33,6 +34,7 @@ type connection struct {
 type session struct {
 	*connection
 	user    string
+	schemas *serde.Decoder
 	started time.Time
 	alive   context.Context // done when the session has ended
 	end     context.CancelFunc
@@ -92,7 +94,7 @@ func (ss *sessions) sharedConnection(ctx context.Context, connect func(context.C
 }
 
 // start returns the id of a new session, which owns cl. Without cl, it uses the shared connection.
-func (ss *sessions) start(user string, cl *kgo.Client) (string, error) {
+func (ss *sessions) start(user string, cl *kgo.Client, schemas *serde.Decoder) (string, error) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
 	own := slices.DeleteFunc(slices.Collect(maps.Values(ss.byID)), func(s *session) bool { return s.user != user || s.alive.Err() != nil })
@@ -101,7 +103,7 @@ func (ss *sessions) start(user string, cl *kgo.Client) (string, error) {
 	} else if len(ss.byID) >= maxSessions {
 		return "", statusErrorf(http.StatusServiceUnavailable, "the console has reached its limit of %d sessions; try again later", maxSessions)
 	}
-	id, s := rand.Text(), &session{connection: ss.shared, user: user, started: time.Now()}
+	id, s := rand.Text(), &session{connection: ss.shared, user: user, schemas: schemas, started: time.Now()}
 	s.alive, s.end = context.WithTimeout(ss.alive, sessionLifetime)
 	s.idle = time.AfterFunc(sessionIdle, s.end)
 	if cl != nil {

@@ -11,8 +11,8 @@ func TestSessionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ss := newSessions(time.Second)
 		defer ss.close()
-		idle, _ := ss.start("a", nil)
-		busy, _ := ss.start("a", nil)
+		idle, _ := ss.start("a", nil, nil)
+		busy, _ := ss.start("a", nil, nil)
 		time.Sleep(time.Minute)
 		for age := time.Minute; age < sessionLifetime; age += time.Hour {
 			if ss.find(busy) == nil || age > sessionIdle && ss.find(idle) != nil {
@@ -31,13 +31,13 @@ func TestOneUserCannotTakeAllSessions(t *testing.T) {
 		ss := newSessions(time.Second)
 		defer ss.close()
 		for range maxSessions {
-			if id, err := ss.start("greedy", nil); ss.find(id) == nil {
+			if id, err := ss.start("greedy", nil, nil); ss.find(id) == nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)
 		}
 		for i := maxSessionsPerUser; i <= maxSessions; i++ {
-			if _, err := ss.start(strconv.Itoa(i), nil); (err == nil) != (i < maxSessions) {
+			if _, err := ss.start(strconv.Itoa(i), nil, nil); (err == nil) != (i < maxSessions) {
 				t.Fatalf("with %d sessions: %v", i, err)
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 func (s *Server) authenticate(r *http.Request) (*session, error) {
 	if s.config.Access == Anonymous {
 		shared, err := s.sessions.sharedConnection(r.Context(), s.config.Connect)
-		return &session{connection: shared, user: s.config.User, alive: s.sessions.alive}, err
+		return &session{connection: shared, user: s.config.User, schemas: s.config.Decoder, alive: s.sessions.alive}, err
 	}
 	if found := s.findSession(r); found != nil {
 		return found, nil
@@ -66,7 +68,15 @@ func (s *Server) startSession(w http.ResponseWriter, r *http.Request, user strin
 	if replaced := s.findSession(r); replaced != nil {
 		replaced.end()
 	}
-	id, err := s.sessions.start(user, cl)
+	schemas := *s.config.Decoder
+	if s.config.RegistryOf != nil { // with a separate cache, because the registry decides which schemas a user may read
+		registry, err := s.config.RegistryOf(user, r.PostFormValue("password"))
+		if err != nil {
+			return err
+		}
+		schemas.Registry = serde.NewRegistry(registry)
+	}
+	id, err := s.sessions.start(user, cl, &schemas)
 	if err == nil {
 		http.SetCookie(w, s.cookie(r, id))
 	}

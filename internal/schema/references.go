@@ -8,9 +8,9 @@ import (
 
 // Reference points to a registered version. Its name is an Avro type, a Protobuf import or the URL of a JSON $ref.
 type Reference struct {
-	Name    string
-	Subject string
-	Version int
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
 }
 
 // Dependency is the text of a referenced schema, under the name of the reference.

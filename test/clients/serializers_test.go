@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
 // serialized is the output of python/serialized.py.
@@ -40,10 +42,11 @@ func TestDecodingAgreesWithConfluentSerializers(t *testing.T) {
 			}
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = w.Write(got.Responses[r.URL.Path]) }))
 			defer server.Close()
-			registry, err := serde.NewRegistry(server.URL)
+			client, err := subjects.New(server.URL, subjects.Access{})
 			if err != nil {
 				t.Fatal(err)
 			}
+			registry := serde.NewRegistry(client)
 			for i, r := range got.Records {
 				p := (&serde.Decoder{Registry: registry}).Value(t.Context(), &kgo.Record{Value: r.Value, Headers: r.Headers})
 				if err := cmp.Or(p.Err, p.Warning); err != nil {
@@ -51,8 +54,25 @@ func TestDecodingAgreesWithConfluentSerializers(t *testing.T) {
 				} else if !reflect.DeepEqual(exactJSON(t, p.Data), exactJSON(t, r.Plain)) || !reflect.DeepEqual(exactJSON(t, p.Shown()), exactJSON(t, r.Shown)) {
 					t.Errorf("record %d:\ngot   %s\nwant  %s\nshown %s\nwant  %s", i, p.Data, r.Plain, p.Shown(), r.Shown)
 				}
+				if format == "avro" {
+					checkEncoding(t, registry, fmt.Sprintf("t%d-value", i), r.Shown)
+				}
 			}
 		})
+	}
+}
+
+// checkEncoding checks that a document survives encoding and decoding.
+func checkEncoding(t *testing.T, registry *serde.Registry, subject string, document []byte) {
+	t.Helper()
+	r := &kgo.Record{Value: document}
+	encoder, err := serde.NewEncoder(t.Context(), registry.Client(), serde.Selection{}, serde.Selection{Subject: subject, Version: 1})
+	if err == nil {
+		err = encoder.Encode(r)
+	}
+	p := (&serde.Decoder{Registry: registry}).Value(t.Context(), r)
+	if err := cmp.Or(err, p.Err); err != nil || !reflect.DeepEqual(exactJSON(t, p.Shown()), exactJSON(t, document)) {
+		t.Errorf("%s: %s became %s, %v", subject, document, p.Shown(), err)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
@@ -26,23 +25,28 @@ func (f *SchemaFlags) Add(cmd *cobra.Command) {
 	_ = cmd.MarkFlagFilename("value-schema", "avsc", "proto")
 }
 
+// Address returns the value of --schema-registry.
+func (f *SchemaFlags) Address() RegistryAddress {
+	return RegistryAddress{"--schema-registry", f.registry}
+}
+
 // Decoder compiles the local schemas. It does not contact the registry.
-func (f *SchemaFlags) Decoder(cmd *cobra.Command) (d *serde.Decoder, err error) {
+func (f *SchemaFlags) Decoder(cmd *cobra.Command, c *Client) (*serde.Decoder, error) {
+	d, err := f.LocalDecoder(cmd)
+	if err != nil || f.registry == "" {
+		return d, err
+	}
+	registry, err := c.Registry(cmd, f.Address())
+	d.Registry = serde.NewRegistry(registry)
+	return d, err
+}
+
+// LocalDecoder is Decoder without the registry.
+func (f *SchemaFlags) LocalDecoder(cmd *cobra.Command) (d *serde.Decoder, err error) {
 	if err := Filled(cmd, "schema-registry"); err != nil {
 		return nil, err
 	}
 	d = &serde.Decoder{}
-	if address := f.registry; address != "" {
-		if file, ok := strings.CutPrefix(address, "@"); ok { // keeps a password out of the process list
-			address, err = properties.ReadText(file)
-		}
-		if err == nil {
-			d.Registry, err = serde.NewRegistry(strings.TrimSpace(address))
-		}
-		if err != nil {
-			return nil, Usagef("--schema-registry: %v", err)
-		}
-	}
 	if d.Keys, err = loadSchemas(cmd.Context(), "--key-schema", f.keys); err != nil {
 		return nil, err
 	}

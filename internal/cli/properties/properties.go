@@ -66,6 +66,11 @@ var known = []property{
 	{name: "sasl.oauthbearer.client.credentials.client.secret", also: []string{"sasl.oauthbearer.client.secret"}, secret: true},
 	{name: "sasl.oauthbearer.scope"},
 	{name: "sasl.oauthbearer.extensions"},
+
+	{name: registryURL, secret: true},
+	{name: registrySource},
+	{name: registryUser, also: []string{"schema.registry.basic.auth.user.info"}, secret: true},
+	{name: registryToken, secret: true},
 }
 
 // find returns the property that a name stands for, nil if it has no effect here.

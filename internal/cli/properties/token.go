@@ -21,20 +21,23 @@ import (
 // tokenTimeout is how long an identity provider has for its answer.
 const tokenTimeout = 10 * time.Second
 
-// token makes the login with a token: one that is given as the password, one in a file, or one that an identity provider issues for the id and the
-// secret of this client.
+// token returns the SASL mechanism that presents a token.
 func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
 	for pair := range strings.SplitSeq(p.get("sasl.oauthbearer.extensions"), ",") {
 		if name, text, ok := strings.Cut(strings.TrimSpace(pair), "="); ok {
 			a.extensions[name] = text
 		}
 	}
-	login := func(next func(context.Context) (string, error)) sasl.Mechanism {
-		return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
-			token, err := next(ctx)
-			return oauth.Auth{Token: token, Extensions: a.extensions}, err
-		})
-	}
+	next, err := p.tokenSource(a)
+	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		token, err := next(ctx)
+		return oauth.Auth{Token: token, Extensions: a.extensions}, err
+	}), err
+}
+
+// tokenSource returns the function that supplies a token: the password, the content of a file, or a token that an identity
+// provider issues for the ID and the secret of this client.
+func (p *Properties) tokenSource(a *credentials) (func(context.Context) (string, error), error) {
 	const endpoint = "sasl.oauthbearer.token.endpoint.url"
 	at, err := url.Parse(p.get(endpoint))
 	switch {
@@ -42,17 +45,17 @@ func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
 		return nil, p.wrong(endpoint, "is not a URL", "")
 	case at.Scheme == "" && a.password != "":
 		token := strings.TrimPrefix(a.password, "token:") // which rpk wants before it
-		return login(func(context.Context) (string, error) { return token, nil }), nil
+		return func(context.Context) (string, error) { return token, nil }, nil
 	case at.Scheme == "":
 		return nil, p.wrong(endpoint, "is missing: OAUTHBEARER requires a token", "set it to the token endpoint of the identity provider or to a file:/// URL, or set sasl.password to a token")
 	case at.Scheme == "file":
-		return login(func(context.Context) (string, error) {
+		return func(context.Context) (string, error) {
 			token, err := ReadText(at.Path)
 			if err != nil {
 				return "", p.wrong(endpoint, "cannot be read: "+reason(err), "use a file that contains a token")
 			}
 			return strings.TrimSpace(token), nil
-		}), nil
+		}, nil
 	case at.Scheme != "https" && at.Scheme != "http":
 		return nil, p.wrong(endpoint, "must be an https, http or file URL", "")
 	}
@@ -67,13 +70,13 @@ func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
 	}
 	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: transport})
 	source := c.TokenSource(ctx) // keeps a token until it ends
-	return login(func(context.Context) (string, error) {
+	return func(context.Context) (string, error) {
 		t, err := source.Token()
 		if err != nil {
 			return "", p.refused(at, err)
 		}
 		return t.AccessToken, nil
-	}), nil
+	}, nil
 }
 
 // refused words an error of an identity provider.

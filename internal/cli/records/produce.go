@@ -34,6 +34,7 @@ type producing struct {
 	acks      string
 	quiet     bool
 	txn       transaction
+	schemas   schemaEncoding
 }
 
 // partitionVerb matches the verb of a layout for the partition.
@@ -55,11 +56,14 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 			"--encoding, or a layout with lengths (%V). In an input without line feeds, a carriage return ends a line.\n\n" +
 			"A layout (-f) describes other input formats: %k key, %s value, %p partition (unless -p is set), %T timestamp, %H\n" +
 			"number of headers (must precede the headers), %h{%k=%v } headers, %K and %V the lengths of key and value, %t\n" +
-			"topic (ignored), and the escapes \\n \\t \\xNN.",
+			"topic (ignored), and the escapes \\n \\t \\xNN.\n\n" +
+			"With --value-subject or --key-subject, the input is JSON. It is encoded with the subject's Avro, Protobuf or\n" +
+			"JSON schema, and gets the schema ID as a prefix. Null stays null.",
 		Example: "  chronik-server produce orders hello world\n" +
 			"  printf 'k1:one\\nk2:two\\n' | chronik-server produce orders -K :\n" +
 			"  chronik-server produce orders -z zstd --input lines.txt\n" +
 			"  chronik-server produce orders -k k1 --tombstone\n" +
+			"  chronik-server produce orders --value-subject orders-value --input orders.jsonl\n" +
 			"  chronik-server consume orders --read-committed --format json | chronik-server produce copy --json",
 		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
@@ -90,6 +94,9 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if next, err = p.schemas.encoded(cmd, c.Client, p.completed(next, args[0], headers)); err != nil {
+			return err
+		}
 		c.Needs = "--producer --topic " + args[0]
 		s, batchLimit := &sender{c: c, opts: opts}, BatchLimit
 		if p.txn.id != "" {
@@ -108,7 +115,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 					return err
 				}
 			}
-			return c.produceAll(ctx, args[0], p.quiet, s, p.completed(next, args[0], headers))
+			return c.produceAll(ctx, args[0], p.quiet, s, next)
 		}, slices.Concat(opts, transactional, []kgo.Opt{limit})...)
 	}
 	return cmd
@@ -133,6 +140,7 @@ func (p *producing) addFlags(cmd *cobra.Command) {
 	command.ChoiceVar(flags, &p.acks, "acks", "", "acknowledgments to wait for", "all", "1", "0")
 	flags.BoolVarP(&p.quiet, "quiet", "q", false, "do not print the offsets")
 	p.txn.addFlags(cmd)
+	p.schemas.addFlags(cmd)
 }
 
 // completed gives the records of the input what the command line says of all.

@@ -46,7 +46,7 @@ func (s *selection) addFlags(cmd *cobra.Command) {
 
 func (s *selection) compile(cmd *cobra.Command, c *client) error {
 	filter, errFilter := s.criteria.Compile()
-	decoder, errSchemas := s.schemas.Decoder(cmd)
+	decoder, errSchemas := s.schemas.Decoder(cmd, c.Client)
 	err := cmp.Or(command.Filled(cmd, "contains", "match"), errFilter, errSchemas)
 	if err != nil {
 		return err

@@ -14,6 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/console"
+	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
 func clientOptions() []kgo.Opt {
@@ -39,7 +41,7 @@ func (o *options) configureAccess(cmd *cobra.Command, loopback bool) error {
 		c.SignIn = func(ctx context.Context, user, password string) (*kgo.Client, error) {
 			return signIn(ctx, connector, user, password)
 		}
-		return nil
+		return o.configureRegistry(cmd, connector)
 	}
 	identity, err := connector.Security()
 	if err != nil {
@@ -53,7 +55,25 @@ func (o *options) configureAccess(cmd *cobra.Command, loopback bool) error {
 		c.Access = console.Anonymous
 		c.Logger.Warn("admitting everyone who can reach the console", "address", o.listen, "user", c.User, "read_only", c.ReadOnly)
 	}
-	return nil
+	return o.configureRegistry(cmd, connector)
+}
+
+// configureRegistry decides whether users who sign in share one identity at the schema registry.
+func (o *options) configureRegistry(cmd *cobra.Command, connector *command.Connector) error {
+	c, address := &o.config, o.schemas.Address()
+	if address.Value == "" {
+		return nil
+	}
+	if c.Access == console.ByPassword && connector.RegistryInheritsSASL() {
+		c.RegistryOf = func(user, password string) (*subjects.Client, error) {
+			return connector.RegistryOf(address, user, password)
+		}
+		_, err := c.RegistryOf("unused", "unused") // reports a wrong URL at startup
+		return err
+	}
+	registry, err := o.client.Registry(cmd, address)
+	c.Decoder.Registry = serde.NewRegistry(registry)
+	return err
 }
 
 // checkSASL fails if no user could ever sign in. A cluster that is down passes.

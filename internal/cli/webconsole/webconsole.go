@@ -84,7 +84,7 @@ func (o *options) check(cmd *cobra.Command) (err error) {
 		c.AllowedHosts = append(c.AllowedHosts, o.listen)
 	}
 	c.Timeout, c.Version, c.Logger = o.client.Timeout, o.client.Version, slog.New(slog.NewTextHandler(o.client.Err, nil))
-	c.Decoder, err = o.schemas.Decoder(cmd)
+	c.Decoder, err = o.schemas.LocalDecoder(cmd)
 	return err
 }
 

@@ -85,14 +85,15 @@ func (v *View) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Page is the argument of a page's template.
 type Page struct {
-	Section    string // in the navigation
-	Topic      string
-	Query      url.Values
-	User       string
-	Version    string
-	ReadOnly   bool
-	CanSignOut bool
-	Data       any
+	Section     string // in the navigation
+	Topic       string
+	Query       url.Values
+	User        string
+	Version     string
+	ReadOnly    bool
+	CanSignOut  bool
+	HasRegistry bool
+	Data        any
 }
 
 // With returns the page's query with some parameters replaced. An empty value removes a parameter.

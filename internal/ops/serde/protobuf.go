@@ -24,12 +24,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	if err != nil {
 		return err
 	}
-	chosen, _, _ := protobuf.Indexes(nil).Find(file) // nil if there is no message
-	if message != "" {
-		found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(message)),
-			file.FindDescriptorByName(file.Package()+"."+protoreflect.FullName(message)))
-		chosen, _ = found.(protoreflect.MessageDescriptor)
-	}
+	chosen := findMessage(file, message)
 	if chosen == nil {
 		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
 	}
@@ -49,6 +44,18 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 		return d.decodeIndexed(payload, index)
 	}
 	return nil
+}
+
+// findMessage returns the message with a full or package-relative name, the first one for "", or else nil.
+func findMessage(file linker.File, name string) protoreflect.MessageDescriptor {
+	if name == "" {
+		first, _, _ := protobuf.Indexes(nil).Find(file)
+		return first
+	}
+	found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(name)),
+		file.FindDescriptorByName(file.Package()+"."+protoreflect.FullName(name)))
+	message, _ := found.(protoreflect.MessageDescriptor)
+	return message
 }
 
 // protoDecoder decodes the messages of one schema.

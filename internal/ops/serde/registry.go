@@ -5,15 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/sr"
-
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
@@ -30,8 +25,7 @@ const (
 
 // Registry is a caching client of a schema registry.
 type Registry struct {
-	client *sr.Client
-	host   string
+	client *subjects.Client
 
 	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
 
@@ -43,23 +37,13 @@ type Registry struct {
 	retryAt  time.Time // when failures, misses and down expire
 }
 
-// NewRegistry returns a client for a URL, which may contain a user and a password. Errors never quote those.
-func NewRegistry(address string) (*Registry, error) {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-		return nil, errors.New("expected a URL such as http://localhost:8081, with special characters in a password percent-encoded")
-	}
-	opts := []sr.ClientOpt{sr.UserAgent("chronik-server")}
-	if u.User != nil {
-		password, _ := u.User.Password()
-		opts = append(opts, sr.BasicAuth(u.User.Username(), password))
-		u.User = nil
-	}
-	client, err := sr.NewClient(append(opts, sr.URLs(strings.TrimRight(u.String(), "/")))...)
-	return &Registry{
-		client: client, host: u.Host, schemas: map[schema.Key]*Schema{}, failures: map[schema.Key]error{}, misses: map[origin]int{},
-	}, err
+// NewRegistry returns an empty cache of a client's schemas.
+func NewRegistry(client *subjects.Client) *Registry {
+	return &Registry{client: client, schemas: map[schema.Key]*Schema{}, failures: map[schema.Key]error{}, misses: map[origin]int{}}
 }
+
+// Client returns the client that fills the cache.
+func (r *Registry) Client() *subjects.Client { return r.client }
 
 func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Schema, error) {
 	if s, err := r.cached(id, from); s != nil || err != nil {
@@ -110,23 +94,19 @@ func (r *Registry) recordFailure(id schema.Key, err error) error {
 	if len(r.failures) == 0 {
 		r.retryAt = time.Now().Add(retryAfter)
 	}
-	if unreachable, ok := errors.AsType[*url.Error](err); ok {
-		r.down = fmt.Errorf("cannot reach the schema registry at %s: %w; check that it is running", r.host, ops.Cause(unreachable.Err))
+	if unreachable, ok := errors.AsType[*subjects.UnreachableError](err); ok {
+		r.down = fmt.Errorf("%w; check that it is running", unreachable)
 		return r.down
 	}
-	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its text may be a proxy's whole page
-		err = fmt.Errorf("HTTP %d %s", response.StatusCode, cmp.Or(response.Message, http.StatusText(response.StatusCode)))
-	}
-	r.failures[id] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", id, r.host, err)
+	r.failures[id] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", id, r.client.Host(), err)
 	return r.failures[id]
 }
 
-func (r *Registry) lookup(ctx context.Context, key schema.Key) (sr.Schema, error) {
+func (r *Registry) lookup(ctx context.Context, key schema.Key) (subjects.Version, error) {
 	if key.ID != 0 {
-		return r.client.SchemaByID(ctx, int(key.ID))
+		return r.client.ByID(ctx, int(key.ID))
 	}
-	found, err := r.client.SchemaByGUID(ctx, key.GUID.String())
-	return found.Schema, err
+	return r.client.ByGUID(ctx, key.GUID.String())
 }
 
 func (r *Registry) fetch(ctx context.Context, id schema.Key) (*Schema, error) {
@@ -134,32 +114,27 @@ func (r *Registry) fetch(ctx context.Context, id schema.Key) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{Name: "schema " + id.String(), Source: stored.Schema}
-	if stored.Type == sr.TypeJSON {
+	s, kind := &Schema{Name: "schema " + id.String(), Source: stored.Text}, schema.Type(stored.Type)
+	if kind == schema.JSON {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
 	}
-	references, err := r.dependencies(ctx, stored)
-	if err != nil {
+	used, err := dependencies(ctx, r.client, stored.Schema)
+	switch {
+	case err != nil:
 		return nil, err
+	case kind == schema.Avro:
+		return s, s.compileAvro(used)
+	case kind == schema.Protobuf:
+		return s, s.compileProtobuf("", protobuf.Imports(used))
 	}
-	if stored.Type == sr.TypeAvro {
-		return s, s.compileAvro(references)
-	}
-	return s, s.compileProtobuf("", protobuf.Imports(references))
+	return nil, fmt.Errorf("its type %.40q is not supported", kind)
 }
 
-func (r *Registry) dependencies(ctx context.Context, s sr.Schema) ([]schema.Dependency, error) {
-	return schema.Resolve(referencesOf(s), func(subject string, version int) (string, []schema.Reference, error) {
+func dependencies(ctx context.Context, client *subjects.Client, s subjects.Schema) ([]schema.Dependency, error) {
+	return schema.Resolve(s.References, func(subject string, version int) (string, []schema.Reference, error) {
 		// Old records may need a version that has since been soft-deleted.
-		used, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), subject, version)
-		return used.Schema.Schema, referencesOf(used.Schema), err
+		used, err := client.Version(ctx, subject, version, true)
+		return used.Text, used.References, err
 	})
-}
-
-func referencesOf(s sr.Schema) (list []schema.Reference) {
-	for _, ref := range s.References {
-		list = append(list, schema.Reference(ref))
-	}
-	return list
 }

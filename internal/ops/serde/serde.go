@@ -1,5 +1,5 @@
 // Package serde decodes the keys and values of records to JSON, with Avro, Protobuf and JSON schemas from a
-// Confluent-compatible registry or from local files.
+// Confluent-compatible registry or from local files. It also encodes JSON with a registered schema.
 package serde
 
 import (

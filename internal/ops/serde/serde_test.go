@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -43,11 +44,11 @@ func expect(t *testing.T, d *Decoder, value, want string) {
 
 func withRegistry(t *testing.T, address string) *Decoder {
 	t.Helper()
-	r, err := NewRegistry(address)
+	client, err := subjects.New(address, subjects.Access{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Decoder{Registry: r}
+	return &Decoder{Registry: NewRegistry(client)}
 }
 
 func TestRegistrySchemas(t *testing.T) {

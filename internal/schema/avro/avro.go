@@ -51,6 +51,7 @@ type Type struct {
 	Size     int    // of a fixed
 	Logical  string // "" unless the logical type is known and valid
 	Scale    int    // of a decimal
+	Digits   int    // the precision of a decimal
 
 	isError       bool
 	referenced    bool // defined by a dependency
@@ -135,7 +136,7 @@ func (t *Type) setLogical(definition *input.Value) {
 		scale, ok := integer(definition.Get("scale"))
 		fits := t.Kind == Bytes || t.Kind == Fixed && float64(precision) <= math.Log10(2)*(8*float64(t.Size)-1)
 		if valid = fits && precision > 0 && (ok || definition.Get("scale") == nil) && scale >= 0 && scale <= precision; valid {
-			t.Scale = scale
+			t.Scale, t.Digits = scale, precision
 		}
 	}
 	if valid {

@@ -52,17 +52,17 @@ var levels = map[string]int{
 
 	"internal/ops": 1, "internal/ops/envelope": 2, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 
-	"internal/ops/messages": 3, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
+	"internal/ops/messages": 4, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
 
 	"internal/schema/input": 0, "internal/schema/avro": 1, "internal/schema/protobuf": 1, "internal/schema/jsonschema": 1, "internal/schema": 2,
 
 	"proto/registry/v1": 0, "internal/coordinator/schemas": 3, "internal/coordinator/schemarpc": 3, "internal/registry": 5,
 
-	"internal/ops/serde": 2, "internal/ops/replay": 4,
+	"internal/ops/subjects": 2, "internal/ops/serde": 3, "internal/ops/schemacopy": 3, "internal/ops/replay": 5, "internal/cli/schemas": 7,
 
 	"internal/problem": 0, "internal/testutil/wait": 0, "proto/admin/v1": 0,
 
-	"internal/console/series": 0, "internal/console/view": 3, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
+	"internal/console/series": 0, "internal/console/view": 4, "internal/console/monitor": 5, "internal/console": 6, "internal/cli/webconsole": 7,
 
 	"internal/objectstore": 1, "internal/objectstore/httpstore": 1, "internal/objectstore/s3": 2, "internal/objectstore/azure": 2, "internal/objectstore/storetest": 2,
 
@@ -85,7 +85,7 @@ var testOnly = []string{"internal/objectstore/storetest", "internal/testutil/wai
 // same lists the few imports within one level, each with its reason.
 var same = map[string]string{
 	"internal/config -> internal/objectstore":                        "the settings hold the options of the store",
-	"internal/ops/serde -> internal/schema":                          "decoding uses the registry's wire format and references",
+	"internal/ops/subjects -> internal/schema":                       "a version holds references",
 	"proto/backup/v1 -> proto/cluster/v1":                            "a point has the name and the tier pointers that the metadata has",
 	"internal/coordinator/schemarpc -> internal/coordinator/schemas": "it carries the results of the state machine",
 	"proto/cluster/v1 -> proto/metadata/v1":                          "an answer may carry a record",

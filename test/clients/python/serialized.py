@@ -41,7 +41,7 @@ class Registry:
 
     def responses(self) -> dict[str, Any]:
         return {
-            path: r.schema.to_dict() | {"schema": self.texts.get(subject, r.schema.schema_str)}
+            path: r.schema.to_dict() | {"id": r.schema_id, "schema": self.texts.get(subject, r.schema.schema_str)}
             for subject, r in self.subjects.items()
             for path in (f"/schemas/ids/{r.schema_id}", f"/schemas/guids/{r.guid}", f"/subjects/{subject}/versions/1")
         }

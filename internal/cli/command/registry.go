@@ -1,0 +1,123 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/properties"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
+)
+
+const defaultRegistry = "http://localhost:8081"
+
+// RegistryAddress is a flag that names a schema registry.
+type RegistryAddress struct {
+	Flag  string
+	Value string // a URL or @FILE; "" selects schema.registry.url, or else the default
+}
+
+// Add adds --schema-registry to a command that cannot work without a registry.
+func (a *RegistryAddress) Add(cmd *cobra.Command) {
+	a.Flag = "--schema-registry"
+	TextVar(cmd.Flags(), &a.Value, "schema-registry", "", "url",
+		"schema registry; @FILE reads the URL from a file (schema.registry.url; default "+defaultRegistry+")")
+}
+
+// NewRegistryClient gives a command, and those below it, the flags of a client that contacts only schema registries.
+func NewRegistryClient(g *Globals, cmd *cobra.Command) *Client {
+	c := NewAdminClient(g, cmd)
+	FormatVar(cmd.PersistentFlags(), &c.Format)
+	cmd.PersistentFlags().DurationVar(&c.Timeout, "timeout", time.Minute, "how long to wait for each response")
+	return c
+}
+
+// Registry returns a client with the TLS settings and registry credentials of the command. It does not contact the registry.
+func (c *Client) Registry(cmd *cobra.Command, address RegistryAddress) (*subjects.Client, error) {
+	c.cmd = cmd
+	p, err := c.properties()
+	if err != nil {
+		return nil, err
+	}
+	return c.RegistryWith(cmd, address, p)
+}
+
+// RegistryWith is Registry for other properties than those of the command.
+func (c *Client) RegistryWith(cmd *cobra.Command, address RegistryAddress, p *properties.Properties) (*subjects.Client, error) {
+	c.cmd = cmd
+	return c.registry(address, p, func() (subjects.Access, error) { return p.RegistryCredentials(c.askLogin) })
+}
+
+// RegistryInheritsSASL reports whether each user of the connector presents their Kafka credentials to the registry.
+func (c *Connector) RegistryInheritsSASL() bool { return c.settings.RegistryInheritsSASL() }
+
+// RegistryOf returns a registry client for another user, with the configured TLS settings.
+func (c *Connector) RegistryOf(address RegistryAddress, user, password string) (*subjects.Client, error) {
+	return c.flags.registry(address, c.settings, func() (subjects.Access, error) {
+		return subjects.Access{User: user, Password: password}, nil
+	})
+}
+
+func (c *Client) registry(address RegistryAddress, p *properties.Properties, credentials func() (subjects.Access, error)) (*subjects.Client, error) {
+	if c.Timeout <= 0 {
+		return nil, Usagef("--timeout %v: must be greater than 0", c.Timeout)
+	}
+	if err := Filled(c.cmd, strings.TrimPrefix(address.Flag, "--")); err != nil {
+		return nil, err
+	}
+	location, from := address.Value, address.Flag
+	if file, ok := strings.CutPrefix(location, "@"); ok { // keeps a password out of the process list
+		var err error
+		if location, err = properties.ReadText(file); err != nil {
+			return nil, Usagef("%s: %v", from, err)
+		}
+	} else if location == "" {
+		location, from = cmp.Or(p.RegistryURL(), defaultRegistry), "schema.registry.url"
+	}
+	u, err := subjects.ParseURL(strings.TrimSpace(location))
+	if err != nil {
+		return nil, Usagef("%s: %v", from, err)
+	}
+	var access subjects.Access
+	if u.User == nil {
+		access, err = credentials()
+	}
+	if access.Timeout = c.Timeout; err == nil && u.Scheme == "https" {
+		access.TLS, err = p.RegistryTLS(u.Hostname())
+	}
+	if err != nil {
+		return nil, WithCode(ExitUsage, err)
+	}
+	return subjects.New(u.String(), access)
+}
+
+// ExplainRegistry adds a remedy and an exit code to an error of a registry client.
+func (c *Client) ExplainRegistry(err error) error {
+	unreachable, isUnreachable := errors.AsType[*subjects.UnreachableError](err)
+	switch status := subjects.Status(err); {
+	case err == nil || errors.As(err, new(*exitError)):
+		return err
+	case c.cmd.Context().Err() != nil:
+		return errors.New("interrupted")
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%w; check the registry, or raise --timeout", err)
+	case isUnreachable && aboutOurs(err):
+		return fmt.Errorf("%w; set -X ssl.keystore.location=FILE to a client certificate that the registry trusts", err)
+	case isUnreachable:
+		return cmp.Or(certificateError(unreachable.Host, err), fmt.Errorf("%w; check the URL, and the nodes' registry.listeners", err))
+	case subjects.IsNotFound(err):
+		return WithCode(ExitUnhealthy, err)
+	case status == http.StatusUnauthorized:
+		return fmt.Errorf("%w; check the credentials: put user:password@ into the URL, set basic.auth.user.info or bearer.auth.token, "+
+			"or send the SASL credentials with -X basic.auth.credentials.source=SASL_INHERIT", err)
+	case status == http.StatusNotFound || status/100 == 3:
+		return fmt.Errorf("%w; check that the URL is that of a schema registry", err)
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package properties
+
+import (
+	"context"
+	"crypto/tls"
+	"regexp"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+)
+
+// The properties of Confluent's clients for a schema registry.
+const (
+	registryURL    = "schema.registry.url"
+	registrySource = "basic.auth.credentials.source"
+	registryUser   = "basic.auth.user.info"
+	registryToken  = "bearer.auth.token"
+)
+
+var furtherURLs = regexp.MustCompile(`\s*,\s*https?://.*`)
+
+// RegistryURL returns the first address in schema.registry.url, or "".
+func (p *Properties) RegistryURL() string {
+	return furtherURLs.ReplaceAllString(p.get(registryURL), "")
+}
+
+// RegistryInheritsSASL reports whether the registry gets the credentials of the Kafka client. That needs the user's
+// consent, because a third party may run the registry.
+func (p *Properties) RegistryInheritsSASL() bool {
+	return strings.EqualFold(p.get(registrySource), "SASL_INHERIT")
+}
+
+// RegistryTLS returns the TLS configuration for a registry. It trusts the system's CAs beside the configured ones,
+// because a cluster with a private CA may use a hosted registry.
+func (p *Properties) RegistryTLS(host string) (*tls.Config, error) {
+	base, err := p.TLS()
+	if err != nil {
+		return nil, err
+	}
+	c := certs.ForHost(base, host)
+	if configured := c.VerifyConnection; configured != nil && c.RootCAs != nil {
+		system := certs.ForHost(&tls.Config{}, host).VerifyConnection
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			if err := configured(state); err != nil && system(state) != nil {
+				return err
+			}
+			return nil
+		}
+	}
+	return c, nil
+}
+
+// RegistryCredentials returns the user and password, or the token, for a registry. ask is called for a missing password.
+func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) (access subjects.Access, err error) {
+	switch source := strings.ToUpper(p.get(registrySource)); {
+	case p.RegistryInheritsSASL():
+		return p.inheritedCredentials(ask)
+	case source != "" && source != "URL" && source != "USER_INFO":
+		return access, p.wrong(registrySource, "is not supported", "use URL, USER_INFO or SASL_INHERIT")
+	case p.has(registryToken):
+		access.Token = func(context.Context) (string, error) { return p.get(registryToken), nil }
+	case source != "URL" && p.has(registryUser):
+		var ok bool
+		if access.User, access.Password, ok = strings.Cut(p.get(registryUser), ":"); !ok {
+			err = p.wrong(registryUser, "has no password", "use the form user:password")
+		}
+	}
+	return access, err
+}
+
+func (p *Properties) inheritedCredentials(ask func(user string) (string, error)) (access subjects.Access, _ error) {
+	a, err := p.account()
+	switch {
+	case err != nil:
+	case a.mechanisms[0] == byToken:
+		access.Token, err = p.tokenSource(a)
+	case a.user == "":
+		err = p.wrong("sasl.username", "is missing: SASL_INHERIT requires a user name", "set it, or set username in sasl.jaas.config")
+	default:
+		if access.User, access.Password = a.user, a.password; a.password == "" {
+			access.Password, err = ask(a.user)
+		}
+	}
+	return access, err
+}

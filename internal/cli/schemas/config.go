@@ -1,0 +1,146 @@
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
+)
+
+// configChange has the flags of schema config.
+type configChange struct {
+	compatibility, mode, alias string
+	normalize, force, reset    bool
+}
+
+func (c client) config() *cobra.Command {
+	var change configChange
+	cmd := &cobra.Command{
+		Use:   "config [SUBJECT]",
+		Short: "Show or change the compatibility level, mode and other settings",
+		Long: "Applies the given changes, and prints the settings of a subject, or without a subject the global settings.\n" +
+			"The compatibility levels are NONE, BACKWARD, FORWARD and FULL, the last three also with _TRANSITIVE.",
+		Example: "  chronik-server schema config\n" +
+			"  chronik-server schema config orders-value --compatibility FULL_TRANSITIVE\n" +
+			"  chronik-server schema config orders-value --reset\n" +
+			"  chronik-server schema config --mode READONLY",
+		Args: command.RangeArgs(0, 1, "a subject"),
+	}
+	flags := cmd.Flags()
+	command.TextVar(flags, &change.compatibility, "compatibility", "", "level", "compatibility level of new versions")
+	command.TextVar(flags, &change.mode, "mode", "", "mode", "READWRITE, READONLY, READONLY_OVERRIDE or IMPORT")
+	command.TextVar(flags, &change.alias, "alias", "", "subject", "make the subject an alias of this one")
+	flags.BoolVar(&change.normalize, "normalize", false, "normalize schemas before they are registered or looked up")
+	flags.BoolVar(&change.force, "force", false, "set the mode IMPORT although schemas exist")
+	flags.BoolVar(&change.reset, "reset", false, "first remove the subject's own settings and mode")
+	return c.withRegistry(cmd, func(ctx context.Context, registry *subjects.Client, args []string) error {
+		subject := subjects.Global
+		if len(args) == 1 {
+			subject = args[0]
+		} else if change.reset || change.alias != "" {
+			return command.Usagef("--reset and --alias need a subject")
+		}
+		if err := command.Filled(cmd, "compatibility", "mode", "alias"); err != nil {
+			return err
+		}
+		if err := change.apply(ctx, registry, subject, flags.Changed("normalize")); err != nil {
+			return err
+		}
+		return c.printConfig(ctx, registry, subject)
+	})
+}
+
+func (c configChange) apply(ctx context.Context, registry *subjects.Client, subject string, setsNormalize bool) error {
+	config := subjects.Config{"compatibility": strings.ToUpper(c.compatibility), "alias": c.alias}
+	maps.DeleteFunc(config, func(_ string, value any) bool { return value == "" })
+	if setsNormalize {
+		config["normalize"] = c.normalize
+	}
+	var steps []func() error
+	if c.reset {
+		steps = append(steps,
+			func() error { return registry.SetMode(ctx, subject, "", false) },
+			func() error { return registry.DeleteConfig(ctx, subject) })
+	}
+	var changes []func() error
+	if mode := strings.ToUpper(c.mode); mode != "" {
+		changes = append(changes, func() error { return setMode(ctx, registry, subject, mode, c.force) })
+	}
+	if len(config) > 0 {
+		changes = append(changes, func() error { return registry.UpdateConfig(ctx, subject, config) })
+	}
+	if strings.HasPrefix(strings.ToUpper(c.mode), subjects.ReadOnly) { // which rejects changes of the settings
+		slices.Reverse(changes)
+	}
+	for _, step := range append(steps, changes...) {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setMode always sends force with IMPORT, because without it the registry permanently deletes all soft-deleted versions.
+func setMode(ctx context.Context, registry *subjects.Client, subject, mode string, force bool) error {
+	if mode == subjects.Import && !force {
+		names, err := registry.Subjects(ctx, true)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(names, subject) || subject == subjects.Global && len(names) > 0 {
+			return command.Usagef("schemas exist, and imports skip the compatibility check; confirm the mode IMPORT with --force")
+		}
+	}
+	return registry.SetMode(ctx, subject, mode, mode == subjects.Import)
+}
+
+type setting struct {
+	Name   string `json:"name"`
+	Value  any    `json:"value"`
+	Source string `json:"source"` // subject or global
+}
+
+func (c client) printConfig(ctx context.Context, registry *subjects.Client, subject string) error {
+	own, errOwn := registry.Config(ctx, subject, false)
+	effective, errEffective := registry.Config(ctx, subject, true)
+	ownMode, errOwnMode := registry.Mode(ctx, subject, false)
+	mode, errMode := registry.Mode(ctx, subject, true)
+	if err := cmp.Or(errOwn, errEffective, errOwnMode, errMode); err != nil {
+		return err
+	}
+	if mode != "" {
+		effective["mode"] = mode
+	}
+	if ownMode != "" {
+		own["mode"] = ownMode
+	}
+	names, settings := slices.Sorted(maps.Keys(effective)), []setting{}
+	for _, name := range names {
+		s := setting{name, effective[name], "global"}
+		if _, ok := own[name]; ok && subject != subjects.Global {
+			s.Source = "subject"
+		}
+		settings = append(settings, s)
+	}
+	return c.Print(command.Result{Value: settings, Names: names, Table: func(t *command.Table) {
+		t.Head("NAME", "VALUE", "SOURCE")
+		for _, s := range settings {
+			t.Row(s.Name, settingText(s.Value), s.Source)
+		}
+	}})
+}
+
+func settingText(value any) string {
+	if text, ok := value.(string); ok {
+		return text
+	}
+	encoded, _ := json.Marshal(value) // it was decoded from JSON
+	return string(encoded)
+}

@@ -1,0 +1,146 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/cli/properties"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/schemacopy"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+)
+
+func (c client) copy() *cobra.Command {
+	var (
+		from, to     = command.RegistryAddress{Flag: "--from"}, command.RegistryAddress{Flag: "--to"}
+		sourceConfig string
+		dryRun       bool
+	)
+	cmd := &cobra.Command{
+		Use:   "copy --from URL --to URL",
+		Short: "Copy all subjects from another registry",
+		Long: "Copies schemas with their IDs, GUIDs and version numbers, soft-deleted versions, and settings. It only reads\n" +
+			"the source. If the destination has a conflicting schema, it lists all conflicts and writes nothing. Repeat the\n" +
+			"command to resume a copy, or to transfer later changes.\n\n" +
+			"--command-config and -X apply to the destination only.",
+		Example: "  chronik-server schema copy --from http://old:8081 --to http://localhost:8081 --dry-run\n" +
+			"  chronik-server schema copy --from @source.url --to https://kafka:8081 --command-config admin.properties",
+		Args: command.NoArgs,
+	}
+	flags := cmd.Flags()
+	command.TextVar(flags, &from.Value, "from", "", "url", "source registry; @FILE reads the URL from a file")
+	command.TextVar(flags, &to.Value, "to", "", "url", "destination registry; @FILE reads the URL from a file")
+	command.TextVar(flags, &sourceConfig, "from-config", "", "file", "client properties for the source's TLS and authentication")
+	flags.BoolVar(&dryRun, "dry-run", false, "print the changes and conflicts without writing")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if from.Value == "" || to.Value == "" {
+			return command.Usagef("schema copy needs --from and --to")
+		}
+		sourceProperties := &properties.Properties{}
+		if flags.Changed("from-config") {
+			if err := sourceProperties.File("--from-config", sourceConfig, c.Environ); err != nil {
+				return command.WithCode(command.ExitUsage, err)
+			}
+		}
+		source, err := c.RegistryWith(cmd, from, sourceProperties)
+		if err != nil {
+			return err
+		}
+		defer source.Close()
+		destination, err := c.Registry(cmd, to)
+		if err != nil {
+			return err
+		}
+		defer destination.Close()
+		return c.ExplainRegistry(c.runCopy(cmd.Context(), source, destination, dryRun))
+	}
+	return cmd
+}
+
+func (c client) runCopy(ctx context.Context, source, destination *subjects.Client, dryRun bool) error {
+	plan, err := schemacopy.Prepare(ctx, source, destination)
+	if err != nil {
+		return err
+	}
+	if len(plan.Skipped) > 0 {
+		c.Warn("not copying the subjects of named contexts: " + text.Printable(ops.Some(plan.Skipped)))
+	}
+	if len(plan.Conflicts) == 0 && !dryRun {
+		if err := plan.Apply(ctx, destination); err != nil {
+			return command.WithCode(command.ExitFailed,
+				fmt.Errorf("%w; the copy is incomplete, and subjects may remain in the mode IMPORT until you repeat it", c.ExplainRegistry(err)))
+		}
+	}
+	if err := c.Print(copyResult(plan, dryRun)); err != nil || len(plan.Conflicts) == 0 {
+		return err
+	}
+	return fmt.Errorf("found %s, and wrote nothing; resolve them, or copy to an empty registry", ops.Plural(len(plan.Conflicts), "conflict"))
+}
+
+// copyReport is the result of schema copy.
+type copyReport struct {
+	Applied    bool                 `json:"applied"`
+	Imports    []row                `json:"imports"`
+	Deletions  []row                `json:"softDeletions"`
+	Settings   []schemacopy.Setting `json:"settings"`
+	ReservedID int                  `json:"reservedId,omitempty"`
+	Unchanged  int                  `json:"unchanged"`
+	Conflicts  []string             `json:"conflicts"`
+	Skipped    []string             `json:"skipped"`
+}
+
+func copyResult(p *schemacopy.Plan, dryRun bool) command.Result {
+	report := copyReport{
+		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), ops.NonNil(p.Settings), p.ReservedID, p.Unchanged,
+		ops.NonNil(p.Conflicts), ops.NonNil(p.Skipped),
+	}
+	var names []string
+	for _, v := range p.Imports {
+		names = append(names, v.Subject)
+	}
+	slices.Sort(names)
+	return command.Result{Value: report, Names: slices.Compact(names), Table: report.table}
+}
+
+func (r copyReport) table(t *command.Table) {
+	for _, conflict := range r.Conflicts {
+		t.Line("conflict: %s", conflict)
+	}
+	if len(r.Conflicts) > 0 {
+		return
+	}
+	if len(r.Imports)+len(r.Deletions)+len(r.Settings)+r.ReservedID > 0 {
+		t.Head("SUBJECT", "CHANGE")
+	}
+	for _, v := range r.Imports {
+		t.Row(v.Subject, fmt.Sprintf("import version %d with ID %d", v.Version, v.ID))
+	}
+	for _, v := range r.Deletions {
+		t.Row(v.Subject, fmt.Sprintf("soft-delete version %d", v.Version))
+	}
+	for _, s := range r.Settings {
+		var pairs []string
+		for _, name := range slices.Sorted(maps.Keys(s.Config)) {
+			pairs = append(pairs, name+"="+settingText(s.Config[name]))
+		}
+		if s.Mode != "" {
+			pairs = append(pairs, "mode="+s.Mode)
+		}
+		t.Row(command.OrDash(s.Subject), "set "+strings.Join(pairs, ", "))
+	}
+	if r.ReservedID > 0 {
+		t.Row("-", fmt.Sprintf("reserve the IDs up to %d", r.ReservedID))
+	}
+	verb := "copied"
+	if !r.Applied {
+		verb = "dry run: would copy"
+	}
+	t.Line("%s %s; %d already up to date", verb, ops.Plural(len(r.Imports), "version"), r.Unchanged)
+}

@@ -1,0 +1,96 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
+)
+
+// deletion is the result of schema delete.
+type deletion struct {
+	Subject   string `json:"subject"`
+	Versions  []int  `json:"versions"`
+	Permanent bool   `json:"permanent"`
+}
+
+func (c client) delete() *cobra.Command {
+	var (
+		version        versionFlag
+		permanent, yes bool
+	)
+	cmd := &cobra.Command{
+		Use: "delete SUBJECT", Aliases: []string{"rm"},
+		Short: "Delete a subject or one of its versions",
+		Long: "Soft-deletes a subject or a version. Its schemas stay readable by ID, so consumers can still decode old records.\n" +
+			"After --permanent, records that use a schema cannot be decoded, unless another version has the same ID.",
+		Example: "  chronik-server schema delete orders-value --version 3\n  chronik-server schema delete orders-value --permanent --yes",
+		Args:    command.RangeArgs(1, 1, "a subject"),
+	}
+	cmd.Flags().Var(&version, "version", "delete only this version")
+	cmd.Flags().BoolVar(&permanent, "permanent", false, "delete permanently")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return c.withRegistry(cmd, func(ctx context.Context, registry *subjects.Client, args []string) error {
+		d, err := selectVersions(ctx, registry, args[0], int(version), permanent)
+		if err == nil && permanent && !yes {
+			err = c.Confirm(ctx, fmt.Sprintf("Permanently delete %s? Records that use these schemas may become undecodable.", d))
+		}
+		if err == nil {
+			err = d.apply(ctx, registry, version == 0)
+		}
+		if err != nil {
+			return err
+		}
+		return c.Print(command.Result{Value: d, Names: []string{d.Subject}, Table: func(t *command.Table) {
+			if permanent {
+				t.Line("permanently deleted %s", d.String())
+			} else {
+				t.Line("soft-deleted %s", d.String())
+			}
+		}})
+	})
+}
+
+// selectVersions resolves "latest" once, so that both steps of a permanent deletion affect the same version.
+func selectVersions(ctx context.Context, registry *subjects.Client, subject string, number int, permanent bool) (*deletion, error) {
+	if number == 0 {
+		numbers, err := registry.Versions(ctx, subject, permanent)
+		return &deletion{subject, numbers, permanent}, err
+	}
+	v, err := registry.Version(ctx, subject, number, permanent && number != subjects.Latest)
+	return &deletion{subject, []int{v.Number}, permanent}, err
+}
+
+// apply soft-deletes first, which the API requires before a permanent deletion.
+func (d *deletion) apply(ctx context.Context, registry *subjects.Client, wholeSubject bool) error {
+	step := func(permanent bool) (err error) {
+		if wholeSubject {
+			d.Versions, err = registry.DeleteSubject(ctx, d.Subject, permanent)
+		} else {
+			_, err = registry.DeleteVersion(ctx, d.Subject, d.Versions[0], permanent)
+		}
+		return err
+	}
+	if err := step(false); !d.Permanent || err != nil && !subjects.IsNotFound(err) {
+		return err
+	}
+	return step(true)
+}
+
+func (d *deletion) String() string {
+	noun := "version"
+	if len(d.Versions) != 1 {
+		noun = "versions"
+	}
+	var numbers []string
+	for _, number := range slices.Sorted(slices.Values(d.Versions)) {
+		numbers = append(numbers, strconv.Itoa(number))
+	}
+	return fmt.Sprintf("%s %s of %q", noun, strings.Join(numbers, ", "), d.Subject)
+}

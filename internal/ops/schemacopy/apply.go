@@ -1,0 +1,140 @@
+package schemacopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/ops/subjects"
+)
+
+// placeholder is the subject that briefly holds a reserved ID. The API has no other way to advance the counter.
+const placeholder = "chronik-schema-copy-placeholder"
+
+// Apply writes a plan to the destination, and then verifies that the destination matches what was read from the source.
+// Only the subjects that change are in the mode IMPORT meanwhile, so the others remain writable.
+func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
+	if len(p.Conflicts) > 0 {
+		return errors.New("the plan has conflicts")
+	}
+	if err := p.reserveID(ctx, destination); err != nil {
+		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
+	}
+	if p.Empty() {
+		return nil
+	}
+	changed := p.changedSubjects()
+	for _, name := range changed {
+		if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
+			return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
+		}
+	}
+	if err := p.writeVersions(ctx, destination); err != nil {
+		return err
+	}
+	for _, name := range append(changed, subjects.Global) {
+		if err := p.writeSettings(ctx, destination, name); err != nil {
+			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
+		}
+	}
+	return p.verify(ctx, destination)
+}
+
+func (p *Plan) changedSubjects() []string {
+	changed := map[string]bool{}
+	for _, v := range slices.Concat(p.Imports, p.Deletions) {
+		changed[v.Subject] = true
+	}
+	for _, s := range p.Settings {
+		changed[s.Subject] = true
+	}
+	delete(changed, subjects.Global)
+	return slices.Sorted(maps.Keys(changed))
+}
+
+func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) error {
+	for _, s := range p.Settings { // a reference may name an alias
+		if alias, ok := s.Config["alias"]; ok {
+			if err := destination.UpdateConfig(ctx, s.Subject, subjects.Config{"alias": alias}); err != nil {
+				return fmt.Errorf("cannot configure %s: %w", describe(s.Subject), err)
+			}
+		}
+	}
+	for _, v := range p.Imports {
+		if err := destination.Import(ctx, v); err != nil {
+			return fmt.Errorf("cannot import %v: %w", keyOf(v), err)
+		}
+	}
+	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
+		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); err != nil && !subjects.IsNotFound(err) {
+			return fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+		}
+	}
+	return nil
+}
+
+// writeSettings writes all settings of a subject, because deleting its last version may have removed them.
+func (p *Plan) writeSettings(ctx context.Context, destination *subjects.Client, name string) error {
+	if name == subjects.Global {
+		if len(p.Settings) == 0 || p.Settings[0].Subject != name {
+			return nil
+		}
+		return destination.UpdateConfig(ctx, name, p.Settings[0].Config)
+	}
+	if config := p.from.subjects[name].config; len(config) > 0 {
+		if err := destination.UpdateConfig(ctx, name, config); err != nil {
+			return err
+		}
+	}
+	return destination.SetMode(ctx, name, p.finalMode(name), true)
+}
+
+// reserveID imports and permanently deletes a schema with the reserved ID. It also removes the remains of an earlier attempt.
+func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) error {
+	remove := func() error {
+		for _, permanent := range []bool{false, true} {
+			if _, err := destination.DeleteSubject(ctx, placeholder, permanent); err != nil && !subjects.IsNotFound(err) {
+				return err
+			}
+		}
+		return destination.SetMode(ctx, placeholder, "", false)
+	}
+	if _, remains := p.to.subjects[placeholder]; remains {
+		if err := remove(); err != nil {
+			return err
+		}
+	}
+	if p.ReservedID == 0 {
+		return nil
+	}
+	if err := destination.SetMode(ctx, placeholder, subjects.Import, true); err != nil {
+		return err
+	}
+	text := fmt.Sprintf(`{"type":"record","name":"Reserved%d","fields":[]}`, p.ReservedID)
+	v := subjects.Version{Subject: placeholder, Number: 1, ID: p.ReservedID, Schema: subjects.Schema{Text: text}}
+	return cmp.Or(destination.Import(ctx, subjects.Entry{Version: v}), remove())
+}
+
+// verify detects a destination that accepts an import, but stores something else.
+func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
+	to, err := read(ctx, destination)
+	if err != nil {
+		return err
+	}
+	switch rest := newPlan(p.from, to); {
+	case len(rest.Conflicts) > 0:
+		err = errors.New(rest.Conflicts[0])
+	case len(rest.Imports) > 0:
+		err = fmt.Errorf("%v is missing", keyOf(rest.Imports[0]))
+	case len(rest.Deletions) > 0:
+		err = fmt.Errorf("%v is not soft-deleted", keyOf(rest.Deletions[0]))
+	case len(rest.Settings) > 0:
+		err = fmt.Errorf("%s has other settings", describe(rest.Settings[0].Subject))
+	default:
+		return nil
+	}
+	return fmt.Errorf("the destination differs from the source after the copy: %w", err)
+}

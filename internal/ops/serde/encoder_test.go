@@ -1,0 +1,112 @@
+package serde
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+const (
+	priceAvro = `{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}`
+	timeAvro  = `{"type":"long","logicalType":"timestamp-millis"}`
+	treeAvro  = `{"type":"record","name":"Tree","fields":[{"name":"next","type":["null","Tree"],"default":null},
+		{"name":"size","type":["float","long",` + priceAvro + `],"default":1},{"name":"at","type":` + timeAvro + `,"default":0},
+		{"name":"tags","type":{"type":"map","values":{"type":"array","items":"string"}},"default":{}}]}`
+)
+
+// field returns an Avro record whose field f has the given type.
+func field(of string) string {
+	return `{"type":"record","name":"R","fields":[{"name":"f","type":` + of + `}]}`
+}
+
+func TestAvroEncoding(t *testing.T) {
+	for _, c := range []struct{ schema, document, want, problem string }{
+		{schema: cityAvro, document: `{"name":"Lima"}`, want: "\x02\x08Lima"},
+		{schema: cityAvro, document: `{"name":{"string":"Lima"}}`, want: "\x02\x08Lima"},
+		{schema: cityAvro, document: `{"name":null}`, want: "\x00"},
+		{schema: cityAvro, document: `{}`, problem: `field "name": it is missing`},
+		{schema: cityAvro, document: `{"name":null,"nmae":1}`, problem: `no field "nmae"`},
+		{schema: cityAvro, document: `{"name":1}`, problem: "expected null or string"},
+		{schema: cityAvro, document: `{"name":null} {}`, problem: "JSON"},
+		{schema: treeAvro, document: `{}`, want: "\x00\x00\x00\x00\x80\x3f\x00\x00"},
+		{schema: treeAvro, document: `{"tags":{"a":[1]}}`, problem: `field "tags.a.0": expected string`},
+		{schema: `"long"`, document: `9007199254740993`, want: "\x82\x80\x80\x80\x80\x80\x80\x20"},
+		{schema: `["float","long"]`, document: `16777217`, want: "\x02\x82\x80\x80\x10"},
+		{schema: `"int"`, document: `2147483648`, problem: "range of int"},
+		{schema: `"int"`, document: `1.5`, problem: "whole number"},
+		{schema: `"float"`, document: `1e39`, problem: "too large"},
+		{schema: `"bytes"`, document: `"\u00ffa"`, want: "\xffa"},
+		{schema: `"bytes"`, document: `"€"`, problem: `\u00ff`},
+		{schema: field(priceAvro), document: `{"f":-1.29}`, want: "\x04\xff\x7f"},
+		{schema: field(priceAvro), document: `{"f":1.234}`, problem: "2 decimal places"},
+		{schema: field(priceAvro), document: `{"f":100}`, problem: "precision of 4"},
+		{schema: field(priceAvro), document: `{"f":"1.5"}`, problem: "without quotes"},
+		{schema: field(priceAvro), document: `{"f":1e999999999}`, problem: "digits"},
+		{schema: timeAvro, document: `"1970-01-01T01:00:00.001+01:00"`, want: "\x02"},
+		{schema: timeAvro, document: `"1970-01-01T00:00:00.0001Z"`, problem: "precision"},
+		{schema: `{"type":"record","name":"R","fields":[{"name":"f","type":"R","default":{}}]}`, document: `{}`, problem: "too complex"},
+	} {
+		encode, err := avroEncoding(c.schema, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := encode(nil, []byte(c.document))
+		if string(got) != c.want || (err != nil) != (c.problem != "") || err != nil && !strings.Contains(err.Error(), c.problem) {
+			t.Errorf("%s as %s: got %q, %v; want %q%s", c.document, c.schema, got, err, c.want, c.problem)
+		}
+	}
+}
+
+func TestEncoder(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	registry.SeedSchema("city", 1, 1, sr.Schema{Type: sr.TypeProtobuf, Schema: cityProto})
+	registry.SeedSchema("trip", 1, 2, sr.Schema{
+		Type: sr.TypeProtobuf, Schema: tripProto, References: []sr.SchemaReference{{Name: "geo/city.proto", Subject: "city", Version: 1}},
+	})
+	registry.SeedSchema("count", 1, 3, sr.Schema{Type: sr.TypeJSON, Schema: `{"type":"integer"}`})
+	client := withRegistry(t, registry.URL()).Registry.Client()
+	e, err := NewEncoder(t.Context(), client, Selection{Subject: "count"}, Selection{Subject: "trip", Message: "Trip.Leg"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r := &kgo.Record{Key: []byte("7"), Value: []byte(legJSON), Headers: []kgo.RecordHeader{{Key: schema.ValueHeader}, {Key: "trace"}}}
+	if err := e.Encode(r); err != nil || string(r.Key) != framed(3, "7") || string(r.Value) != framed(2, "\x04\x02\x00"+leg) || len(r.Headers) != 1 {
+		t.Errorf("got %q, %q, %q, %v", r.Key, r.Value, r.Headers, err)
+	}
+	if r := new(kgo.Record); e.Encode(r) != nil || r.Key != nil || r.Value != nil {
+		t.Errorf("a tombstone became %q, %q", r.Key, r.Value)
+	}
+	for _, r := range []*kgo.Record{kgo.KeyStringRecord(`"7"`, legJSON), kgo.KeyStringRecord("7", `{"to":1}`), {Value: []byte{}}} {
+		if err := e.Encode(r); err == nil || !strings.Contains(err.Error(), "does not match version 1") {
+			t.Errorf("got %v", err)
+		}
+	}
+	for _, s := range []Selection{{Subject: "none"}, {Subject: "trip", Version: 2}, {Subject: "trip", Message: "Bus"}, {Subject: "count", Message: "Trip"}} {
+		if _, err := NewEncoder(t.Context(), client, Selection{}, s); err == nil {
+			t.Errorf("%v was loaded", s)
+		}
+	}
+}
+
+func FuzzAvroEncoding(f *testing.F) {
+	f.Add(`{"next":{"Tree":{"size":12.34}},"at":"2026-01-31T15:04:05Z","tags":{"a":["b"]}}`)
+	encode, errEncoding := avroEncoding(treeAvro, nil)
+	parsed, err := schema.Parse(schema.Avro, treeAvro, nil)
+	if err != nil || errEncoding != nil {
+		f.Fatal(err, errEncoding)
+	}
+	f.Fuzz(func(t *testing.T, document string) {
+		if payload, err := encode(nil, []byte(document)); err == nil {
+			if err := parsed.Validate(schema.Frame{}, payload); err != nil {
+				t.Errorf("%q is invalid: %v", payload, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,72 @@
+package subjects
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+)
+
+// Names returns in order all subjects, the soft-deleted ones, and the names that have only settings. Chronik lists all
+// of those. Confluent's API reveals only the aliases among them.
+func (c *Client) Names(ctx context.Context) ([]string, error) {
+	names, errNames := c.Subjects(ctx, true)
+	var configured []string
+	err := c.do(ctx, http.MethodGet, "/chronik/configured-subjects", nil, &configured)
+	if isUnsupported(err) {
+		configured, err = c.aliases(ctx)
+	}
+	names = append(names, configured...)
+	slices.Sort(names)
+	return slices.Compact(names), cmp.Or(errNames, err)
+}
+
+func (c *Client) aliases(ctx context.Context) (names []string, _ error) {
+	const pageSize = 100
+	for offset, first := 0, ""; ; offset += pageSize {
+		var page []struct {
+			Subject string
+			Aliases []string
+		}
+		err := c.do(ctx, http.MethodGet, "/schemas", nil, &page,
+			"aliases", "true", "latestOnly", "true", "offset", strconv.Itoa(offset), "limit", strconv.Itoa(pageSize))
+		if isUnsupported(err) {
+			return names, nil
+		}
+		for _, version := range page {
+			names = append(names, version.Aliases...)
+		}
+		if err != nil || len(page) != pageSize || page[0].Subject == first { // Karapace ignores the paging
+			return names, err
+		}
+		first = page[0].Subject
+	}
+}
+
+// MaxID returns the highest ID that the registry has assigned, or 0 if it does not report that. The API attaches it to
+// the response for an existing ID.
+func (c *Client) MaxID(ctx context.Context, existing int) (int, error) {
+	var response struct{ MaxID int }
+	err := c.do(ctx, http.MethodGet, "/schemas/ids/"+strconv.Itoa(existing), nil, &response, "fetchMaxId", "true")
+	return response.MaxID, err
+}
+
+// RetiredIDs returns the permanently deleted IDs with their GUIDs. Only Chronik reports them.
+func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
+	var retired []Version
+	err := c.do(ctx, http.MethodGet, "/chronik/retired-ids", nil, &retired)
+	if isUnsupported(err) {
+		return nil, nil
+	}
+	guids := map[int]string{}
+	for _, v := range retired {
+		guids[v.ID] = v.GUID
+	}
+	return guids, err
+}
+
+// isUnsupported reports whether a registry lacks a path.
+func isUnsupported(err error) bool {
+	return slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, Status(err))
+}

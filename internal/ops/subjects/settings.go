@@ -1,0 +1,73 @@
+package subjects
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"strconv"
+)
+
+// Global is the subject whose settings are the defaults of the registry.
+const Global = ""
+
+// The modes of a registry or a subject.
+const (
+	ReadWrite        = "READWRITE"
+	ReadOnly         = "READONLY"
+	ReadOnlyOverride = "READONLY_OVERRIDE"
+	Import           = "IMPORT"
+)
+
+// Config holds settings by the names under which the API updates them, such as compatibility and alias.
+type Config map[string]any
+
+// Config returns the settings of a subject, which may be empty. With inherit, global settings replace missing ones.
+func (c *Client) Config(ctx context.Context, subject string, inherit bool) (Config, error) {
+	config := Config{}
+	err := c.do(ctx, http.MethodGet, subjectPath("/config", subject), nil, &config, "defaultToGlobal", strconv.FormatBool(inherit))
+	if level, ok := config["compatibilityLevel"]; ok { // its name in responses
+		config["compatibility"] = level
+	}
+	maps.DeleteFunc(config, func(name string, value any) bool { return value == nil || name == "compatibilityLevel" })
+	return config, ignoreNotFound(err)
+}
+
+// UpdateConfig changes the given settings, and keeps the others.
+func (c *Client) UpdateConfig(ctx context.Context, subject string, config Config) error {
+	return c.do(ctx, http.MethodPut, subjectPath("/config", subject), config, nil)
+}
+
+// DeleteConfig removes all settings of a subject, if it has any.
+func (c *Client) DeleteConfig(ctx context.Context, subject string) error {
+	return ignoreNotFound(c.do(ctx, http.MethodDelete, subjectPath("/config", subject), nil, nil))
+}
+
+type modeBody struct {
+	Mode string `json:"mode"`
+}
+
+// Mode returns the mode of a subject, or "" if it has none. With inherit, it then returns the global mode.
+func (c *Client) Mode(ctx context.Context, subject string, inherit bool) (string, error) {
+	var body modeBody
+	err := c.do(ctx, http.MethodGet, subjectPath("/mode", subject), nil, &body, "defaultToGlobal", strconv.FormatBool(inherit))
+	if isUnsupported(err) { // the subject has no mode, or the registry has no modes
+		return "", nil
+	}
+	return body.Mode, err
+}
+
+// SetMode sets the mode of a subject, or removes it if mode is "". Without force, IMPORT requires an empty subject.
+func (c *Client) SetMode(ctx context.Context, subject, mode string, force bool) error {
+	path := subjectPath("/mode", subject)
+	if mode == "" {
+		return ignoreNotFound(c.do(ctx, http.MethodDelete, path, nil, nil))
+	}
+	return c.do(ctx, http.MethodPut, path, modeBody{mode}, nil, "force", strconv.FormatBool(force))
+}
+
+func ignoreNotFound(err error) error {
+	if IsNotFound(err) {
+		return nil
+	}
+	return err
+}
