@@ -34,6 +34,7 @@ var switches = [][]string{
 	{"updateStrategy=RollingUpdate", "updateStrategy=OnDelete"},
 	{"scaleDownCheck=auto", "scaleDownCheck=always", "scaleDownCheck=never"},
 	{"maintenanceNodes=null", "maintenanceNodes={0}"},
+	{"schemaRegistry=null", "schemaRegistry.enabled=true"},
 	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},
 }
 

@@ -69,7 +69,7 @@ maintenanceNodes: []
 podDisruptionBudget:
   enabled: true
 
-# Admit only the cluster's own pods to the Raft port. The client and admin ports are open to all.
+# Admit only the cluster's own pods to the Raft port. The client, registry and admin ports are open to all.
 networkPolicy:
   enabled: true
 
@@ -85,6 +85,10 @@ sasl:
   secretName: ""
   # More super users, such as "User:ops".
   superUsers: []
+
+# The schema registry, on port 8081 of every node and of the bootstrap Service. It uses the "tls" and "sasl" settings.
+schemaRegistry:
+  enabled: false
 
 # A listener for clients outside Kubernetes, with one Service for each node.
 external:

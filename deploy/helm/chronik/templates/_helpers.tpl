@@ -32,6 +32,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
+{{- define "chronik.registryScheme" -}}
+http{{ if .Values.tls.secretName }}s{{ end }}
+{{- end -}}
+
+{{- define "chronik.registryURL" -}}
+{{ include "chronik.registryScheme" . }}://{{ include "chronik.bootstrapHost" . }}:8081
+{{- end -}}
+
 {{/* The number of nodes of the installed release, even if it is stopped. 0 if that is unknown. */}}
 {{- define "chronik.installedNodes" -}}
 {{- $name := include "chronik.name" . -}}
@@ -81,6 +89,12 @@ sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512
 initial.users: SCRAM-SHA-256={{ $credential }},SCRAM-SHA-512={{ $credential }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: {{ prepend .Values.sasl.superUsers (print "User:" $user) | join ";" | quote }}
+{{- end }}
+{{- if (.Values.schemaRegistry).enabled }}
+registry.listeners: {{ include "chronik.registryScheme" . }}://:8081
+{{- if .Values.tls.secretName }}
+listener.name.registry.ssl.client.auth: {{ .Values.tls.clientAuth }}
+{{- end }}
 {{- end }}
 {{- with (.Values.tieredStorage).url }}
 remote.storage.url: {{ quote . }}

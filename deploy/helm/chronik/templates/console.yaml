@@ -28,6 +28,12 @@ spec:
             {{- if .Values.console.allowAnonymous }}
             - --allow-anonymous
             {{- end }}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - --schema-registry={{ include "chronik.registryURL" . }}
+            {{- if .Values.sasl.secretName }}
+            - -Xbasic.auth.credentials.source=SASL_INHERIT
+            {{- end }}
+            {{- end }}
             {{- range .Values.console.extraArgs }}
             - {{ quote . }}
             {{- end }}

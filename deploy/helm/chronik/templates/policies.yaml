@@ -23,7 +23,7 @@ spec:
     matchLabels: {{- include "chronik.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9092}, {port: 9094}, {port: 9644}]
+    - ports: [{port: 9092}, {port: 9094}, {port: 9644}{{ if (.Values.schemaRegistry).enabled }}, {port: 8081}{{ end }}]
     - ports: [{port: 5001}, {port: 9645}]
       from:
         - podSelector:

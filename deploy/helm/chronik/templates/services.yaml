@@ -10,6 +10,9 @@ spec:
   selector: {{- include "chronik.selector" . | nindent 4 }}
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
+    {{- if (.Values.schemaRegistry).enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 # The DNS names of the pods. Nodes must find each other before they are ready.
 apiVersion: v1

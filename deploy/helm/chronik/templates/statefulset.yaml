@@ -127,6 +127,9 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: raft, containerPort: 5001}
             - {name: admin, containerPort: 9644}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- if .Values.external.enabled }}
             - {name: external, containerPort: 9094}
             {{- end }}
