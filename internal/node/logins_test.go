@@ -119,8 +119,8 @@ func TestInitialUsers(t *testing.T) {
 	}
 }
 
-// Clients log in with the signed tokens of an identity provider, whose keys are in a file here.
-func TestTokens(t *testing.T) {
+// identityProvider returns a file with keys, and a function that signs a token of alice for an audience.
+func identityProvider(t *testing.T) (keyFile string, issue func(audience string) string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token := func(audience string) sasl.Mechanism {
+	return file, func(audience string) string {
 		now := time.Now().Unix()
 		signed, err := signer.Sign(fmt.Appendf(nil, `{"iss":"me","aud":%q,"client":"alice","iat":%d,"exp":%d}`, audience, now, now+60))
 		if err != nil {
@@ -147,8 +147,14 @@ func TestTokens(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return oauth.Auth{Token: text}.AsMechanism()
+		return text
 	}
+}
+
+// Clients log in with the signed tokens of an identity provider, whose keys are in a file here.
+func TestTokens(t *testing.T) {
+	file, issue := identityProvider(t)
+	token := func(audience string) sasl.Mechanism { return oauth.Auth{Token: issue(audience)}.AsMechanism() }
 	cfg := settings(t, "kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
 		"listener.name.sasl_plaintext.oauthbearer.sasl.server.callback.handler.class", "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		"sasl.oauthbearer.jwks.endpoint.url", "file://"+file, "sasl.oauthbearer.expected.issuer", "me", "sasl.oauthbearer.expected.audience", "others,chronik",

@@ -49,6 +49,7 @@ var all = slices.Concat(
 	tieredReplicaMutants,
 	rpcMutants,
 	schemaFormatMutants,
+	registryMutants,
 	securityMutants,
 	shareStateMutants,
 	storageMutants,

@@ -42,7 +42,7 @@ func TestMetricsPage(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Properties: map[string]string{
 			"listener.security.protocol.map": "RAFT:SSL", "ssl.truststore.location": "/keys/ca.pem",
 			"listener.name.raft.ssl.keystore.location": "/keys/node.pem", "telemetry.otlp.url": "http://127.0.0.1:1/v1/metrics",
-			"remote.storage.url": "file:///store",
+			"remote.storage.url": "file:///store", "registry.listeners": testcluster.RegistryListener,
 		}})
 		defer c.Close()
 		ca := certstest.New(t, "ca")

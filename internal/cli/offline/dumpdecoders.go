@@ -15,6 +15,7 @@ var topicDecoders = []topicDecoder{
 	{"offsets", metadata.OffsetsTopic, offsetsRecord},
 	{"transactions", metadata.TransactionStateTopic, transactionRecord},
 	{"share-state", metadata.ShareGroupStateTopic, shareStateRecord},
+	{"schema-registry", metadata.SchemaRegistryTopic, registryRecord},
 }
 
 // undecodedKey describes a record whose key is invalid or, without an error, of an unknown type.

@@ -62,8 +62,8 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 		Short: "Print and verify the contents of log files",
 		Long: "Prints and checks the batches in segment files (*.log) or in a partition directory, or the aborted\n" +
 			"transactions in a *.txnindex file. The records of internal topics are decoded; for a single segment\n" +
-			"or a renamed directory, add --offsets, --transactions or --share-state. --raft reads the\n" +
-			"metadata log and its snapshots; stop the node first. --verify prints one line per segment instead of the\n" +
+			"or a renamed directory, add --offsets, --transactions, --share-state or --schema-registry. --raft reads\n" +
+			"the metadata log and its snapshots; stop the node first. --verify prints one line per segment instead of the\n" +
 			"batches, and also checks offsets and indexes.\n\n" +
 			"For shared.wal, it lists the entries of the write-ahead log. After a power loss, segments may lack these\n" +
 			"records until the node starts again.\n\n" +

@@ -1,0 +1,131 @@
+package schemas
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// The behavior of requests is tested through HTTP, in internal/registry.
+
+func registration(t testing.TB, s *State, subject, text string) []coordinator.Record {
+	t.Helper()
+	r, err := s.Prepare(t.Context(), &Submission{Subject: subject, Content: Content{Text: text}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, records, err := r.Commit(s, 5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return records
+}
+
+func loaded(t *testing.T, position coordinator.Position, records []coordinator.Record) *Machine {
+	t.Helper()
+	m := New(Options{MaxBytes: 1 << 20, Publish: func(*State, error) {}})
+	for _, r := range records {
+		r.Position = position
+		if err := m.Apply(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.Loaded(coordinator.Now{})
+	return m
+}
+
+func read(m *Machine) (s *State, waits bool, err error) {
+	result := m.Read(func(state *State, e error) { s, err = state, e })
+	result.Replies[0](nil)
+	return s, !result.NoWait, err
+}
+
+func TestStoredForm(t *testing.T) {
+	var got []string
+	for _, r := range registration(t, new(State), "a/b", `{"type": "string"}`) {
+		got = append(got, string(r.Key)+" "+string(r.Value))
+	}
+	want := []string{
+		`schema/1/ {"guid":"095d71cf-1255-6b9d-5e33-0ad575b3df5d","schemaType":"AVRO","schema":"\"string\""}`,
+		`counter/0/ {"lastId":1}`,
+		`version/1/a/b {"id":1,"ts":5}`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the records are\n%q, want\n%q", got, want)
+	}
+}
+
+func TestReadsSeeOnlyCommittedWrites(t *testing.T) {
+	const position = 7
+	m := loaded(t, position, registration(t, new(State), "a", `"int"`))
+	if s, waits, _ := read(m); s.Schema(1) != nil || waits {
+		t.Errorf("a read sees an uncommitted schema, or waits for it (%t)", waits)
+	}
+	m.Committed(position)
+	if s, _, _ := read(m); s.Schema(1) == nil {
+		t.Error("a read misses a committed schema")
+	}
+}
+
+func TestReadsWaitForInheritedWrites(t *testing.T) {
+	m := loaded(t, coordinator.Inherited, registration(t, new(State), "a", `"int"`))
+	if s, waits, _ := read(m); s.Schema(1) == nil || !waits {
+		t.Errorf("a read misses a schema that the previous leader may have acknowledged, or does not wait for its commit (%t)", waits)
+	}
+}
+
+func TestLostRecordsAreReported(t *testing.T) {
+	for lost := range 2 { // the schema, the counter
+		m := loaded(t, coordinator.Committed, slices.Delete(registration(t, new(State), "a", `"int"`), lost, lost+1))
+		_, _, err := read(m)
+		if e, ok := errors.AsType[*Error](err); !ok || e.Code != CodeStore {
+			t.Errorf("without record %d, a read returns %v", lost, err)
+		}
+	}
+}
+
+func TestResolveAppliesAliases(t *testing.T) {
+	s := new(State)
+	apply := func(records ...coordinator.Record) {
+		var err error
+		if s, err = s.Apply(records...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, subject := range []string{"deleted", "kept", "redirected"} {
+		apply(registration(t, s, subject, `"int"`)...)
+	}
+	_, deletion, _ := s.DeleteSubject("deleted", false)
+	apply(deletion...)
+	apply(Key{Kind: KindConfig, Subject: "alias"}.record(Config{Alias: "kept"}), Key{Kind: KindConfig, Subject: "redirected"}.record(Config{Alias: "other"}))
+
+	r, err := s.Resolve(schema.Key{ID: 1})
+	if want := []Membership{{"alias", false}, {"deleted", true}, {"kept", false}}; err != nil || !slices.Equal(r.Subjects, want) {
+		t.Errorf("got %+v, %v; want the subjects %v", r, err, want)
+	}
+	if _, err := s.Resolve(schema.Key{ID: 2}); !errors.Is(err, ErrNotFound) {
+		t.Errorf("an unknown ID returns %v", err)
+	}
+}
+
+// FuzzRecords checks that a record is rejected or can be applied, replaced and deleted without a trace.
+func FuzzRecords(f *testing.F) {
+	for _, r := range registration(f, new(State), "a", `"int"`) {
+		f.Add(r.Key, r.Value)
+	}
+	f.Add([]byte("config/0/a"), []byte(`{"alias":"b"}`))
+	f.Add([]byte("mode/0/"), []byte(`{"mode":"IMPORT"}`))
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		r := coordinator.Record{Key: key, Value: value}
+		if _, err := new(State).Apply(r); err != nil {
+			return
+		}
+		s, err := new(State).Apply(r, r, coordinator.Record{Key: key})
+		if err != nil || s.Usage() != (Usage{}) {
+			t.Errorf("the tombstone leaves %+v: %v", s, err)
+		}
+	})
+}

@@ -1,0 +1,320 @@
+package registry
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestRegisterAndRead(t *testing.T) {
+	const guid = "095d71cf-1255-6b9d-5e33-0ad575b3df5d" // the MD5 of "string" with its quotes
+	script(t,
+		"GET /subjects", `[]`,
+		"GET /schemas/ids/1", 40403,
+		register("a", `"string"`), `{"id":1,"version":1,"guid":"`+guid+`"}`,
+		register("a", `{ "type": "string" }`), `{"id":1,"version":1}`,
+		register("b", `"string"`), `{"id":1,"version":1}`,
+		register("b", `"bytes"`), `{"id":2,"version":2}`,
+		register("b", `"int"`), 409,
+		register("b", `{"type":`), 42201,
+		register("b", `"int"`, `"schemaType":"XML"`), 42201,
+		register("new", ``), 42201,
+		"GET /subjects", `["a","b"]`,
+		"GET /subjects/b/versions", `[1,2]`,
+		"GET /subjects/b/versions/latest", `{"subject":"b","version":2,"id":2,"schemaType":"AVRO","schema":"\"bytes\"","ts":1000,"deleted":false}`,
+		"GET /subjects/b/versions/-1/schema", `"bytes"`,
+		"GET /subjects/b/versions/3", 40402,
+		"GET /subjects/b/versions/0", 42202,
+		"GET /subjects/b/versions/4294967297", 42202,
+		"GET /subjects/c/versions", 40401,
+		"GET /subjects/c/versions/1", 40401,
+		"GET /schemas/ids/1?subject=b&fetchMaxId=true", `{"subject":"b","schema":"\"string\"","maxId":2}`,
+		"GET /schemas/ids/1/schema", `"string"`,
+		"GET /schemas/ids/1/subjects", `["a","b"]`,
+		"GET /schemas/ids/1/versions", `[{"subject":"a","version":1},{"subject":"b","version":1}]`,
+		"GET /schemas/ids/4294967297", 40403,
+		"GET /schemas/guids/"+guid, `{"schema":"\"string\""}`,
+		"GET /schemas/guids/"+guid+"/ids", `[{"context":".","id":1}]`,
+		"GET /schemas/guids/none", 40403,
+		"POST /subjects/b "+body(`"string"`), `{"subject":"b","version":1,"id":1}`,
+		"POST /subjects/a "+body(`"bytes"`), 40403,
+		"POST /subjects/c "+body(`"bytes"`), 40401,
+		"GET /schemas/types", `["JSON","PROTOBUF","AVRO"]`,
+		"GET /contexts", `["."]`,
+		"GET /v1/metadata/id", `{"scope":{"clusters":{"kafka-cluster":"cluster"}}}`,
+		"GET /", `{}`,
+	)
+}
+
+func TestClientHabits(t *testing.T) {
+	script(t,
+		register("google%2Ftype%2Fa.proto", `"string"`), `{"id":1}`,
+		register("é%2F%252F+x", `"string"`), `{"id":1}`,
+		register("..", `"string"`), `{"id":1}`,
+		"GET /subjects/", `["..","google/type/a.proto","é/%2F+x"]`,
+		"GET //subjects/google%2Ftype%2Fa.proto/versions/", `[1]`,
+		"GET /subjects/:.:../versions", `[1]`,
+		"GET /contexts/./subjects/../versions", `[1]`,
+		"GET /subjects?subjectPrefix=:*:goo", `["google/type/a.proto"]`,
+		register(":.other:a", `"string"`), 42208,
+		register("a%00", `"string"`), 42208,
+		register(":.:", `"string"`), 42208,
+		"DELETE /subjects//versions/1", 404,
+		register("n", `"string"`, `"schemaType":null,"references":null,"metadata":null,"ruleSet":null,"id":null,"version":null,"guid":null,"new":[{}]`), `{"id":1}`,
+		register("n", `"bytes"`, `"schemaType":"","references":[],"id":-1,"version":0`), `{"id":2,"version":2,"metadata":null}`,
+		"POST /subjects/n \uFEFF"+body(`"string"`), `{"id":1}`,
+		"GET /associations/resources/-/orders?resourceType=topic", 404,
+		"POST /associations {}", 404,
+		"PUT /subjects", 405,
+	)
+	r := newRig(t)
+	r.want(register("a", `"string"`), `{}`)
+	for request, want := range map[string]int{"HEAD /subjects/a/versions": 200, "HEAD /subjects/b/versions": 404} {
+		if got := r.send(request).Code; got != want {
+			t.Errorf("%s: status %d, want %d", request, got, want)
+		}
+	}
+	for accept, want := range map[string]string{"*/*": mediaTypes[0], "application/json": "application/json"} {
+		if got := r.send("GET /subjects", "Accept", accept).Header().Get("Content-Type"); got != want {
+			t.Errorf("Accept %s: Content-Type %s, want %s", accept, got, want)
+		}
+	}
+}
+
+func TestNormalization(t *testing.T) {
+	one, other := body(`{"type":"object","title":"T"}`, `"schemaType":"JSON"`), body(`{"title":"T","type":"object"}`, `"schemaType":"JSON"`)
+	script(t,
+		"POST /subjects/a/versions?normalize=False "+one, `{"id":1}`,
+		"POST /subjects/a/versions?normalize=False "+other, `{"id":2}`,
+		"POST /subjects/b/versions?normalize=True "+one, `{"version":1}`,
+		"POST /subjects/b/versions?normalize=true "+other, `{"version":1}`,
+		`PUT /config/c {"normalize":true}`, `{"normalize":true}`,
+		"POST /subjects/c/versions "+one, `{"version":1}`,
+		"POST /subjects/c "+other, `{"version":1}`,
+	)
+}
+
+func TestProtobufForms(t *testing.T) {
+	r := newRig(t)
+	r.want(register("p", `syntax = "proto3"; message M { int32 a = 1; }`, `"schemaType":"PROTOBUF"`), `{"id":1}`)
+	var serialized struct{ Schema string }
+	if err := json.Unmarshal(r.send("GET /schemas/ids/1?format=serialized").Body.Bytes(), &serialized); err != nil || strings.Contains(serialized.Schema, " ") {
+		t.Fatalf("format=serialized returns %q: %v", serialized.Schema, err)
+	}
+	r.want(register("p", serialized.Schema, `"schemaType":"PROTOBUF"`), `{"id":1,"version":1}`)
+	if text := r.send("GET /schemas/ids/1/schema").Body.String(); !strings.Contains(text, "message M {") {
+		t.Errorf("the default format is %q", text)
+	}
+}
+
+func TestDeletion(t *testing.T) {
+	script(t,
+		register("a", record("x")), `{"id":1}`,
+		register("a", record("x", "y?")), `{"id":2}`,
+		`PUT /config/a {"compatibility":"FULL"}`, `{}`,
+		"DELETE /subjects/a/versions/2?permanent=true", 40407,
+		"DELETE /subjects/a?permanent=true", 40405,
+		"DELETE /subjects/a/versions/latest", `2`,
+		"DELETE /subjects/a/versions/2", 40406,
+		"GET /schemas/ids/2", `{"deleted":true,"schema":`+quote(record("x", "y?"))+`}`,
+		"GET /subjects/a/versions/2", 40402,
+		"GET /subjects/a/versions/2?deleted=true", `{"id":2}`,
+		"GET /subjects/a/versions?deleted=true", `[1,2]`,
+		"GET /subjects/a/versions?deletedOnly=true", `[2]`,
+		register("a", record("x", "y?")), `{"id":2,"version":3}`,
+		"DELETE /subjects/a", `[1,3]`,
+		"DELETE /subjects/a", 40404,
+		"GET /subjects", `[]`,
+		"GET /subjects?deleted=true", `["a"]`,
+		"GET /subjects/a/versions", 40401,
+		"DELETE /subjects/a?permanent=true", `[1,3]`,
+		"DELETE /subjects/a", 40401,
+		"GET /schemas/ids/2", 40403,
+		"GET /config/a", 40408,
+	)
+}
+
+func TestIDsAreNeverReused(t *testing.T) {
+	script(t,
+		register("a", `"string"`), `{"id":1}`,
+		"DELETE /subjects/a", `[1]`,
+		"DELETE /subjects/a?permanent=true", `[1]`,
+		register("a", `"int"`), `{"id":2,"version":1}`,
+		"GET /chronik/retired-ids", `[{"id":1}]`,
+		`PUT /mode/b {"mode":"IMPORT"}`, `{}`,
+		register("b", `"long"`, `"id":1,"version":1`), 42205,
+		register("b", `"long"`, `"id":2,"version":1`), 42205,
+		register("b", `"string"`, `"id":1,"version":1`), `{"id":1}`,
+	)
+}
+
+func TestReferences(t *testing.T) {
+	script(t,
+		register("h", holder, holderRef), 42201,
+		register("r", record("x")), `{"id":1}`,
+		register("h", holder, `"references":[{"name":"R","subject":"r","version":-1}]`), `{"id":2,`+holderRef+`}`,
+		"GET /subjects/r/versions/1/referencedby", `[2]`,
+		"GET /schemas/ids/2?format=resolved", body(strings.Replace(holder, `"R"`, record("x"), 1)),
+		"DELETE /subjects/r/versions/1", 42206,
+		"DELETE /subjects/r", 42206,
+		"DELETE /subjects/h", `[1]`,
+		"DELETE /subjects/r", `[1]`,
+		"DELETE /subjects/r?permanent=true", 42206, // schema 2 is still readable
+		"DELETE /subjects/h?permanent=true", `[1]`,
+		"DELETE /subjects/r?permanent=true", `[1]`,
+	)
+}
+
+func TestCompatibilityLevels(t *testing.T) {
+	// Version 1 requires a, and version 2 has a default for it. Only version 2 has b.
+	candidates := []string{record("a?", "b?", "c"), record("a?", "b"), record("b?"), record("a?", "b?", "c?")}
+	for level, accepted := range map[string][4]bool{
+		"NONE":                {true, true, true, true},
+		"BACKWARD":            {false, true, true, true},
+		"BACKWARD_TRANSITIVE": {false, false, true, true},
+		"FORWARD":             {true, true, true, true},
+		"FORWARD_TRANSITIVE":  {true, true, false, true},
+		"FULL":                {false, true, true, true},
+		"FULL_TRANSITIVE":     {false, false, false, true},
+	} {
+		for i, candidate := range candidates {
+			var outcome any = 409
+			if accepted[i] {
+				outcome = `{"version":3}`
+			}
+			script(t,
+				register("s", record("a")), `{}`,
+				register("s", record("a?", "b?")), `{}`,
+				`PUT /config {"compatibility":"`+level+`"}`, `{"compatibility":"`+level+`"}`,
+				"POST /compatibility/subjects/s/versions "+body(candidate), fmt.Sprintf(`{"is_compatible":%t,"messages":null}`, accepted[i]),
+				register("s", candidate), outcome,
+			)
+		}
+	}
+	script(t,
+		"POST /compatibility/subjects/s/versions/latest?verbose=true "+body(`"int"`), `{"is_compatible":true,"messages":[]}`,
+		"POST /compatibility/subjects/s/versions/1 "+body(`"int"`), 40402,
+		register("s", `"int"`), `{}`,
+		register("s", `"long"`), `{}`,
+		"POST /compatibility/subjects/s/versions/1 "+body(`"int"`), `{"is_compatible":true}`,
+		"POST /compatibility/subjects/s/versions/latest "+body(`"int"`), `{"is_compatible":false}`,
+		"POST /compatibility/subjects/s/versions/latest "+body(`{`), 42201,
+	)
+}
+
+func TestARegistrationRepeatsIfItsInputsChange(t *testing.T) {
+	for _, tt := range []struct {
+		meanwhile, request string
+		want               any
+	}{
+		{register("r", record("x", "y?")), register("r", strings.Replace(record("x", "y?"), `"int","default":0`, `"boolean","default":true`, 1)), 409},
+		{register("r", record("x", "y?")), register("r", record("x", "z?")), `{"version":3}`},
+		{register("r", record("x", "y?")), register("r", record("x", "y?")), `{"version":2}`},
+		{`PUT /config {"compatibility":"FULL"}`, register("r", record()), 409},
+		{`PUT /mode {"mode":"READONLY"}`, register("r", record()), 42205},
+		{"DELETE /subjects/r", register("h", holder, holderRef), 42201},
+	} {
+		r := newRig(t)
+		r.want(register("r", record("x")), `{}`)
+		r.store.beforeUpdate = func() { r.send(tt.meanwhile) }
+		r.want(tt.request, tt.want)
+	}
+}
+
+func TestConfig(t *testing.T) {
+	script(t,
+		"GET /config", `{"compatibilityLevel":"BACKWARD"}`,
+		"GET /config/a", 40408,
+		"DELETE /config/a", 40401,
+		`PUT /config {"compatibility":"full"}`, `{}`,
+		`PUT /config {"compatibility":"MOST"}`, 42203,
+		"GET /config/a?defaultToGlobal=true", `{"compatibilityLevel":"FULL"}`,
+		`PUT /config/a {"compatibility":"NONE","unknown":1}`, `{"compatibility":"NONE"}`,
+		`PUT /config/a {"normalize":true}`, `{}`,
+		"GET /config/a", `{"compatibilityLevel":"NONE","normalize":true}`,
+		`PUT /config/a {"normalize":null}`, `{}`,
+		"GET /chronik/configured-subjects", `["a"]`,
+		"DELETE /config/a", `{"compatibilityLevel":"NONE","normalize":null}`,
+		"DELETE /config", `{"compatibilityLevel":"FULL"}`,
+		"GET /config/", `{"compatibilityLevel":"BACKWARD"}`,
+	)
+}
+
+func TestAliases(t *testing.T) {
+	script(t,
+		`PUT /config/short {"alias":"long"}`, `{"alias":"long"}`,
+		register("short", `"int"`), `{"subject":"long"}`,
+		"GET /subjects/short/versions/1", `{"subject":"long"}`,
+		"GET /subjects", `["long"]`,
+		"GET /schemas?subjectPrefix=sh&aliases=true", `[{"subject":"long","aliases":["short"]}]`,
+		"POST /compatibility/subjects/short/versions/1 "+body(`"string"`), `{"is_compatible":false}`,
+		"DELETE /config/short", `{"alias":"long"}`,
+		"GET /subjects/short/versions", 40401,
+	)
+}
+
+func TestModes(t *testing.T) {
+	const guid = `"guid":"00000000-0000-0000-0000-000000000007"`
+	script(t,
+		"GET /mode", `{"mode":"READWRITE"}`,
+		"GET /mode/a", 40409,
+		`PUT /mode {"mode":"OTHER"}`, 42204,
+		register("a", `"int"`), `{"id":1}`,
+		register("a", `"long"`, `"id":7`), 42205,
+		`PUT /mode {"mode":"READONLY"}`, `{"mode":"READONLY"}`,
+		register("a", `"int"`), `{"id":1}`,
+		register("a", `"long"`), 42205,
+		"DELETE /subjects/a", 42205,
+		`PUT /config/a {"compatibility":"NONE"}`, 42205,
+		`PUT /mode/a {"mode":"IMPORT"}`, 42205,
+		`PUT /mode/a?force=true {"mode":"IMPORT"}`, `{}`,
+		register("a", `"string"`), 42205,
+		register("a", `"string"`, `"id":7,"version":1`), 42205,
+		register("a", `"string"`, `"id":7,"version":5,"ts":5`, guid), `{"id":7,"version":5,"ts":5,`+guid+`}`,
+		register("a", `"string"`, `"id":7,"version":5`, guid), `{"id":7,"version":5}`,
+		register("a", `"double"`, `"id":8,"version":6`, guid), 42205,
+		register("a", `"string"`, `"id":3,"version":2,"deleted":true`), `{"id":3,"deleted":true}`,
+		"DELETE /mode/a", `{"mode":"IMPORT"}`,
+		"GET /mode/a?defaultToGlobal=true", `{"mode":"READONLY"}`,
+		`PUT /mode/a {"mode":"READWRITE"}`, `{}`,
+		register("a", `"bytes"`), `{"id":8,"version":6}`,
+		`PUT /mode {"mode":"READONLY_OVERRIDE"}`, `{}`,
+		"DELETE /subjects/a", 42205,
+	)
+}
+
+func TestMetadataAndRules(t *testing.T) {
+	const (
+		metadata = `"metadata":{"properties":{"owner":"me"},"tags":{"R.x":["PII"]}}`
+		rules    = `"ruleSet":{"domainRules":[{"name":"positive","kind":"CONDITION","mode":"WRITE","type":"CEL","expr":"message.x > 0"}]}`
+	)
+	script(t,
+		register("a", record("x")), `{"id":1}`,
+		register("a", record("x"), metadata, rules), `{"id":2,"version":2}`,
+		"GET /schemas/ids/2", `{`+metadata+`,`+rules+`}`,
+		register("a", record("x", "y?")), `{"id":3,`+metadata+`,`+rules+`}`,
+		register("a", record("x", "y?")), `{"id":3}`,
+		"GET /subjects/a/metadata?key=owner&value=me", `{"version":3}`,
+		"GET /subjects/a/metadata?key=owner&value=you", 40403,
+		"GET /schemas?ruleType=CEL", `[{"id":2},{"id":3}]`,
+		register("a", record("x"), `"ruleSet":{"domainRules":[{"name":"no type"}]}`), 42210,
+		register("a", record("x"), `"schemaTagsToAdd":[{}]`), 42201,
+		`PUT /config/b {"overrideMetadata":{"properties":{"owner":"ops"}}}`, `{}`,
+		register("b", record("x"), metadata), `{"metadata":{"properties":{"owner":"ops"}}}`,
+	)
+}
+
+func TestPaging(t *testing.T) {
+	script(t,
+		register("a", `"int"`), `{}`, register("a", `"long"`), `{}`, register("b", `"int"`), `{}`, register("c", `"int"`), `{}`,
+		"GET /subjects?offset=1&limit=1", `["b"]`,
+		"GET /subjects?offset=-1&limit=-1", `["a","b","c"]`,
+		"GET /subjects?offset=9", `[]`,
+		"GET /subjects?limit=many", 400,
+		"GET /subjects/a/versions?offset=1", `[2]`,
+		"GET /schemas/ids/1/subjects?limit=2", `["a","b"]`,
+		"GET /schemas?offset=1&limit=2", `[{"subject":"a","version":2},{"subject":"b","version":1}]`,
+		"GET /schemas?latestOnly=true&subjectPrefix=a", `[{"version":2}]`,
+	)
+}

@@ -1,0 +1,64 @@
+package mutants
+
+var registryMutants = []mutant{
+	{
+		Name:  "registry-reuses-ids",
+		Bug:   "the ID of a permanently deleted schema is assigned again",
+		Tests: tests{"internal/registry": "TestIDsAreNeverReused"},
+		Edits: []edit{{
+			File: "internal/coordinator/schemas/register.go",
+			Old:  `wanted.ID, wanted.GUID = s.lastID+1, s.unambiguousGUID(&wanted)`,
+			New:  `wanted.ID, wanted.GUID = s.lastID+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
+		}},
+	},
+	{
+		Name:  "registry-commits-stale-check",
+		Bug:   "a schema is registered although its subject changed during the compatibility check",
+		Tests: tests{"internal/registry": "TestARegistrationRepeatsIfItsInputsChange"},
+		Edits: []edit{{
+			File: "internal/coordinator/schemas/register.go",
+			Old:  `if !r.holdsIn(s) {`,
+			New:  `if !r.holdsIn(s) && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "registry-deletes-referenced",
+		Bug:   "a referenced version can be deleted",
+		Tests: tests{"internal/registry": "TestReferences"},
+		Edits: []edit{{
+			File: "internal/coordinator/schemas/delete.go",
+			Old:  `if !checked[referrer.ID] &&`,
+			New:  `if !MUTATED && !checked[referrer.ID] &&`,
+		}},
+	},
+	{
+		Name:  "registry-reads-uncommitted",
+		Bug:   "a read returns a schema whose ID a failover can reassign",
+		Tests: tests{"internal/coordinator/schemas": "TestReadsSeeOnlyCommittedWrites"},
+		Edits: []edit{{
+			File: "internal/coordinator/schemas/machine.go",
+			Old:  `if inherited {`,
+			New:  `if inherited || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "registry-trusts-stale-image",
+		Bug:   "an isolated node reports that a new schema does not exist",
+		Tests: tests{"test/sim": "TestAnIsolatedRegistryIsUnavailable"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/schemas.go",
+			Old:  `if err := s.o.Quorum.Sync(ctx); err != nil {`,
+			New:  `if err := s.o.Quorum.Sync(ctx); err != nil && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "registry-alias-skips-acl",
+		Bug:   "an alias grants access to its target",
+		Tests: tests{"internal/registry": "TestPermissions"},
+		Edits: []edit{{
+			File: "internal/registry/access.go",
+			Old:  `err == nil && target != name {`,
+			New:  `err == nil && target != name && !MUTATED {`,
+		}},
+	},
+}

@@ -1,0 +1,239 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/vnet"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// registryNodes are three nodes that serve the schema registry.
+type registryNodes struct {
+	*testcluster.Cluster
+	t *testing.T
+}
+
+func withRegistryNodes(t *testing.T, test func(registryNodes)) {
+	if testing.Short() {
+		t.Skip("runs a cluster")
+	}
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		c := testcluster.New(t, testcluster.Options{
+			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 58)), Flush: time.Millisecond,
+			Properties: map[string]string{"registry.listeners": testcluster.RegistryListener, "log.cleaner.backoff.ms": "200"},
+		})
+		defer c.Close()
+		c.Start()
+		awaitAll(t, c, "the start")
+		test(registryNodes{c, t})
+	})
+}
+
+// send takes a request as "METHOD /path body", and returns the response as "status body".
+func (r registryNodes) send(n *testcluster.Node, request string) string {
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	defer cancel()
+	method, rest, _ := strings.Cut(request, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	req, err := http.NewRequestWithContext(ctx, method, n.RegistryURL()+path, strings.NewReader(body))
+	if err != nil {
+		return err.Error()
+	}
+	resp, err := r.HTTPClient("client").Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(resp.Body)
+	return fmt.Sprintf("%d %s", resp.StatusCode, text)
+}
+
+func (r registryNodes) want(n *testcluster.Node, request, part string) {
+	r.t.Helper()
+	if got := r.send(n, request); !strings.Contains(got, part) {
+		r.t.Fatalf("%.100s at %s: got %.300s, want %s", request, n.Name, got, part)
+	}
+}
+
+// roles returns the leader of the registry and another node, as a running node knows them.
+func (r registryNodes) roles() (leader, other *testcluster.Node) {
+	running := r.Nodes[slices.IndexFunc(r.Nodes, (*testcluster.Node).Ready)]
+	id := running.Node().Image().TopicByName(metadata.SchemaRegistryTopic).Partitions[0].Leader
+	return r.Node(id), r.Node(id%3 + 1)
+}
+
+func (r registryNodes) recover() {
+	r.Heal()
+	r.Start()
+	awaitAll(r.t, r.Cluster, "the fault")
+	wait.For(r.t, "a full ISR", func() error {
+		for _, n := range r.Nodes {
+			if t := n.Node().Image().TopicByName(metadata.SchemaRegistryTopic); t == nil || len(t.Partitions[0].ISR) < 3 {
+				return fmt.Errorf("%s sees %+v", n.Name, t)
+			}
+		}
+		return nil
+	})
+}
+
+// cutOff separates a node from the others, but not from its clients.
+func (r registryNodes) cutOff(n *testcluster.Node) {
+	for _, other := range r.Nodes {
+		if other != n {
+			r.Net.Between(n.Name, other.Name, vnet.Cut)
+		}
+	}
+}
+
+func registerFixed(subject, doc string) string {
+	return `POST /subjects/` + subject + `/versions {"schema":"{\"type\":\"fixed\",\"name\":\"F\",\"size\":1,\"doc\":\"` + doc + `\"}"}`
+}
+
+func TestRegistryRequestsWaitOutAFailover(t *testing.T) {
+	withRegistryNodes(t, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "first"), `"id":1,`)
+		for i, fail := range []func(*testcluster.Node){(*testcluster.Node).PowerLoss, r.cutOff} {
+			r.recover()
+			leader, other := r.roles()
+			fail(leader)
+			var requests sync.WaitGroup
+			for request, want := range map[string]string{
+				"GET /schemas/ids/1":                                 "200 ",
+				registerFixed("b", fmt.Sprint(i)):                    fmt.Sprintf(`"id":%d,`, i+2),
+				fmt.Sprintf("DELETE /subjects/a/versions/%d", 1+9*i): []string{"200 1", "40402"}[i],
+			} {
+				requests.Go(func() {
+					if got := r.send(other, request); !strings.Contains(got, want) {
+						r.t.Errorf("%s: got %s, want %s", request, got, want)
+					}
+				})
+			}
+			requests.Wait()
+		}
+		r.recover()
+		for i, writer := range r.Nodes {
+			r.want(writer, registerFixed("c", writer.Name), "200 ")
+			for _, reader := range r.Nodes {
+				r.want(reader, "GET /subjects/c/versions/latest", fmt.Sprintf(`"version":%d,`, i+1))
+			}
+		}
+	})
+}
+
+func TestAnIsolatedRegistryIsUnavailable(t *testing.T) {
+	withRegistryNodes(t, func(r registryNodes) {
+		unaware := r.Nodes[2] // of the topic
+		r.cutOff(unaware)
+		time.Sleep(5 * time.Second)
+		wait.For(r.t, "the first registration", func() error {
+			if got := r.send(r.Nodes[0], registerFixed("a", "1")); !strings.HasPrefix(got, "200 ") {
+				return errors.New(got)
+			}
+			return nil
+		})
+		r.want(unaware, "GET /schemas/ids/1", `503 {"error_code":50301`)
+		r.want(unaware, "GET /associations", `404 {"error_code":404`)
+
+		r.recover()
+		deposed, other := r.roles()
+		r.cutOff(deposed)
+		r.want(other, registerFixed("a", "2"), `"id":2,`)
+		for _, request := range []string{"GET /schemas/ids/2", "DELETE /subjects/a/versions/2", registerFixed("a", "3")} {
+			r.want(deposed, request, "503 ")
+		}
+
+		r.Kill()
+		r.Heal()
+		other.Start() // without a quorum, it cannot load
+		time.Sleep(time.Second)
+		r.want(other, "GET /schemas/ids/2", "503 ")
+	})
+}
+
+func TestSchemaIDsSurviveCompactionAndFailover(t *testing.T) {
+	withRegistryNodes(t, func(r registryNodes) {
+		n := r.Nodes[0]
+		for _, doc := range []string{"1", "2"} { // enough for the cleaner to take the active segment
+			r.want(n, registerFixed("a", doc+strings.Repeat("x", 600_000)), `"id":`+doc)
+		}
+		r.want(n, "DELETE /subjects/a", "[1,2]")
+		r.want(n, "DELETE /subjects/a?permanent=true", "[1,2]")
+		k := r.Client("client")
+		defer k.Close()
+		adm := kadm.NewClient(k)
+		short := "100"
+		if _, err := adm.AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: &short}}, metadata.SchemaRegistryTopic); err != nil {
+			r.t.Fatal(err)
+		}
+		wait.For(r.t, "the compaction of all replicas", func() (err error) {
+			r.want(n, `PUT /config {"compatibility":"FULL"}`, "200 ") // rolls the segment
+			time.Sleep(time.Second)
+			dirs, err := adm.DescribeAllLogDirs(r.t.Context(), nil)
+			dirs.Each(func(d kadm.DescribedLogDir) {
+				if d.Size() > 100_000 {
+					err = fmt.Errorf("node %d has %d bytes", d.Broker, d.Size())
+				}
+			})
+			return err
+		})
+		leader, other := r.roles()
+		leader.PowerLoss()
+		r.want(other, registerFixed("a", "3"), `"version":1,"id":3,`)
+		r.want(other, "GET /schemas/ids/2", "40403")
+	})
+}
+
+func TestRegistryTopicIsProtected(t *testing.T) {
+	withRegistryNodes(t, func(r registryNodes) {
+		const name = metadata.SchemaRegistryTopic
+		k := r.Client("client", kgo.AllowAutoTopicCreation())
+		defer k.Close()
+		ctx, adm, n := r.t.Context(), kadm.NewClient(k), r.Nodes[0]
+		if _, err := adm.CreateTopic(ctx, 1, 1, nil, name); !errors.Is(err, kerr.InvalidTopicException) {
+			r.t.Errorf("creating the topic: %v", err)
+		}
+		if err := k.ProduceSync(ctx, &kgo.Record{Topic: name}).FirstErr(); err == nil {
+			r.t.Error("a client wrote to the absent topic")
+		}
+		r.want(n, "GET /subjects", "200 []")
+		r.want(n, "DELETE /subjects/a", "40401")
+		r.want(n, `POST /subjects/a/versions {"schema":"?"}`, "42201")
+		if n.Node().Image().TopicByName(name) != nil {
+			r.t.Fatal("the topic exists before the first write")
+		}
+
+		r.want(n, registerFixed("a", ""), "200 ")
+		topics, err := adm.ListTopicsWithInternal(ctx)
+		if t := topics[name]; err != nil || !t.IsInternal || len(t.Partitions) != 1 || len(t.Partitions[0].Replicas) != 3 {
+			r.t.Errorf("the topic is %+v: %v", t, err)
+		}
+		if err := k.ProduceSync(ctx, &kgo.Record{Topic: name, Key: []byte("counter/0/")}).FirstErr(); err == nil {
+			r.t.Error("a client wrote to the topic")
+		}
+		if _, err := adm.DeleteTopic(ctx, name); !errors.Is(err, kerr.PolicyViolation) {
+			r.t.Errorf("deleting the topic: %v", err)
+		}
+		policy := "delete"
+		altered, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, name)
+		if err != nil || !errors.Is(altered[0].Err, kerr.InvalidConfig) {
+			r.t.Errorf("enabling retention: %+v, %v", altered, err)
+		}
+	})
+}
