@@ -75,7 +75,7 @@ func (c *coordinator) step(ctx context.Context) (worked bool, err error) {
 	due := requested || settings.Enabled && time.Since(c.lastPoint) >= settings.Interval
 	switch {
 	case settings.Enabled && c.upkeep && (c.upkeepFirst || !due):
-		c.upkeep, c.upkeepFirst = false, false
+		c.upkeepFirst = false
 		return true, c.maintain(ctx)
 	case due:
 		if err = c.writePoint(ctx); errors.Is(err, errBacklog) {
@@ -217,6 +217,7 @@ func (c *coordinator) currentImage(ctx context.Context) (*metadata.Image, error)
 // maintain uploads backlogs and rewrites between two points. A partition that fails waits for the next point.
 func (c *coordinator) maintain(ctx context.Context) error {
 	if c.catalog != nil && !c.catalog.startRewrites(c.o.Clock.NowMillis()) && c.backlog == 0 {
+		c.upkeep = false
 		return nil
 	}
 	img, err := c.prepare(ctx)

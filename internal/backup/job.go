@@ -3,8 +3,10 @@ package backup
 import (
 	"errors"
 	"sort"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
@@ -18,10 +20,19 @@ var (
 	errTooLarge  = errors.New("too many records were left for the upload after the cut")
 )
 
+// leader is a partition on the broker that leads it. See replica.Partition.
+type leader interface {
+	Committed(leaderEpoch int32) (replica.Committed, error)
+	LeaderLog(leaderEpoch int32) (log *storage.Log, lastStable int64, err error)
+	CheckLeader(leaderEpoch int32) error
+	Config() *config.Topic
+	KeepTombstones(from int64, d time.Duration)
+}
+
 // job is a leader's work on one task.
 type job struct {
 	task      *backupv1.Task
-	partition *replica.Partition
+	partition leader
 	log       *storage.Log
 	epochs    []storage.Epoch
 	end       int64             // where the chain should end
@@ -35,11 +46,8 @@ type job struct {
 }
 
 // newJob compares a task's chain with the log. For a cut, it takes the snapshot immediately.
-func newJob(replicas *replica.Manager, task *backupv1.Task) *job {
-	j, id := &job{task: task}, partitionID(task.GetTopicId(), task.GetIndex())
-	if j.partition, j.err = replicas.ByID(id.Topic, id.Index); j.err != nil {
-		return j
-	}
+func newJob(p leader, task *backupv1.Task) *job {
+	j := &job{task: task, partition: p}
 	if task.GetCut() != nil {
 		j.open()
 	} else if j.err = j.plan(); j.err == nil && j.position.End < j.end {
@@ -65,16 +73,16 @@ func (j *job) plan() error {
 	floor = min(floor, j.end)
 	p := point.PositionOf(j.task.GetPosition())
 	continues := p.Start <= floor && floor < p.End && p.End <= j.end && p.LastEpoch == j.epochAt(p.End-1) &&
-		(p.End == j.end || j.hasPurged(p, j.log.PurgeOffset()))
+		(p.End == j.end || j.missesNoPurge(p, j.log.PurgeOffset()))
 	if j.position, j.restarted = p, !continues; j.restarted {
 		j.position = point.Position{Start: floor, End: floor, LastEpoch: j.epochAt(floor - 1), PurgedEpoch: epoch}
 	}
 	return j.partition.CheckLeader(epoch) // a former leader's log may have been truncated
 }
 
-// hasPurged reports whether a chain has every purged tombstone and marker that it needs. This is the rule for followers;
+// missesNoPurge reports whether a chain has every purged tombstone and marker that it needs. This is the rule for followers;
 // see package replica.
-func (j *job) hasPurged(p point.Position, purgeOffset int64) bool {
+func (j *job) missesNoPurge(p point.Position, purgeOffset int64) bool {
 	return purgeOffset <= p.End || purgeOffset <= p.Purged && p.PurgedEpoch == j.task.GetLeaderEpoch()
 }
 
@@ -98,7 +106,7 @@ func (j *job) open() {
 	}
 	// The log raises both offsets before it removes records, so the snapshot is intact if they are low enough now.
 	switch cut := j.task.GetCut(); {
-	case j.snapshot.Start > j.position.End, !j.hasPurged(j.position, j.snapshot.PurgeOffset):
+	case j.snapshot.Start > j.position.End, !j.missesNoPurge(j.position, j.snapshot.PurgeOffset):
 		j.err = errOvertaken
 	case cut != nil && j.log.CompactionReach() > cut.GetCompactedTo():
 		j.err = errOvertaken

@@ -52,7 +52,12 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 
 	jobs := make([]*job, len(req.GetTasks()))
 	for i, task := range req.GetTasks() {
-		jobs[i] = newJob(m.o.Replicas, task)
+		id := partitionID(task.GetTopicId(), task.GetIndex())
+		if p, err := m.o.Replicas.ByID(id.Topic, id.Index); err != nil {
+			jobs[i] = &job{task: task, err: err}
+		} else {
+			jobs[i] = newJob(p, task)
+		}
 		defer jobs[i].release()
 	}
 	for _, j := range schedule(jobs) {

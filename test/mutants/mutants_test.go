@@ -32,6 +32,7 @@ var all = slices.Concat(
 	controllerMutants,
 	balancerMutants,
 	tierUploadMutants,
+	backupUploadMutants,
 	coordinatorMutants,
 	takeoverMutants,
 	consumerGroupMutants,

@@ -1,0 +1,50 @@
+package replica
+
+import (
+	"testing"
+	"time"
+)
+
+func TestAHoldStopsTheHighWatermarkUntilItIsReleased(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		b.topic("a")
+		b.settle()
+		p := b.partition("a")
+		committed := b.append(p, "before")
+		b.settle()
+
+		b.m.Hold(1)
+		end := b.append(p, "during")
+		b.settle()
+		if p.Acknowledged(end, true) || !p.Acknowledged(end, false) {
+			t.Error("a hold must delay acks=all, and not the flush")
+		}
+		_, err := b.m.Release(2)
+		b.expectErr(err, ErrHoldEnded)
+		held, err := b.m.Release(1)
+		if err != nil || len(held) != 1 || held[0].End != committed || !p.Acknowledged(end, true) {
+			t.Fatalf("released %+v, %v; the high watermark is %d", held, err, p.HighWatermark())
+		}
+	})
+}
+
+func TestAHoldEndsByItself(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		b.topic("a")
+		b.settle()
+		p := b.partition("a")
+		b.m.Hold(1)
+		end := b.append(p, "during")
+		time.Sleep(MaxHold / 2)
+		b.m.Hold(2)
+		time.Sleep(MaxHold / 2)
+		b.settle()
+		if !p.Acknowledged(end, true) {
+			t.Error("the high watermark is still held")
+		}
+		for _, cut := range []uint64{1, 2} {
+			_, err := b.m.Release(cut)
+			b.expectErr(err, ErrHoldEnded)
+		}
+	})
+}

@@ -1,0 +1,44 @@
+package mutants
+
+var backupUploadMutants = []mutant{
+	{
+		Name:  "backup-compaction-passes-cut",
+		Bug:   "a point lacks a value that compaction removed in favor of a later record",
+		Tests: tests{"internal/backup": "TestACutThatTheLogHasPassedIsVoid"},
+		Edits: []edit{{
+			File: "internal/backup/job.go",
+			Old:  `j.log.CompactionReach() > cut.GetCompactedTo()`,
+			New:  `j.log.CompactionReach() > cut.GetCompactedTo() && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "backup-misses-tombstone",
+		Bug:   "a backup continues although it lacks a purged tombstone",
+		Tests: tests{"internal/backup": "TestAChainThatMissesATombstoneStartsAgain"},
+		Edits: []edit{{
+			File: "internal/backup/job.go",
+			Old:  `return purgeOffset <= p.End ||`,
+			New:  `return MUTATED || purgeOffset <= p.End ||`,
+		}},
+	},
+	{
+		Name:  "backup-ignores-divergence",
+		Bug:   "a backup keeps records that an unclean election has discarded",
+		Tests: tests{"internal/backup": "TestAChainThatDivergesStartsAgain"},
+		Edits: []edit{{
+			File: "internal/backup/job.go",
+			Old:  `p.LastEpoch == j.epochAt(p.End-1)`,
+			New:  `(p.LastEpoch == j.epochAt(p.End-1) || MUTATED)`,
+		}},
+	},
+	{
+		Name:  "backup-sweeps-tiered-objects",
+		Bug:   "the sweeper deletes tiered objects that a point refers to",
+		Tests: tests{"test/backup": "TestPointsKeepDeletedTopicsUntilTheyExpire"},
+		Edits: []edit{{
+			File: "internal/backup/sweep.go",
+			Old:  `r.tiered[key]; !used`,
+			New:  `r.tiered[key]; !used || MUTATED`,
+		}},
+	},
+}
