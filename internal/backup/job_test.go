@@ -67,7 +67,7 @@ func (r *soleReplica) must(err error) {
 func (r *soleReplica) write(value string, keys ...string) {
 	r.t.Helper()
 	for _, key := range keys {
-		r.clock.Advance(time.Second)
+		r.clock.Add(time.Second)
 		b := record.NewBuilder()
 		if value == "" {
 			b.Add(r.clock.NowMillis(), []byte(key), nil)
@@ -86,7 +86,7 @@ func (r *soleReplica) write(value string, keys ...string) {
 
 // compact lets the cleaner make a pass.
 func (r *soleReplica) compact() {
-	r.clock.Advance(time.Minute)
+	r.clock.Add(time.Minute)
 	time.Sleep(time.Minute)
 }
 
@@ -112,8 +112,10 @@ func (r *soleReplica) offsets(j *job) (offsets []int64) {
 	_, err = o.ReadAt(content, 0)
 	r.must(err)
 	for len(content) > 0 {
-		b := record.Batch(content)
-		if content = content[b.Size():]; b.Count() > 0 {
+		var b record.Batch
+		b, content, err = record.Next(content)
+		r.must(err)
+		if b.Count() > 0 {
 			offsets = append(offsets, b.BaseOffset())
 		}
 	}

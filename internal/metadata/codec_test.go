@@ -30,7 +30,6 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
 		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
 		metadata.BrokerRecord(&metadata.Broker{ID: 5, Roles: metadata.ControllerOnly, Store: "s3://b", StoreError: "why"}),
-		metadata.BackupState{Cluster: "c", Sequence: 5, Nonce: 6, Latest: metadata.BackupPoint{Cluster: "c", ID: 5, Nonce: 6, Time: 7, Partial: true}}.Record(),
 		metadata.StoreOwnerRecord(metadata.StoreOwner{Sequence: 3, Token: 4, Sweeper: 1, Adoption: 2, Prefer: metadata.PreferStore}),
 		metadata.RestoreRecord(metadata.ID{4}, metadata.Restore{
 			Point: metadata.BackupPoint{Cluster: "c", ID: 1, Nonce: 2, Time: 3, Partial: true}, Source: metadata.ID{5}, WholeCluster: true, Finished: 4,
