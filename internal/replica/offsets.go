@@ -31,6 +31,15 @@ func (p *Partition) Offsets() (Offsets, error) {
 	return offsetsOf(log), nil
 }
 
+// FollowerOffsets is Offsets for followers, which are also served during a restore.
+func (p *Partition) FollowerOffsets() (Offsets, error) {
+	v := p.view.Load()
+	if v.err != nil {
+		return Offsets{}, v.err
+	}
+	return offsetsOf(v.log), nil
+}
+
 // LogStart returns the log start offset of a leader or a follower, or -1 if the log is not open.
 func (p *Partition) LogStart() int64 {
 	if log := p.Replica(); log != nil {
@@ -41,11 +50,11 @@ func (p *Partition) LogStart() int64 {
 
 // PurgeOffset returns the storage.Log.PurgeOffset of the leader's log.
 func (p *Partition) PurgeOffset() (int64, error) {
-	log, err := p.leaderLog()
-	if err != nil {
-		return 0, err
+	v := p.view.Load()
+	if v.err != nil {
+		return 0, v.err
 	}
-	return log.PurgeOffset(), nil
+	return v.log.PurgeOffset(), nil
 }
 
 // EpochAt returns the leader epoch in which an offset was written, or the current epoch if the log has none for it.

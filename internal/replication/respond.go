@@ -79,7 +79,7 @@ func (s *stream) listWatermarks() {
 		if p.partition == nil || p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil {
 			continue // the follower will fetch again, and is looked at then
 		}
-		if offsets, err := p.partition.Offsets(); err == nil && (p.partition.HighWatermark() != p.watermark || offsets.Start != p.start) {
+		if offsets, err := p.partition.FollowerOffsets(); err == nil && (p.partition.HighWatermark() != p.watermark || offsets.Start != p.start) {
 			p.tell = true
 			s.listLocked(p)
 		}
@@ -96,7 +96,7 @@ func (s *stream) lookAtStarts() {
 		if p.partition == nil {
 			continue
 		}
-		if offsets, err := p.partition.Offsets(); err == nil && offsets.Start != p.start {
+		if offsets, err := p.partition.FollowerOffsets(); err == nil && offsets.Start != p.start {
 			s.roseLocked(p)
 		}
 	}
@@ -201,7 +201,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 		}
 		return a, storage.Slice{}, false
 	}
-	offsets, err := partition.Offsets()
+	offsets, err := partition.FollowerOffsets()
 	if err == nil {
 		a.Start, a.End, a.Watermark = offsets.Start, offsets.End, partition.HighWatermark()
 		records, err = partition.ReadFollower(s.broker, epoch, end, maxBytes, minOne)
