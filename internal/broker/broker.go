@@ -41,6 +41,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/chronik-stream/chronik/internal/backup"
+	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -124,6 +125,9 @@ type Options struct {
 	ShareState *binding.ShareState
 	// StuckQueues returns this broker's share partitions that cannot write their dead letters.
 	StuckQueues func() []wire.StuckQueue
+
+	// Validator checks the records of topics with schema validation.
+	Validator *validation.Validator
 
 	// Shares delivers records to share groups.
 	Shares *fetch.Manager

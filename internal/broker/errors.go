@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
@@ -217,6 +218,7 @@ var codes = []struct {
 	{errNoTransactionalID, codeTransactionalIDUnauthorized},
 	{errSeveralProducers, codeInvalidProducerIDMapping},
 	{errUnverified, codeNotEnoughReplicas}, // all producers retry it, and without a metadata request
+	{validation.ErrUnavailable, codeNotEnoughReplicas},
 	{errAcks, codeInvalidRequiredAcks},
 	{errInternal, codeInvalidTopic},
 	{errCompactOnly, codePolicyViolation},

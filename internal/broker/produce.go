@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/quota"
@@ -88,6 +89,7 @@ type produceRequest struct {
 	targets   []target             // offsets for which the response waits
 	endpoints []wire.Endpoint
 	refused   error // with acks=0: why the connection is closed
+	schemas   validation.Request
 }
 
 // target is an offset that must be acknowledged before a partition of the request is. position is the partition's place in
@@ -163,6 +165,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	for i := range r.body.Topics {
 		s.check(r, &r.body.Topics[i], refused)
 	}
+	r.schemas = validation.Request{} // the next request needs its own lookups
 	if p.n == maxPending || p.g >= maxGroups {
 		s.settleProduce()
 	}
@@ -229,7 +232,13 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) 
 		if err == nil {
 			batch, err = s.checkBatch(r, p, batch)
 		}
+		if err != nil && errors.Is(err, validation.ErrLookup) {
+			batch, err = s.checkAfterLookup(r, p, part.Records)
+		}
 		if err != nil {
+			if errors.Is(err, validation.ErrUnavailable) {
+				reserveSequence(p, part.Records)
+			}
 			s.refuse(r, j, p, err)
 			continue
 		}
@@ -275,7 +284,7 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 	if b.IsTransactional() && r.body.TransactionalID == nil {
 		return nil, errNoTransactionalID
 	}
-	return s.checkRecords(t, l, b)
+	return s.checkRecords(r, p.Topic, t, l, b)
 }
 
 // limits returns the topic's rules for batches. The clock is read only if they depend on it.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -11,10 +12,10 @@ import (
 )
 
 // Most batches are appended without a look at their records (docs/adr/0002-batches-are-not-opened.md). This file opens the
-// others, which means that it decompresses them and reads their records: batches for topics with produce.validation=records,
-// for compacted topics, whose records need keys, batches with another compression than compression.type, and compressed ones
-// whose header cannot be right about time. It runs on the connection's reader. As many batches are open at once as there are
-// processors, which bounds the memory that decompression bombs can take.
+// others, which means that it decompresses them and reads their records: batches for topics with produce.validation=records
+// or schema validation, for compacted topics, whose records need keys, batches with another compression than compression.type,
+// and compressed ones whose header cannot be right about time. It runs on the connection's reader. As many batches are open at
+// once as there are processors, which bounds the memory that decompression bombs can take.
 
 // openFreely is how many bytes a batch may hold to be opened beside others. Of larger ones, one is open at a time.
 const openFreely = 4 << 20
@@ -50,9 +51,9 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 
 // checkRecords opens a batch that has passed CheckProduced if that is needed, checks its records, and returns the batch to
 // append. Like Kafka it corrects a wrong greatest timestamp in the header, because the time index is made from it.
-func (s *session) checkRecords(t *config.Topic, l record.Limits, b record.Batch) (record.Batch, error) {
+func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic, l record.Limits, b record.Batch) (record.Batch, error) {
 	codec, level := targetCodec(t, b.Codec())
-	if codec == b.Codec() && !t.ChecksRecords() {
+	if codec == b.Codec() && !t.ChecksRecords() && !validation.Enabled(t) {
 		if t.LogAppendTime() {
 			return b, nil
 		}
@@ -73,6 +74,9 @@ func (s *session) checkRecords(t *config.Topic, l record.Limits, b record.Batch)
 	}
 	defer done()
 	greatest, err := b.CheckRecords(p, l, t.Compacted())
+	if err == nil && validation.Enabled(t) {
+		err = s.checkSchemas(r, topic, t, b, p)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -73,6 +73,9 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	if err := d.checkRegistryRetention(r.GetName(), after); err != nil && kind == config.KindTopic {
 		return nil, err
 	}
+	if err := d.checkValidation(r.GetName(), before, after); err != nil {
+		return nil, err
+	}
 	return withReloads(changedSettings(kind, r.GetName(), before, after), kind, r, before), nil
 }
 

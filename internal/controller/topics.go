@@ -102,6 +102,9 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 	if err := d.checkTiering(t.GetName(), nil, configs); err != nil {
 		return err
 	}
+	if err := d.checkValidation(t.GetName(), nil, configs); err != nil {
+		return err
+	}
 	replicas, err := d.newReplicas(t)
 	if err != nil {
 		return err

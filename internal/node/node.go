@@ -38,6 +38,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/restore"
 	"github.com/chronik-stream/chronik/internal/backup/source"
 	"github.com/chronik-stream/chronik/internal/broker"
+	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
@@ -117,8 +118,9 @@ type Node struct {
 	restores      *restore.Manager // likewise
 	releaseStores []func()
 
-	schemas  *binding.Schemas
-	registry registryPorts
+	schemas   *binding.Schemas
+	validator *validation.Validator
+	registry  registryPorts
 
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
@@ -253,6 +255,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 		return err
 	}
 	n.buildRegistry()
+	n.validator = validation.New(n.schemas, n.loggers.Logger("registry"), n.env.Registry)
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
@@ -407,6 +410,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("groups", n.groups.Run)
 	n.parts.start("transactions", n.txns.Run)
 	n.parts.start("schemas", n.schemas.Run)
+	n.parts.start("schema validation", n.validator.Run)
 
 	n.setPhase("the controller accepts the broker's registration")
 	if err := n.notes.registering(); err != nil {

@@ -276,6 +276,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Tier:       n.tier,
 		Restores:   n.brokerRestores(),
 		Backup:     n.backup,
+		Validator:  n.validator,
 
 		TxnCoordinator: n.txns,
 		ShareState:     n.shareState,

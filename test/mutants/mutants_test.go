@@ -55,6 +55,7 @@ var all = slices.Concat(
 	shareStateMutants,
 	storageMutants,
 	repairMutants,
+	validationMutants,
 	walMutants,
 	fileMutants,
 	transactionLogMutants,

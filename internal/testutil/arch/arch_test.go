@@ -72,6 +72,8 @@ var levels = map[string]int{
 
 	"internal/backup/source": 4, "internal/backup/seed": 5, "internal/backup/restore": 5,
 
+	"internal/broker/validation": 4,
+
 	"chroniktest": 7,
 
 	"internal/cli": 9,

@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/broker/validation"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/replica"
+)
+
+// checkSchemas validates an open batch for a topic with schema validation.
+func (s *session) checkSchemas(r *produceRequest, topic string, t *config.Topic, b record.Batch, records []byte) error {
+	err := s.b.o.Validator.Check(&r.schemas, topic, t, b, records)
+	if rejected, ok := errors.AsType[*record.RejectedError](err); ok {
+		s.b.warnLimited("rejected records that fail schema validation", "topic", topic, "user", s.user, "client_id", s.clientID,
+			"host", s.host, "records", rejected.Count, "reason", rejected.Records[0].Why)
+	}
+	return err
+}
+
+// checkAfterLookup continues a checkBatch that has returned validation.ErrLookup, and has released its slot of openBatches.
+// The connection's reader waits for the registry, so later batches cannot overtake this one. All checks are then repeated,
+// because the leader or the topic's settings may have changed.
+func (s *session) checkAfterLookup(r *produceRequest, p *replica.Partition, b record.Batch) (record.Batch, error) {
+	s.appendGroups()
+	s.pending.notify.Send() // earlier batches and their consumers must not wait for the registry
+	for {
+		began := time.Now()
+		err := s.b.o.Validator.Lookup(s.b.ctx, &r.schemas)
+		s.pending.remote += time.Since(began)
+		s.wall = 0
+		if err != nil {
+			return nil, err
+		}
+		if checked, err := s.checkBatch(r, p, b); !errors.Is(err, validation.ErrLookup) {
+			return checked, err
+		}
+	}
+}
+
+// reserveSequence makes the log wait for a batch that its producer will send again. If the log does not know the producer,
+// it would otherwise accept a later batch with a cached schema as the first, and then reject this one forever.
+func reserveSequence(p *replica.Partition, b record.Batch) {
+	if b.ProducerID() >= 0 {
+		_, _ = p.Guard(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()) // after an error, it rejects later batches too
+	}
+}

@@ -1,0 +1,135 @@
+package validation
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+const (
+	// cacheBytes bounds the texts and subjects of the cached schemas. Their compiled forms are proportional.
+	cacheBytes = 16 << 20
+	// entryBytes and subjectBytes are charged in addition to the texts.
+	entryBytes, subjectBytes = 1024, 48
+)
+
+// definition is the content of a schema. An ID gets another one only if the registry's topic is deleted.
+type definition struct {
+	kind         schema.Type
+	text         string
+	dependencies []schema.Dependency
+	compiled     atomic.Pointer[compiled] // nil until a topic needs a record name or decodes a payload
+}
+
+type compiled struct {
+	schema *schema.Schema
+	err    error
+}
+
+func (d *definition) equals(other *definition) bool {
+	return d.kind == other.kind && d.text == other.text && slices.Equal(d.dependencies, other.dependencies)
+}
+
+func (d *definition) compile() {
+	if d.compiled.Load() == nil {
+		s, err := schema.Parse(d.kind, d.text, d.dependencies)
+		d.compiled.Store(&compiled{s, err})
+	}
+}
+
+// entry is the result of one lookup. A refresh replaces it.
+type entry struct {
+	*definition
+	subjects   map[string]struct{} // with a version of the schema that is not deleted
+	fetched    time.Time           // the start of the lookup
+	size       int
+	refreshing atomic.Bool
+}
+
+// cache keeps schemas without a time limit, so that they still pass in a later outage.
+type cache struct {
+	limit int
+
+	mu      sync.RWMutex
+	entries map[schema.Key]*entry
+	size    int
+}
+
+func (c *cache) get(key schema.Key) *entry {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.entries[key]
+}
+
+func (c *cache) len() int {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return len(c.entries)
+}
+
+// put returns the entry for the result of a lookup, and caches it unless a later lookup has overtaken it.
+func (c *cache) put(key schema.Key, r *schemas.Resolved, fetched time.Time) *entry {
+	e := &entry{
+		definition: &definition{kind: r.Type, text: r.Text, dependencies: r.Dependencies},
+		subjects:   map[string]struct{}{}, fetched: fetched, size: entryBytes + len(r.Text),
+	}
+	for _, d := range r.Dependencies {
+		e.size += len(d.Text)
+	}
+	for _, m := range r.Subjects {
+		if !m.Deleted {
+			e.subjects[m.Subject] = struct{}{}
+			e.size += subjectBytes + len(m.Subject)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if old := c.entries[key]; old != nil {
+		if old.equals(e.definition) {
+			e.definition = old.definition // which may be compiled
+		}
+		if old.fetched.After(fetched) {
+			return e
+		}
+	}
+	c.removeLocked(key)
+	for c.size+e.size > c.limit && len(c.entries) > 0 {
+		c.removeLocked(c.victimLocked())
+	}
+	c.entries[key] = e
+	c.size += e.size
+	return e
+}
+
+// victimLocked returns the oldest of a few arbitrary entries. Those in use are refreshed, so they are young.
+func (c *cache) victimLocked() (victim schema.Key) {
+	const samples = 16
+	var oldest *entry
+	seen := 0
+	for key, e := range c.entries {
+		if oldest == nil || e.fetched.Before(oldest.fetched) {
+			victim, oldest = key, e
+		}
+		if seen++; seen == samples {
+			break
+		}
+	}
+	return victim
+}
+
+func (c *cache) remove(key schema.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.removeLocked(key)
+}
+
+func (c *cache) removeLocked(key schema.Key) {
+	if e := c.entries[key]; e != nil {
+		c.size -= e.size
+		delete(c.entries, key)
+	}
+}
