@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/problem"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const (
@@ -76,6 +77,10 @@ type Status struct {
 	Backlog *int64
 	// Failure explains why the last attempt failed, or why backups cannot run.
 	Failure string
+	// Origin is nil unless the cluster was restored from a backup.
+	Origin *metadatav1.RestoreOrigin
+	// SourceNeeded is set while the cluster or its newest complete point depends on the objects of the origin.
+	SourceNeeded bool
 }
 
 // Status returns the status, with the coordinator's part if that responds.
@@ -85,6 +90,7 @@ func (m *Manager) Status(ctx context.Context) Status {
 	_ = m.o.Cluster.Sync(ctx) // without a quorum, the last known state is the best answer
 	img := m.o.Cluster.Image()
 	s := Status{Settings: m.o.Settings(), State: img.Backup(), Now: m.o.Clock.NowMillis(), Coordinator: coordinatorOf(img)}
+	s.Origin, s.SourceNeeded = img.RestoreOrigin(), m.sourceNeeded(ctx, img)
 	if b := img.Broker(m.o.NodeID); b != nil {
 		s.Store = b.Store
 	}

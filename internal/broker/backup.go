@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 func restorePoint(p metadata.BackupPoint) *adminv1.RestorePoint {
@@ -24,7 +25,23 @@ func (b *Broker) backupStatus(c *call, _ *adminv1.Request) (*adminv1.Response, e
 		Store: s.Store, ClusterId: s.State.Cluster, Now: s.Now, Newest: restorePoint(s.State.Latest), NewestComplete: restorePoint(s.State.Complete),
 		Coordinator: s.Coordinator, BacklogBytes: s.Backlog, Error: s.Failure,
 	}
+	if s.Origin != nil {
+		status.RestoredFrom = clusterRestore(c.session, s.Origin, s.SourceNeeded)
+	}
 	return &adminv1.Response{Result: &adminv1.Response_BackupStatus{BackupStatus: status}}, nil
+}
+
+func clusterRestore(s *session, origin *metadatav1.RestoreOrigin, sourceNeeded bool) *adminv1.ClusterRestore {
+	r := &adminv1.ClusterRestore{
+		Store: origin.GetStore(), ClusterId: origin.GetClusterId(), SourceNeeded: sourceNeeded, LoweredTopics: origin.GetLoweredTopics(),
+		Point: &adminv1.RestorePoint{Id: origin.GetPointId(), Time: origin.GetPointTimeMs(), Partial: origin.GetPartial()},
+	}
+	for _, l := range origin.GetLowered() {
+		if s.allowed(acl.Describe, acl.Topic, l.GetTopic()) {
+			r.Lowered = append(r.Lowered, &adminv1.ClusterRestore_Lowered{Topic: l.GetTopic(), SourceFactor: l.GetSourceFactor(), Factor: l.GetFactor()})
+		}
+	}
+	return r
 }
 
 func (b *Broker) listBackups(c *call, req *adminv1.Request) (*adminv1.Response, error) {
