@@ -88,6 +88,7 @@ func TestScripts(t *testing.T) {
 			"run":       runInProcess,
 			"input":     func(ts *testscript.TestScript, _ bool, args []string) { state(ts).input = ts.ReadFile(args[0]) },
 			"kfake":     startKfake,
+			"registry":  startRegistry,
 			"exitcode":  wantExitCode,
 			"signal":    sendSignal,
 			"waitready": waitReady,
@@ -155,7 +156,9 @@ func runInProcess(ts *testscript.TestScript, _ bool, args []string) {
 	p := &Program{
 		Env: command.Env{
 			Version: "v1.2.3-test", In: strings.NewReader(state(ts).input), Out: ts.Stdout(), Err: ts.Stderr(),
-			Environ: []string{"CHRONIK_BOOTSTRAP_SERVER=" + ts.Getenv("CHRONIK_BOOTSTRAP_SERVER")},
+			Environ: []string{
+				"CHRONIK_BOOTSTRAP_SERVER=" + ts.Getenv("CHRONIK_BOOTSTRAP_SERVER"), registryVariable + "=" + ts.Getenv(registryVariable),
+			},
 		},
 		Serve: fakeServe,
 	}

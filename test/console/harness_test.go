@@ -55,8 +55,8 @@ type cluster struct {
 	admin *kadm.Client
 }
 
-func startCluster(t *testing.T, nodes int) *cluster {
-	layout := proctest.Config{Nodes: nodes, Listeners: []string{"SASL_PLAINTEXT"}}
+func startCluster(t *testing.T, nodes int, flags ...string) *cluster {
+	layout := proctest.Config{Nodes: nodes, Listeners: []string{"SASL_PLAINTEXT"}, Args: flags}
 	for _, option := range []string{
 		"sasl.enabled.mechanisms=SCRAM-SHA-256", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:admin;User:ANONYMOUS", "initial.users=SCRAM-SHA-256=[name=admin,password=" + adminPassword + "]",
