@@ -122,7 +122,9 @@ func (n *Node) authenticateForRegistry(r *http.Request, who *audit.Who) error {
 	}
 	err := n.identify(r, who)
 	switch _, _, named := r.BasicAuth(); {
-	case err == nil || named && !errors.Is(err, admin.ErrLogin): // the password was not checked
+	case err == nil:
+		return nil
+	case named && !errors.Is(err, admin.ErrLogin): // the password could not be checked
 		return err
 	case named:
 		return fmt.Errorf("the user name or the password is wrong; %w", registry.ErrUnauthenticated)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -99,6 +100,20 @@ func TestLargeListsNeedPaging(t *testing.T) {
 	r.store.load(t)
 	r.want("GET /schemas", 42209)
 	r.want("GET /schemas?offset=15", `[{"id":1}]`)
+}
+
+func TestLargeBodiesDoNotBlockSmallOnes(t *testing.T) {
+	r := newRig(t)
+	large := register("a", record(strings.Repeat("x", smallBody)))
+	r.want(large, `{"id":1}`)
+	if !r.server.bodies.TryAcquire(maxBuffered) || !r.server.responses.TryAcquire(maxBuffered) { // as slow clients would
+		t.Fatal("a request has not released its memory")
+	}
+	r.want(register("b", `"int"`), `{"id":2}`)
+	r.want("GET /schemas/ids/1", 50301)
+	r.server.responses.Release(maxBuffered)
+	r.server.o.Timeout = time.Millisecond
+	r.want(large, 50301)
 }
 
 // FuzzRequest checks that every request gets a final response, and that the log loads to the same state afterward.

@@ -23,13 +23,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
-// registryNodes are three nodes that serve the schema registry.
+// registryNodes are three nodes, of which the first ones serve the schema registry.
 type registryNodes struct {
 	*testcluster.Cluster
 	t *testing.T
 }
 
-func withRegistryNodes(t *testing.T, test func(registryNodes)) {
+func withRegistryNodes(t *testing.T, serving int, test func(registryNodes)) {
 	if testing.Short() {
 		t.Skip("runs a cluster")
 	}
@@ -37,9 +37,12 @@ func withRegistryNodes(t *testing.T, test func(registryNodes)) {
 	bubble(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 58)), Flush: time.Millisecond,
-			Properties: map[string]string{"registry.listeners": testcluster.RegistryListener, "log.cleaner.backoff.ms": "200"},
+			Properties: map[string]string{"log.cleaner.backoff.ms": "200"},
 		})
 		defer c.Close()
+		for _, n := range c.Nodes[:serving] {
+			n.Properties = map[string]string{"registry.listeners": testcluster.RegistryListener}
+		}
 		c.Start()
 		awaitAll(t, c, "the start")
 		test(registryNodes{c, t})
@@ -107,7 +110,7 @@ func registerFixed(subject, doc string) string {
 }
 
 func TestRegistryRequestsWaitOutAFailover(t *testing.T) {
-	withRegistryNodes(t, func(r registryNodes) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
 		r.want(r.Nodes[0], registerFixed("a", "first"), `"id":1,`)
 		for i, fail := range []func(*testcluster.Node){(*testcluster.Node).PowerLoss, r.cutOff} {
 			r.recover()
@@ -138,7 +141,7 @@ func TestRegistryRequestsWaitOutAFailover(t *testing.T) {
 }
 
 func TestAnIsolatedRegistryIsUnavailable(t *testing.T) {
-	withRegistryNodes(t, func(r registryNodes) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
 		unaware := r.Nodes[2] // of the topic
 		r.cutOff(unaware)
 		time.Sleep(5 * time.Second)
@@ -168,7 +171,7 @@ func TestAnIsolatedRegistryIsUnavailable(t *testing.T) {
 }
 
 func TestSchemaIDsSurviveCompactionAndFailover(t *testing.T) {
-	withRegistryNodes(t, func(r registryNodes) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
 		n := r.Nodes[0]
 		for _, doc := range []string{"1", "2"} { // enough for the cleaner to take the active segment
 			r.want(n, registerFixed("a", doc+strings.Repeat("x", 600_000)), `"id":`+doc)
@@ -201,7 +204,7 @@ func TestSchemaIDsSurviveCompactionAndFailover(t *testing.T) {
 }
 
 func TestRegistryTopicIsProtected(t *testing.T) {
-	withRegistryNodes(t, func(r registryNodes) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
 		const name = metadata.SchemaRegistryTopic
 		k := r.Client("client", kgo.AllowAutoTopicCreation())
 		defer k.Close()
@@ -235,5 +238,37 @@ func TestRegistryTopicIsProtected(t *testing.T) {
 		if err != nil || !errors.Is(altered[0].Err, kerr.InvalidConfig) {
 			r.t.Errorf("enabling retention: %+v, %v", altered, err)
 		}
+	})
+}
+
+func TestALeaderWithoutRegistryListeners(t *testing.T) {
+	withRegistryNodes(t, 1, func(r registryNodes) {
+		front := r.Nodes[0]
+		r.want(front, registerFixed("a", "1"), "200 ")
+		r.recover()
+		front.Kill() // it may be the leader
+		time.Sleep(5 * time.Second)
+		r.recover()
+		leader, _ := r.roles()
+		r.want(leader, "GET /subjects", "refused")
+		r.want(front, registerFixed("a", "2"), `"id":2,`)
+	})
+}
+
+func TestRegistryReadsBelowTheMinISR(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), "200 ")
+		r.recover()
+		k := r.Client("client")
+		defer k.Close()
+		all := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("3")}}
+		if _, err := kadm.NewClient(k).AlterTopicConfigs(r.t.Context(), all, metadata.SchemaRegistryTopic); err != nil {
+			r.t.Fatal(err)
+		}
+		leader, follower := r.roles()
+		follower.Kill()
+		r.want(leader, registerFixed("a", "2"), "503 ")
+		r.want(leader, "GET /subjects/a/versions", "200 [1]")
+		r.want(leader, registerFixed("a", "1"), `"id":1,`) // what a serializer sends when it starts
 	})
 }

@@ -3,6 +3,7 @@ package schemas
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -83,6 +84,39 @@ func TestLostRecordsAreReported(t *testing.T) {
 		_, _, err := read(m)
 		if e, ok := errors.AsType[*Error](err); !ok || e.Code != CodeStore {
 			t.Errorf("without record %d, a read returns %v", lost, err)
+		}
+	}
+}
+
+func TestAFullSubjectCanBeDeletedInOneBatch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills a subject")
+	}
+	const maxBatch = 8 << 20
+	subject := strings.Repeat("s", maxSubjectBytes)
+	records := []coordinator.Record{Key{Kind: KindConfig}.record(Config{Level: schema.None})}
+	for i := range int32(maxVersions) {
+		stored := &Schema{ID: 1<<30 + i, Content: Content{Type: schema.Avro, Text: `"int"`}}
+		stored.GUID = stored.guid()
+		records = append(records, stored.record(), (&Version{Subject: subject, Number: stored.ID, ID: stored.ID, Millis: 1 << 42}).record())
+	}
+	s, err := new(State).Apply(records...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := s.Prepare(t.Context(), &Submission{Subject: subject, Content: Content{Text: `"long"`}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, _, err := r.Commit(s, 0); err == nil || !strings.Contains(err.Error(), "maximum") {
+		t.Errorf("one more version: %v", err)
+	}
+	for _, permanent := range []bool{false, true} {
+		if _, records, err = s.DeleteSubject(subject, permanent); err != nil || coordinator.Size(records) > maxBatch {
+			t.Fatalf("the deletion has %d bytes: %v", coordinator.Size(records), err)
+		}
+		if !permanent {
+			s, _ = s.Apply(records...)
 		}
 	}
 }

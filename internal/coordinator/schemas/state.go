@@ -36,7 +36,7 @@ type subject struct {
 }
 
 // entryBytes is the approximate memory of an entry in a tree, without its key.
-const entryBytes = 512
+const entryBytes = 256
 
 // Usage is the size of a State.
 type Usage struct {

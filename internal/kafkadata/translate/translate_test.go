@@ -49,6 +49,7 @@ func TestBlocking(t *testing.T) {
 		"2 log directories":     kraft.RegisterBroker{BrokerID: 2, LogDirs: []kraft.UUID{{1}, {2}}},
 		"__raft_metadata":       kraft.Topic{Name: "__raft_metadata", TopicID: kraft.UUID{2}},
 		"__share_group_state":   kraft.Topic{Name: "__share_group_state", TopicID: kraft.UUID{2}},
+		"__schema_registry":     kraft.Topic{Name: "__schema_registry", TopicID: kraft.UUID{2}},
 		"partition 1":           kraft.Partition{TopicID: orders, PartitionID: 2, Replicas: []int32{1}},
 		"tiered storage":        setting(config.KindTopic, "orders", "remote.storage.enable=TRUE"),
 		"retention.ms":          setting(config.KindTopic, "orders", "retention.ms=forever"),
