@@ -26,6 +26,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chronik-stream/chronik/internal/cli/admin"
+	"github.com/chronik-stream/chronik/internal/cli/backup"
 	"github.com/chronik-stream/chronik/internal/cli/bench"
 	"github.com/chronik-stream/chronik/internal/cli/cert"
 	"github.com/chronik-stream/chronik/internal/cli/command"
@@ -114,7 +115,7 @@ func (p *Program) root() *cobra.Command {
 	for _, cmd := range []*cobra.Command{
 		admin.TopicCommand(shared), admin.PartitionCommand(shared), records.ProduceCommand(shared), records.ConsumeCommand(shared), admin.GroupCommand(shared),
 		records.ReplayCommand(shared), schemas.Command(shared), txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared),
-		admin.NodeCommand(shared), bench.Command(shared), webconsole.Command(shared),
+		admin.NodeCommand(shared), backup.Command(shared), bench.Command(shared), webconsole.Command(shared),
 	} {
 		cmd.GroupID = "use"
 		root.AddCommand(cmd)

@@ -15,7 +15,8 @@ var nameFlags = map[string]string{
 	"topic offsets": "topic", "topic truncate": "topic", "topic delete": "topic",
 	"partition list": "topic", "partition move": "topic", "partition cancel": "topic", "partition elect": "topic",
 	"group describe": "group", "group reset": "group", "group offset-delete": "group", "group delete": "group",
-	"txn describe": "transactional-id", "txn abort": "transactional-id",
+	"backup restore": "topic",
+	"txn describe":   "transactional-id", "txn abort": "transactional-id",
 }
 
 // addNameFlags adds the flags of nameFlags to a command and its descendants. The help does not list them.

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -37,6 +38,9 @@ type secured struct {
 	t   *testing.T
 	dir string            // of the files with keys
 	at  map[string]string // addresses by listener
+
+	metrics *prometheus.Registry
+	logger  *slog.Logger // optional
 }
 
 // write makes a file and returns its path.
@@ -63,8 +67,9 @@ func (s *secured) start(pairs ...string) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	ready, ended := make(chan *node.Node, 1), make(chan error, 1)
+	s.metrics = prometheus.NewRegistry()
 	go func() {
-		ended <- node.Run(ctx, cfg, node.Env{Registry: prometheus.NewRegistry(), Ready: func(n *node.Node) { ready <- n }})
+		ended <- node.Run(ctx, cfg, node.Env{Registry: s.metrics, Logger: s.logger, Ready: func(n *node.Node) { ready <- n }})
 	}()
 	s.t.Cleanup(func() {
 		stop()

@@ -77,6 +77,9 @@ func statusTable(t *command.Table, s *health.Status) {
 	if s.InternalTopics > 0 {
 		t.Line("internal topics: %d with %s", s.InternalTopics, ops.Plural(s.InternalPartitions, "partition"))
 	}
+	if s.Backup != nil {
+		t.Line("backup: %s", s.Backup.String())
+	}
 	if len(s.Moving) > 0 {
 		t.Line("moving: %s; 'partition list' shows the progress", ops.Plural(len(s.Moving), "partition"))
 	}

@@ -54,6 +54,8 @@ type Status struct {
 
 	StuckQueues []wire.StuckQueue `json:"stuckQueues"`
 
+	Backup *Backup `json:"backup,omitempty"` // nil if the cluster has no backups
+
 	QuorumRackAtRisk string `json:"quorumRackAtRisk,omitempty"` // its loss would take the quorum, although the racks allow better
 
 	voterChange string                                   // that is due
@@ -107,6 +109,9 @@ func CheckOver(ctx context.Context, d Dialer, cl *kgo.Client, brokers []*kgo.Bro
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	s.dial(ctx, d)
 	s.collectReports(ctx, cl, source, patience)
+	if s.Leader >= 0 { // otherwise the unanswered DescribeQuorum request may still block the connection
+		s.addBackup(ctx, retrying{source}, patience)
+	}
 	s.judge()
 	return s, nil
 }

@@ -53,6 +53,7 @@ var levels = map[string]int{
 	"internal/ops": 1, "internal/ops/envelope": 2, "internal/ops/access": 3, "internal/ops/configops": 3, "internal/ops/health": 3,
 
 	"internal/ops/messages": 4, "internal/ops/topicops": 3, "internal/ops/txns": 3, "internal/ops/groups": 4,
+	"internal/ops/restores": 3, "internal/ops/backups": 4, "internal/cli/backup": 7,
 
 	"internal/schema/input": 0, "internal/schema/avro": 1, "internal/schema/protobuf": 1, "internal/schema/jsonschema": 1, "internal/schema": 2,
 

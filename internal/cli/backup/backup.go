@@ -1,0 +1,51 @@
+// Package backup implements the backup command: restore points, their verification, and topic restores.
+package backup
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
+)
+
+type client struct{ *command.Client }
+
+// Command returns the backup command.
+func Command(g *command.Globals) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup",
+		Short: "Create, list and verify restore points, and restore topics",
+		Long: "A restore point is the committed state of the whole cluster at one instant, in its object store. With\n" +
+			"backup.enable=true, the cluster writes one every minute. To restore a whole cluster, start empty nodes with\n" +
+			"the property restore.from.",
+	}
+	c := &client{command.NewClient(g, cmd)}
+	return command.WithSubcommands(cmd, c.create(), c.list(), c.status(), c.verify(), c.delete(), c.restore())
+}
+
+// errStillRunning is the cause with which an explicit --timeout ends a long command.
+var errStillRunning = errors.New("the timeout has expired")
+
+// limit applies --timeout to a long command, if the flag is set.
+func (c *client) limit(ctx context.Context, cmd *cobra.Command) (context.Context, context.CancelFunc) {
+	if cmd.Flags().Changed("timeout") {
+		return context.WithTimeoutCause(ctx, c.Timeout, errStillRunning)
+	}
+	return context.WithCancel(ctx)
+}
+
+func timedOut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errStillRunning) }
+
+// formatTime returns a time in a form that --point accepts.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func state(p backups.Point) string {
+	if p.Partial {
+		return "partial"
+	}
+	return "complete"
+}

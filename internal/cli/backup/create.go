@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func (c *client) create() *cobra.Command {
+	return &cobra.Command{
+		Use:   "create",
+		Short: "Write a restore point now",
+		Long: "Writes a restore point, also if backup.enable is false. The first point uploads all records. The command waits\n" +
+			"until the point is in the store, or until an explicit --timeout expires.\n\n" +
+			"The exit code is 3 if the point is partial, because a partition is offline.",
+		Example: "  chronik-server backup create\n  chronik-server backup create --format name --timeout 10m",
+		Args:    command.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c.Alters = true
+			return c.Run(cmd, true, func(ctx context.Context) error {
+				ctx, cancel := c.limit(ctx, cmd)
+				defer cancel()
+				return c.createPoint(ctx)
+			})
+		},
+	}
+}
+
+func (c *client) createPoint(ctx context.Context) error {
+	progress := c.newProgress()
+	p, err := backups.Create(ctx, c.Kafka, func(s *adminv1.BackupStatusResponse) {
+		if progress.explain(s.GetError()); s.GetBacklogBytes() > 0 {
+			progress.update("%s left to upload", ops.FormatBytes(s.GetBacklogBytes()))
+		}
+	})
+	progress.erase()
+	if err != nil && timedOut(ctx) {
+		return fmt.Errorf("no restore point was written within %v; the cluster may still write it; check 'chronik-server backup status'", c.Timeout)
+	}
+	if err != nil {
+		return err
+	}
+	err = c.Print(command.Result{Value: p, Names: []string{fmt.Sprint(p.ID)}, Table: func(t *command.Table) {
+		t.Line("created %s restore point %d at %s", state(*p), p.ID, formatTime(p.Time))
+	}})
+	if err == nil && p.Partial {
+		return command.NotFoundf("point %d has an earlier state of the partitions that are offline; check 'chronik-server cluster status'", p.ID)
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
+)
+
+func (c *client) delete() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "delete POINT...",
+		Short: "Delete restore points",
+		Long: "Deletes restore points of this cluster, by ID. Later sweeps delete the objects that only these points need.\n" +
+			"If one of the points does not exist, none is deleted. The newest point and the newest complete point can be\n" +
+			"deleted only while backup.enable is false.",
+		Example: "  chronik-server backup delete 41 42",
+		Args:    command.RangeArgs(1, 0, "the IDs of restore points"),
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ids, err := parseIDs(args)
+		if err != nil {
+			return err
+		}
+		if !yes {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s?", ops.Plural(len(ids), "restore point"))); err != nil {
+				return err
+			}
+		}
+		c.Alters = true
+		return c.Run(cmd, true, func(ctx context.Context) error { return c.deletePoints(ctx, ids) })
+	}
+	return cmd
+}
+
+// parseIDs returns distinct IDs, the oldest first.
+func parseIDs(args []string) (ids []int64, err error) {
+	for _, arg := range args {
+		id, err := strconv.ParseInt(arg, 10, 64)
+		if err != nil || id <= 0 {
+			return nil, command.Usagef("%q is not the ID of a restore point; 'chronik-server backup list' shows the IDs", arg)
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
+}
+
+// deletePoints applies --timeout to each request, because there may be many points.
+func (c *client) deletePoints(ctx context.Context, ids []int64) error {
+	if err := c.checkPoints(ctx, ids); err != nil {
+		return err
+	}
+	progress := c.newProgress()
+	var names []string
+	var failure error
+	for _, id := range ids {
+		limited, cancel := context.WithTimeout(ctx, c.Timeout)
+		failure = backups.Delete(limited, c.Kafka, id)
+		if cancel(); failure != nil {
+			break
+		}
+		names = append(names, fmt.Sprint(id))
+		progress.update("deleted %d of %d points", len(names), len(ids))
+	}
+	progress.erase()
+	if len(names) == 0 {
+		return failure
+	}
+	err := c.Print(command.Result{Value: map[string][]int64{"deleted": ids[:len(names)]}, Names: names, Table: func(t *command.Table) {
+		for _, name := range names {
+			t.Line("deleted restore point %s", name)
+		}
+	}})
+	if failure != nil {
+		return failure
+	}
+	return err
+}
+
+func (c *client) checkPoints(ctx context.Context, ids []int64) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	listing, err := backups.List(ctx, c.Kafka, "", 0)
+	if err != nil {
+		return err
+	}
+	exists := map[int64]bool{}
+	for _, p := range listing.Points {
+		exists[p.ID] = true
+	}
+	for _, id := range ids {
+		if !exists[id] {
+			return command.NotFoundf("restore point %d does not exist, so nothing was deleted; 'chronik-server backup list' shows the points", id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
+)
+
+func (c *client) list() *cobra.Command {
+	var store storeFlags
+	var limit int32
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List restore points",
+		Long: "Lists restore points, the oldest first. SIZE is that of the records, most of which the points share.\n\n" +
+			"With --store, or with --config and no --bootstrap-server, the command needs no cluster.\n" + storeHelp,
+		Example: "  chronik-server backup list --limit 10\n  chronik-server backup list --store s3://example-history/kafka -o remote.storage.region=eu-west-1",
+		Args:    command.NoArgs,
+	}
+	store.add(cmd)
+	cmd.Flags().Int32Var(&limit, "limit", 0, "list only the newest `n` points")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := command.Filled(cmd, "store", "from"); err != nil {
+			return err
+		}
+		if limit < 0 {
+			return command.Usagef("--limit %d: must not be negative", limit)
+		}
+		if store.url != "" || c.File != "" && !cmd.Flags().Changed("bootstrap-server") {
+			return c.withStore(cmd, store, func(ctx context.Context, s storedPoints) error { return c.listStored(ctx, s, int(limit)) })
+		}
+		return c.Run(cmd, false, func(ctx context.Context) error {
+			listing, err := backups.List(ctx, c.Kafka, store.cluster, limit)
+			switch {
+			case err != nil:
+				return err
+			case listing.Total == 0 && store.cluster != "":
+				return command.NotFoundf("cluster %q has no restore points in the store%s", store.cluster, otherClusters(listing.Clusters))
+			case listing.Total == 0:
+				c.Notef("this cluster has no restore points%s", otherClusters(listing.Clusters))
+			}
+			return c.printListing(listing)
+		})
+	}
+	return cmd
+}
+
+func pointOf(p metadata.BackupPoint) backups.Point {
+	return backups.Point{ID: p.ID, Time: time.UnixMilli(p.Time).UTC(), Partial: p.Partial}
+}
+
+func (c *client) listStored(ctx context.Context, s storedPoints, limit int) error {
+	listing, points := backups.Listing{Total: len(s.points)}, s.points
+	if limit > 0 {
+		points = points[max(0, len(points)-limit):]
+	}
+	for _, root := range s.Summaries(ctx, points) {
+		entry := backups.Entry{
+			Point: pointOf(root.BackupPoint), Topics: root.Topics, Partitions: root.Partitions, StalePartitions: root.Stale,
+			Bytes: root.Bytes, NeedsSource: root.Borrows,
+		}
+		if root.Err != nil {
+			entry.Error = root.Err.Error()
+		}
+		listing.Points = append(listing.Points, entry)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return c.printListing(listing)
+}
+
+func (c *client) printListing(l backups.Listing) error {
+	r := command.Result{Value: ops.NonNil(l.Points), Table: func(t *command.Table) {
+		t.Head("POINT", "TIME", "STATE", "TOPICS", "PARTITIONS", "SIZE", "NOTE")
+		for _, p := range l.Points {
+			if p.Error != "" {
+				t.Row(p.ID, formatTime(p.Time), "unreadable", "-", "-", "-", p.Error)
+				continue
+			}
+			t.Row(p.ID, formatTime(p.Time), state(p.Point), p.Topics, p.Partitions, ops.FormatBytes(p.Bytes), note(p))
+		}
+		if older := l.Total - len(l.Points); older > 0 {
+			t.Line("and %s", ops.Plural(older, "older point"))
+		}
+	}}
+	for _, p := range l.Points {
+		r.Names = append(r.Names, fmt.Sprint(p.ID))
+	}
+	return c.Print(r)
+}
+
+func note(p backups.Entry) string {
+	const needsSource = "needs tiered objects of the source cluster"
+	switch stale := ops.Plural(p.StalePartitions, "stale partition"); {
+	case p.Partial && p.NeedsSource:
+		return stale + "; " + needsSource
+	case p.Partial:
+		return stale
+	case p.NeedsSource:
+		return needsSource
+	}
+	return "-"
+}

@@ -1,0 +1,58 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// topicRestore is the state of one restored topic.
+type topicRestore struct {
+	Topic            string     `json:"topic"`
+	ClusterID        string     `json:"clusterId"` // of the source
+	Point            int64      `json:"point"`
+	PointTime        time.Time  `json:"pointTime"`
+	Finished         bool       `json:"finished"`
+	Partitions       int32      `json:"partitions"`
+	OpenPartitions   int32      `json:"openPartitions"`
+	OffsetsLeft      int64      `json:"offsetsLeft"`      // in the partitions whose leaders have reported
+	RetentionResumes *time.Time `json:"retentionResumes"` // nil until the restore has finished
+	Errors           []string   `json:"errors"`
+}
+
+func newTopicRestore(t *adminv1.TopicRestore) topicRestore {
+	r := topicRestore{
+		Topic: t.GetTopic(), ClusterID: t.GetCluster(), Point: t.GetPointId(), PointTime: time.UnixMilli(t.GetPointTimeMs()).UTC(),
+		Finished: t.GetFinishedMs() > 0, Partitions: t.GetPartitions(), OpenPartitions: t.GetPartitions() - int32(len(t.GetPending())),
+		Errors: []string{},
+	}
+	if r.Finished {
+		r.RetentionResumes = new(time.UnixMilli(t.GetRetentionResumesMs()).UTC())
+	}
+	affected := map[string][]string{} // by error; the partitions of a topic usually share their objects
+	for _, p := range t.GetPending() {
+		r.OffsetsLeft += max(0, p.GetEnd()-max(p.GetPosition(), p.GetStart()))
+		cause := p.GetError()
+		if p.GetLeader() < 0 {
+			cause = "no leader; check 'chronik-server cluster status'"
+		}
+		if cause != "" {
+			affected[cause] = append(affected[cause], fmt.Sprintf("%s-%d", r.Topic, p.GetPartition()))
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(affected)) {
+		r.Errors = append(r.Errors, ops.Some(affected[cause])+": "+cause)
+	}
+	return r
+}
+
+func (r topicRestore) state() string {
+	if r.Finished {
+		return "restored; retention is paused until " + formatTime(*r.RetentionResumes)
+	}
+	return fmt.Sprintf("%d of %s open, %s left", r.OpenPartitions, ops.Plural(r.Partitions, "partition"), ops.Plural(r.OffsetsLeft, "offset"))
+}

@@ -1,0 +1,32 @@
+package console
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/console/monitor"
+	"github.com/chronik-stream/chronik/internal/console/view"
+	"github.com/chronik-stream/chronik/internal/ops/health"
+)
+
+func TestOverviewShowsTheAgeOfTheBackup(t *testing.T) {
+	v, err := view.New("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	figure, tags := regexp.MustCompile(`(?s)<div id="backup".*?</div>`), regexp.MustCompile(`<[^>]*>`)
+	for want, backup := range map[string]*health.Backup{
+		"":                               nil,
+		"Last backup None overdue":       {Enabled: true, Overdue: true},
+		"Last backup 42 s ago":           {Enabled: true, Point: new(int64(7)), AgeSeconds: new(int64(42))},
+		"Last backup 20 min ago overdue": {Enabled: true, Overdue: true, Point: new(int64(7)), AgeSeconds: new(int64(1200))},
+		"Last backup 20 h ago disabled":  {Point: new(int64(7)), AgeSeconds: new(int64(72000))},
+	} {
+		status := &health.Status{Healthy: true, Backup: backup}
+		html, err := v.Render("overview", view.Page{Data: overviewPage{Cluster: &monitor.Cluster{Status: status}, Verdict: judgeCluster(status)}})
+		if got := strings.Join(strings.Fields(tags.ReplaceAllString(figure.FindString(string(html)), " ")), " "); got != want || err != nil {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}

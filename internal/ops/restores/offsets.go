@@ -1,0 +1,77 @@
+package restores
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+const parallelCommits = 16
+
+// Group is the result of committing the restored offsets of one group.
+type Group struct {
+	Name    string
+	Offsets []*adminv1.RestoreTopicResponse_Offset
+	Err     error
+}
+
+// ErrActiveGroup means that a group keeps its offsets, because it has members.
+var ErrActiveGroup = errors.New("the group has members")
+
+// CommitOffsets commits the offsets that Start has returned, and returns the groups in the order of their names.
+func CommitOffsets(ctx context.Context, cl *kgo.Client, started *adminv1.RestoreTopicResponse) (groups []*Group) {
+	for _, o := range started.GetOffsets() {
+		if len(groups) == 0 || groups[len(groups)-1].Name != string(o.GetGroup()) {
+			groups = append(groups, &Group{Name: string(o.GetGroup())})
+		}
+		g := groups[len(groups)-1]
+		g.Offsets = append(g.Offsets, o)
+	}
+	var commits errgroup.Group
+	commits.SetLimit(parallelCommits)
+	for _, g := range groups {
+		commits.Go(func() error {
+			// The coordinator may not know the new topic yet.
+			for g.Err = g.commit(ctx, cl, started.GetRestore()); kerr.IsRetriable(g.Err) && ops.Sleep(ctx, pollEvery) == nil; {
+				g.Err = g.commit(ctx, cl, started.GetRestore())
+			}
+			return nil
+		})
+	}
+	_ = commits.Wait() // each group has its own error
+	return groups
+}
+
+func (g *Group) commit(ctx context.Context, cl *kgo.Client, t *adminv1.TopicRestore) error {
+	topic := kmsg.OffsetCommitRequestTopic{Topic: t.GetTopic()}
+	copy(topic.TopicID[:], t.GetTopicId())
+	for _, o := range g.Offsets {
+		p := kmsg.NewOffsetCommitRequestTopicPartition()
+		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = o.GetPartition(), o.GetOffset(), o.GetLeaderEpoch(), new(string(o.GetMetadata()))
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group, req.Topics = g.Name, []kmsg.OffsetCommitRequestTopic{topic}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			switch err := kerr.ErrorForCode(p.ErrorCode); {
+			case errors.Is(err, kerr.UnknownMemberID):
+				return ErrActiveGroup
+			case err != nil:
+				return err
+			}
+		}
+	}
+	return nil
+}
