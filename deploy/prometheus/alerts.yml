@@ -86,6 +86,13 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations: {summary: "{{ $labels.instance }} cannot read from the object store, so consumers of old records wait"}
+      - alert: ChronikBackupOverdue
+        expr: |
+          min by (job, namespace, cluster) (chronik_backup_newest_point_age_seconds)
+            > 3 * max by (job, namespace, cluster) (chronik_backup_interval_seconds) + 600
+        for: 5m
+        labels: {severity: page}
+        annotations: {summary: "The newest complete restore point is {{ $value | humanizeDuration }} old; a restore would lose all later writes"}
       - alert: ChronikSlowFlushes
         expr: |
           (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))

@@ -129,6 +129,26 @@ tests:
           - {labels: '{alertname="ChronikDescriptors"}', value: 1}
           - {labels: '{alertname="ChronikLagUnknown"}', value: 1}
 
+  - name: an old backup alerts once per cluster, and not for a long interval or one node with old metadata
+    interval: 1m
+    input_series:
+      - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="a", instance="a1"}', values: 0+60x30}
+      - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="a", instance="a2"}', values: 0+60x30}
+      - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="b", instance="b1"}', values: 0+60x30}
+      - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="b", instance="b2"}', values: 30x30}
+      - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="hourly", instance="c1"}', values: 0+60x30}
+      - {series: 'chronik_backup_interval_seconds{job="chronik", cluster="a", instance="a1"}', values: 60x30}
+      - {series: 'chronik_backup_interval_seconds{job="chronik", cluster="b", instance="b1"}', values: 60x30}
+      - {series: 'chronik_backup_interval_seconds{job="chronik", cluster="hourly", instance="c1"}', values: 3600x30}
+    alert_rule_test:
+      - alertname: ChronikBackupOverdue
+        eval_time: 15m
+      - alertname: ChronikBackupOverdue
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: page, job: chronik, cluster: a}
+            exp_annotations: {summary: The newest complete restore point is 25m 0s old; a restore would lose all later writes}
+
   - name: queues alert only on lasting problems
     interval: 1m
     input_series:

@@ -35,7 +35,8 @@ var switches = [][]string{
 	{"scaleDownCheck=auto", "scaleDownCheck=always", "scaleDownCheck=never"},
 	{"maintenanceNodes=null", "maintenanceNodes={0}"},
 	{"schemaRegistry=null", "schemaRegistry.enabled=true"},
-	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},
+	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s,backup.enabled=true", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},
+	{"restore=null", "restore.from=s3://b,restore.point=7", "restore.from=s3://b,restore.clusterId=c,restore.allowPartial=true,restore.secretName=s,restore.caSecretName=s"},
 }
 
 const (
@@ -128,6 +129,7 @@ func TestChartCombinations(t *testing.T) {
 		"/etc/chronik/tls", writeFiles(t, map[string][]byte{"ca.crt": ca.PEM, "tls.crt": issued.Cert, "tls.key": issued.Key}),
 		"/etc/chronik/sasl", writeFiles(t, map[string][]byte{"username": []byte("admin"), "password": []byte(password)}),
 		"/etc/chronik/store-ca", writeFiles(t, map[string][]byte{"ca.crt": ca.PEM}),
+		"/etc/chronik/restore-ca", writeFiles(t, map[string][]byte{"ca.crt": ca.PEM}),
 		"/etc/chronik/config", ".",
 		"/var/lib/kafka", t.TempDir(),
 		"chronik-server raft-cluster", unpackArchive(t)[0]+" config validate")
@@ -156,4 +158,15 @@ func TestChartLargeNumbers(t *testing.T) {
 		contains(t, config, "log.retention.ms: "+number+"\n")
 	}
 	helm.fails(t, "put it in quotes", "template", chart, imageValues, values("9007199254740993"))
+}
+
+func TestChartBackupValues(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	for point, want := range map[string]string{"12345678": `"12345678"`, "2026-03-01T12:00:00Z": `"2026-03-01T12:00:00Z"`} {
+		values := writeFiles(t, map[string][]byte{"v.yaml": []byte("restore: {from: 's3://b', point: " + point + "}")})
+		config, _ := renderNode(t, "--values="+values+"/v.yaml")
+		contains(t, config, "restore.point: "+want+"\n")
+	}
+	helm.fails(t, "requires an object store", "template", chart, imageValues, "--set=backup.enabled=true")
+	helm.fails(t, "require restore.from", "template", chart, imageValues, "--set=restore.point=7")
 }

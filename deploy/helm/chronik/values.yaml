@@ -25,13 +25,31 @@ storage:
   # The default is the cluster's default class.
   className: ""
 
-# The object store of tiered topics. Put other remote.storage.* properties, such as the region, into "config".
+# The object store of tiered topics and backups. Put other remote.storage.* properties, such as the region, into "config".
 tieredStorage:
   # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX.
   url: ""
   # A Secret with ACCESS_KEY_ID and SECRET_KEY; for Azure, SECRET_KEY or TOKEN. Omit it to use workload identity.
   secretName: ""
   # A Secret with ca.crt, for a store with a private CA.
+  caSecretName: ""
+
+# Continuous backup to tieredStorage.url. Put backup.interval.ms and backup.retention.ms into "config".
+backup:
+  enabled: false
+
+# Restores a new release from a backup. A cluster that already exists is never overwritten.
+restore:
+  # The tieredStorage.url of the cluster that was backed up.
+  from: ""
+  # Required if the store has the backups of several clusters.
+  clusterId: ""
+  # An ID, or a time such as "2026-03-01T12:00:00Z". The default is the newest complete point.
+  point: ""
+  allowPartial: false
+  # Like those of tieredStorage, which apply unless the source has separate settings. With these, also put the source's
+  # other properties, such as restore.region, into "config".
+  secretName: ""
   caSecretName: ""
 
 # An existing ServiceAccount for the nodes, such as one with a workload identity.

@@ -102,6 +102,24 @@ remote.storage.url: {{ quote . }}
 {{- if (.Values.tieredStorage).caSecretName }}
 remote.storage.truststore.location: /etc/chronik/store-ca/ca.crt
 {{- end }}
+{{- if (.Values.backup).enabled }}
+backup.enable: true
+{{- end }}
+{{- if (.Values.restore).from }}
+{{- with .Values.restore }}
+restore.from: {{ quote .from }}
+restore.allow.partial: {{ .allowPartial | default false }}
+{{- with .clusterId }}
+restore.cluster.id: {{ quote . }}
+{{- end }}
+{{- with .point }}
+restore.point: {{ kindIs "string" . | ternary . (int64 .) | quote }}
+{{- end }}
+{{- if .caSecretName }}
+restore.truststore.location: /etc/chronik/restore-ca/ca.crt
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/*

@@ -119,9 +119,14 @@ spec:
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
-          {{- with (.Values.tieredStorage).secretName }}
+          {{- if or (.Values.tieredStorage).secretName (.Values.restore).secretName }}
           envFrom:
+            {{- with (.Values.tieredStorage).secretName }}
             - {prefix: CHRONIK_REMOTE_STORAGE_, secretRef: {name: {{ quote . }}}}
+            {{- end }}
+            {{- with (.Values.restore).secretName }}
+            - {prefix: CHRONIK_RESTORE_, secretRef: {name: {{ quote . }}}}
+            {{- end }}
           {{- end }}
           ports:
             - {name: kafka, containerPort: 9092}
@@ -171,6 +176,9 @@ spec:
             {{- if (.Values.tieredStorage).caSecretName }}
             - {name: store-ca, mountPath: /etc/chronik/store-ca, readOnly: true}
             {{- end }}
+            {{- if (.Values.restore).caSecretName }}
+            - {name: restore-ca, mountPath: /etc/chronik/restore-ca, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -180,6 +188,10 @@ spec:
         {{- include "chronik.secretVolumes" . | trim | nindent 8 }}
         {{- with (.Values.tieredStorage).caSecretName }}
         - name: store-ca
+          secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
+        {{- with (.Values.restore).caSecretName }}
+        - name: restore-ca
           secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
         {{- range .Values.extraVolumes }}

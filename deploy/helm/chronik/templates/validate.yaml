@@ -27,3 +27,11 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- if and (.Values.backup).enabled (not (.Values.tieredStorage).url) (not (get (.Values.config | default dict) "remote.storage.url")) }}
+{{- fail "backup.enabled requires an object store; set tieredStorage.url" }}
+{{- end }}
+{{- with .Values.restore }}
+{{- if and (not .from) (or .clusterId .point .secretName .caSecretName) }}
+{{- fail "the values under restore require restore.from; without it, the release would start as an empty cluster" }}
+{{- end }}
+{{- end }}
