@@ -33,6 +33,7 @@ var all = slices.Concat(
 	balancerMutants,
 	tierUploadMutants,
 	backupUploadMutants,
+	cutMutants,
 	coordinatorMutants,
 	takeoverMutants,
 	consumerGroupMutants,
