@@ -199,6 +199,10 @@ bench-import: build java ## 4 min | JDK, Maven | measure the import of 5 GiB bes
 bench-tiered: build java ## 4 min | JDK, Maven | measure cold reads beside Apache Kafka, and produce with a hanging object store
 	cd test/bench && $(GO) run ./tiered -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
+.PHONY: bench-backup
+bench-backup: build ## 6 min | - | measure the cost of continuous backup, on three nodes
+	cd test/bench && $(GO) run ./backup -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
+
 .PHONY: bench-share
 bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
 	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md

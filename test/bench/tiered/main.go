@@ -24,7 +24,7 @@ type bench struct {
 	only    rig.Filter
 	report  *rig.Report
 
-	gateway *gateway
+	gateway *rig.Gateway
 	onS3    *rig.Broker // its store is the gateway
 }
 
@@ -58,11 +58,11 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 	}
 	defer b.rig.Close()
 	b.report = rig.NewReport("bench-tiered")
-	if b.gateway, err = startGateway(filepath.Join(b.rig.Dir, "s3")); err != nil {
+	if b.gateway, err = rig.StartGateway(filepath.Join(b.rig.Dir, "s3")); err != nil {
 		return err
 	}
-	defer b.gateway.close()
-	if b.onS3, err = b.rig.Chronik(ctx, append(b.gateway.settings(), promptly...)...); err != nil {
+	defer b.gateway.Close()
+	if b.onS3, err = b.rig.Chronik(ctx, append(b.gateway.Settings(), promptly...)...); err != nil {
 		return err
 	}
 	defer b.onS3.Stop()

@@ -71,8 +71,8 @@ func (b *bench) coldRead(ctx context.Context, broker *rig.Broker, latency time.D
 			}
 		}
 		syscall.Sync() // no broker pays for the writes of another
-		b.gateway.delay.Store(int64(latency))
-		defer b.gateway.delay.Store(0)
+		b.gateway.Delay.Store(int64(latency))
+		defer b.gateway.Delay.Store(0)
 		res, err := b.rig.Load(ctx, broker, strings.Fields("-engine raw -topic cold -mode consume -size 1024 -count 0 -fetch-bytes 1048576")...)
 		if err != nil {
 			return cost{}, err
@@ -150,13 +150,13 @@ func (b *bench) produce(ctx context.Context) error {
 	if _, err := write(tiered)(); err != nil { // the store fails while it is in use
 		return err
 	}
-	b.gateway.delay.Store(int64(time.Hour))
-	before := b.gateway.requests.Load()
+	b.gateway.Delay.Store(int64(time.Hour))
+	before := b.gateway.Requests.Load()
 	costs, err := b.interleave(write(tiered), write(untiered))
 	if err != nil {
 		return err
 	}
-	if b.gateway.requests.Load() == before {
+	if b.gateway.Requests.Load() == before {
 		return errors.New("no request reached the hanging store; raise -records")
 	}
 	b.atLeast(0.9, "Produce, tiered with a hanging store / untiered", costs[0], costs[1])

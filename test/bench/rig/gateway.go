@@ -1,4 +1,4 @@
-package main
+package rig
 
 import (
 	"encoding/xml"
@@ -14,17 +14,19 @@ import (
 	"time"
 )
 
-// gateway serves a directory as an S3 bucket on loopback, and can delay each request. A real server would take too
+// Gateway serves a directory as an S3 bucket on loopback, and can delay each request. A real server would take too
 // much of the CPU that it shares with the broker.
-type gateway struct {
+type Gateway struct {
 	root     *os.Root
 	server   *httptest.Server
 	closed   chan struct{}
-	delay    atomic.Int64 // a time.Duration
-	requests atomic.Int64 // that have arrived
+	Delay    atomic.Int64 // a time.Duration
+	Requests atomic.Int64 // that have arrived
+	Uploaded atomic.Int64 // bytes
 }
 
-func startGateway(dir string) (*gateway, error) {
+// StartGateway creates dir and serves it.
+func StartGateway(dir string) (*Gateway, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -32,28 +34,31 @@ func startGateway(dir string) (*gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gateway{root: root, closed: make(chan struct{})}
+	g := &Gateway{root: root, closed: make(chan struct{})}
 	g.server = httptest.NewServer(g)
 	return g, nil
 }
 
-func (g *gateway) close() {
+// Close releases delayed requests and stops the server.
+func (g *Gateway) Close() {
 	close(g.closed)
 	g.server.Close()
 	g.root.Close()
 }
 
-func (g *gateway) settings() []string {
+// Settings returns the properties with which a broker uses the gateway.
+func (g *Gateway) Settings() []string {
 	return []string{
 		"remote.storage.url=s3://bench", "remote.storage.endpoint.url=" + g.server.URL, "remote.storage.region=us-east-1",
 		"remote.storage.access.key.id=bench", "remote.storage.secret.key=benchbench",
 	}
 }
 
-func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	g.requests.Add(1)
+// ServeHTTP implements http.Handler.
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	g.Requests.Add(1)
 	select {
-	case <-time.After(time.Duration(g.delay.Load())):
+	case <-time.After(time.Duration(g.Delay.Load())):
 	case <-g.closed:
 		return
 	}
@@ -76,7 +81,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (g *gateway) get(w http.ResponseWriter, r *http.Request, key string) error {
+func (g *Gateway) get(w http.ResponseWriter, r *http.Request, key string) error {
 	f, err := g.root.Open(key)
 	if err != nil {
 		return err
@@ -85,7 +90,7 @@ func (g *gateway) get(w http.ResponseWriter, r *http.Request, key string) error 
 	return f.Close()
 }
 
-func (g *gateway) put(key string, body io.Reader) error {
+func (g *Gateway) put(key string, body io.Reader) error {
 	if err := g.root.MkdirAll(path.Dir(key), 0o755); err != nil {
 		return err
 	}
@@ -93,11 +98,12 @@ func (g *gateway) put(key string, body io.Reader) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, body)
+	n, err := io.Copy(f, body)
+	g.Uploaded.Add(n)
 	return errors.Join(err, f.Close())
 }
 
-func (g *gateway) list(w io.Writer, prefix string) error {
+func (g *Gateway) list(w io.Writer, prefix string) error {
 	type entry struct{ Key string }
 	var result struct {
 		XMLName  xml.Name `xml:"ListBucketResult"`
