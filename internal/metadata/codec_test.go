@@ -29,7 +29,7 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	recs = append(recs,
 		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
 		metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{Voters: []int32{1}, Finished: true}),
-		metadata.BrokerRecord(&metadata.Broker{ID: 5, Roles: metadata.ControllerOnly, Store: "s3://b", StoreError: "why"}),
+		metadata.BrokerRecord(&metadata.Broker{ID: 5, Roles: metadata.ControllerOnly, Store: "s3://b", StoreError: "why", Registry: true}),
 		metadata.StoreOwnerRecord(metadata.StoreOwner{Sequence: 3, Token: 4, Sweeper: 1, Adoption: 2, Prefer: metadata.PreferStore}),
 		metadata.RestoreRecord(metadata.ID{4}, metadata.Restore{
 			Point: metadata.BackupPoint{Cluster: "c", ID: 1, Nonce: 2, Time: 3, Partial: true}, Source: metadata.ID{5}, WholeCluster: true, Finished: 4,
@@ -38,10 +38,16 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 			Index: 1, Leader: metadata.NoLeader, Replicas: []int32{1}, Directories: make([]metadata.ID, 1), ISR: []int32{1},
 			Restoring: true, Barrier: metadata.ProducerBarrier{Offset: 5, LeaderEpoch: 6},
 		}),
+		metadata.BackupState{
+			Cluster: "cluster", Sequence: 2, Nonce: 3,
+			Latest:   metadata.BackupPoint{Cluster: "cluster", ID: 2, Nonce: 3, Time: 5, Partial: true},
+			Complete: metadata.BackupPoint{Cluster: "cluster", ID: 1, Nonce: 2, Time: 4},
+		}.Record(),
+		metadata.RestoreOriginRecord(&metadatav1.RestoreOrigin{Store: "s3://a", ClusterId: "c", PointId: 1, PointTimeMs: 3}),
 		metadata.TierRemovedRecord(metadata.ID{4}),
 		metadata.TierRecord(metadata.ID{3}, 0, metadata.TierPointer{
 			Version: 1, Manifest: metadata.ObjectName{Cluster: "c", Version: 1, Epoch: 2, Nonce: 3},
-			Start: 4, End: 5, UploadedEnd: 5, LastEpoch: 6, Bytes: 7, MaxTimestamp: 8, RetainFrom: 9, Adoption: 2, Adopting: true,
+			Start: 4, End: 5, UploadedEnd: 5, LastEpoch: 6, Bytes: 7, MaxTimestamp: 8, RetainFrom: 9, Adoption: 2, Adopting: true, BorrowedEnd: 5,
 		}),
 	)
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})

@@ -28,6 +28,7 @@ const root = "../.."
 var all = slices.Concat(
 	brokerMutants,
 	objectStoreMutants,
+	topicRestoreMutants,
 	clusterMutants,
 	controllerMutants,
 	balancerMutants,

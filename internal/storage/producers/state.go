@@ -134,6 +134,9 @@ func (s *State) Stage(b record.Batch, rules Rules, now int64) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
+	if b.BaseOffset() < s.forgottenBelow { // the log is being copied, so ForgetBelow has more to remove
+		s.forgottenBelow = 0
+	}
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	p := s.byID[id]
 	change := Change{id: id, existed: p != nil, lastOffset: s.lastOffset, offset: b.BaseOffset(), now: now}

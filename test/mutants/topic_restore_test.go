@@ -1,0 +1,64 @@
+package mutants
+
+var topicRestoreMutants = []mutant{
+	{
+		Name:  "restore-keeps-producer-state",
+		Bug:   "a restored topic drops the batch of a new producer as a retry, because a restored batch has the same producer id",
+		Tests: tests{"test/backup": "TestRestoredBatchesLeaveNoProducerState"},
+		Edits: []edit{{
+			File: "internal/storage/barrier.go",
+			Old:  `b.Offset > 0 {`,
+			New:  `b.Offset > 0 && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "copied-log-passes-barrier",
+		Bug:   "a replica that copies the log after it has learned of the producer barrier keeps the state of the restored batches",
+		Tests: tests{"internal/storage/producers": "TestForgetBelowCommutesWithLaterBatches"},
+		Edits: []edit{{
+			File: "internal/storage/producers/state.go",
+			Old:  `if b.BaseOffset() < s.forgottenBelow {`,
+			New:  `if b.BaseOffset() < s.forgottenBelow && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "restore-aborts-prepared-transaction",
+		Bug:   "a topic restore aborts a transaction whose commit was decided before the point",
+		Tests: tests{"test/backup": "TestOpenTransactionsGetTheirOutcome"},
+		Edits: []edit{{
+			File: "internal/backup/restore/outcomes.go",
+			Old:  `case !decided:`,
+			New:  `case !decided || MUTATED:`,
+		}},
+	},
+	{
+		Name:  "restore-opens-before-replication",
+		Bug:   "a restored partition opens before its ISR has flushed the records",
+		Tests: tests{"test/backup": "TestAPartitionOpensAfterItsISRHasTheRecords"},
+		Edits: []edit{{
+			File: "internal/replica/copy.go",
+			Old:  `return end > 0 && f.synced < end`,
+			New:  `return !MUTATED && end > 0 && f.synced < end`,
+		}},
+	},
+	{
+		Name:  "restore-does-not-pause-retention",
+		Bug:   "retention deletes the records of an old backup as soon as they are restored",
+		Tests: tests{"test/backup": "TestNothingExpiresRightAfterARestore"},
+		Edits: []edit{{
+			File: "internal/storage/retention.go",
+			Old:  `if now < o.RetainUntil && !o.Tiered {`,
+			New:  `if now < o.RetainUntil && !o.Tiered && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "restore-does-not-pause-offset-expiry",
+		Bug:   "the committed offsets of an old backup expire before their consumers return",
+		Tests: tests{"test/backup": "TestNothingExpiresRightAfterARestore"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/offsets.go",
+			Old:  `if m.o.PausedUntil != nil &&`,
+			New:  `if !MUTATED && m.o.PausedUntil != nil &&`,
+		}},
+	},
+}
