@@ -170,6 +170,9 @@ func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOn
 	if topic == nil {
 		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "topic %q does not exist", t.GetName())
 	}
+	if topic.Restore.Active() { // restore points would omit the records of the new partitions
+		return metadata.Errorf(metadata.CodePolicyViolation, "topic %q is being restored; add partitions when that has finished", t.GetName())
+	}
 	have := len(topic.Partitions)
 	added := int(t.GetCount()) - have
 	if added <= 0 {

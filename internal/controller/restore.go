@@ -50,7 +50,8 @@ func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
 }
 
-// completeRestore opens a partition in a new leader epoch, which separates its own batches from the restored ones.
+// completeRestore opens a partition of a cluster restore immediately. The partitions of a topic restore open together,
+// because restore points omit the topic until then, and would lack the records of its producers.
 func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Answer, *metadata.Error) {
 	id, _ := toID(c.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, c.GetIndex())
@@ -63,16 +64,38 @@ func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Ans
 		return nil, metadata.Errorf(metadata.CodeNotLeaderOrFollower, "broker %d does not lead %s-%d in epoch %d",
 			c.GetBrokerId(), t.Name, p.Index, c.GetLeaderEpoch())
 	}
+	last := !slices.ContainsFunc(t.Partitions, func(other *metadata.Partition) bool {
+		return other != p && other.Restoring && (t.Restore.WholeCluster || !filled(other))
+	})
 	n := *p
-	n.Restoring, n.LeaderEpoch, n.PartitionEpoch = false, p.LeaderEpoch+1, p.PartitionEpoch+1
 	if !t.Restore.WholeCluster {
-		n.Barrier = metadata.ProducerBarrier{Offset: c.GetEnd(), LeaderEpoch: n.LeaderEpoch}
+		n.Barrier = metadata.ProducerBarrier{Offset: c.GetEnd(), LeaderEpoch: p.LeaderEpoch + 1}
 	}
-	d.emit(changeRecord(id, p, n))
-	if !slices.ContainsFunc(t.Partitions, func(other *metadata.Partition) bool { return other.Restoring && other != p }) {
+	if last || t.Restore.WholeCluster {
+		d.emit(openRecord(id, p, n))
+	} else {
+		n.PartitionEpoch++
+		d.emit(changeRecord(id, p, n))
+	}
+	if last {
+		for _, other := range t.Partitions {
+			if other != p && other.Restoring {
+				d.emit(openRecord(id, other, *other))
+			}
+		}
 		finished := *t.Restore
 		finished.Finished = max(c.GetNowMs(), d.img.NowMillis(), 1)
 		d.emit(metadata.RestoreRecord(id, finished))
 	}
 	return d.ok(), nil
+}
+
+// filled reports whether the current leader has completed a partition of a topic restore. An earlier leader's report
+// does not count, because an unclean election may have lost records that the point can still provide.
+func filled(p *metadata.Partition) bool { return p.Barrier.LeaderEpoch == p.LeaderEpoch+1 }
+
+// openRecord changes p to n, and opens it in a new leader epoch, which separates its own batches from the restored ones.
+func openRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadata.Record {
+	n.Restoring, n.LeaderEpoch, n.PartitionEpoch = false, p.LeaderEpoch+1, p.PartitionEpoch+1
+	return changeRecord(topic, p, n)
 }

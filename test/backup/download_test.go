@@ -114,6 +114,32 @@ func TestAPartitionOpensAfterItsISRHasTheRecords(t *testing.T) {
 	})
 }
 
+// Restore points omit a topic until its restore has finished, so no partition may accept records before that.
+func TestThePartitionsOfATopicOpenTogether(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		backups := newStore("backups")
+		c := start(t, setup{store: backups, Options: testcluster.Options{Nodes: 3}})
+		c.createTopic("t", 2, 3)
+		c.produce(c.kafka, "t", 1, "a")
+		c.backUp()
+		download := backups.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Mode: storetest.Fail})
+		c.startRestore(&restoreRequest{Topic: "t", NewName: "copy"})
+		waiting := func(p *adminv1.PartitionRestore) bool {
+			return p.GetPartition() == 0 && p.GetState() == "waiting for the other partitions"
+		}
+		c.Node(c.awaitPending("copy", waiting).GetLeader()).Kill()
+		c.startAll()
+		c.awaitPending("copy", waiting)
+		if added, err := c.admin.CreatePartitions(c.ctx, 1, "copy"); err != nil || !strings.Contains(added["copy"].ErrMessage, "being restored") {
+			t.Errorf("adding a partition: %+v, %v", added, err)
+		}
+		download()
+		c.produce(c.kafka, "copy", 0, "new")
+		c.wantKeys("copy", 0, "new")
+		c.wantKeys("copy", 1, "a")
+	})
+}
+
 func TestARestoreNamesEachBadObject(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		backups := newStore("backups")

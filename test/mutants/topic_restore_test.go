@@ -42,6 +42,16 @@ var topicRestoreMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "restore-opens-partitions-early",
+		Bug:   "a partition of a topic restore accepts records while restore points still omit the topic",
+		Tests: tests{"test/backup": "TestThePartitionsOfATopicOpenTogether"},
+		Edits: []edit{{
+			File: "internal/controller/restore.go",
+			Old:  `if last || t.Restore.WholeCluster {`,
+			New:  `if last || t.Restore.WholeCluster || MUTATED {`,
+		}},
+	},
+	{
 		Name:  "restore-does-not-pause-retention",
 		Bug:   "retention deletes the records of an old backup as soon as they are restored",
 		Tests: tests{"test/backup": "TestNothingExpiresRightAfterARestore"},

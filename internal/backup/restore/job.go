@@ -53,7 +53,7 @@ type job struct {
 	progress progress
 }
 
-// run retries until the partition is open, or has another leader epoch.
+// run retries until the partition is complete, or has another leader epoch.
 func (j *job) run() {
 	for began := time.Now(); ; {
 		err := j.attempt(j.ctx)
@@ -95,8 +95,11 @@ func (j *job) attempt(ctx context.Context) error {
 	if err := to.AwaitReplicas(ctx); err != nil {
 		return err
 	}
-	j.setState(stateOpening)
-	return j.open(ctx, to.End())
+	if err := j.complete(ctx, to.End()); err != nil {
+		return err
+	}
+	j.setState(stateComplete)
+	return nil
 }
 
 // fill appends all that the leader's log lacks.
@@ -203,7 +206,7 @@ func (j *job) endTransactions(ctx context.Context, to *replica.Copy, sourceTopic
 			return err
 		}
 		commit := o.commits(txn.Producer{ID: p.ProducerID, Epoch: p.Epoch}, sourceTopic, l)
-		b := record.NewMarker(p.ProducerID, p.Epoch, record.Marker{Commit: commit, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}, j.source.name.Time)
+		b := record.NewMarker(p.ProducerID, p.Epoch, record.Marker{Commit: commit}, j.source.name.Time)
 		b.SetBaseOffset(to.End() + int64(len(markers)))
 		markers = append(markers, b)
 	}
@@ -214,8 +217,8 @@ func (j *job) endTransactions(ctx context.Context, to *replica.Copy, sourceTopic
 	return err
 }
 
-// open has the controller open the partition.
-func (j *job) open(ctx context.Context, end int64) error {
+// complete reports to the controller that the partition can be opened.
+func (j *job) complete(ctx context.Context, end int64) error {
 	j.logger.Info("restored partition", "point", j.source.name.ID, "end_offset", end)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

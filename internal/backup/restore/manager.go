@@ -2,7 +2,7 @@
 //
 // The leader of a partition that the metadata marks as restoring downloads the point's batches, and appends them with
 // their original offsets and leader epochs. Followers replicate them as usual. When the ISR has flushed them, the
-// controller opens the partition to clients in a new leader epoch.
+// controller opens the partition to clients in a new leader epoch. In a topic restore, it waits for all partitions.
 //
 // The package stores nothing. Every leader appends the same batches, so after a crash or an election, the next one
 // continues at its log end.

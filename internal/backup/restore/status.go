@@ -19,7 +19,7 @@ const (
 	stateDownloading = "downloading"
 	stateTopics      = "waiting for the other topics"
 	stateReplicas    = "waiting for replicas"
-	stateOpening     = "opening"
+	stateComplete    = "waiting for the other partitions"
 )
 
 type progress struct {

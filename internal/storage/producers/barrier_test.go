@@ -1,9 +1,8 @@
 package producers
 
 import (
-	"bytes"
+	"maps"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/record"
@@ -44,9 +43,16 @@ func TestForgetBelowCommutesWithLaterBatches(t *testing.T) {
 		}
 		late.ForgetBelow(barrier)
 		for _, s := range []*State{early, late} {
-			if !slices.Equal(s.All(), fresh.All()) || !bytes.Equal(s.Encode(), fresh.Encode()) {
+			if !maps.EqualFunc(s.byID, fresh.byID, sameProducer) {
 				t.Fatalf("seed %d: got %+v, want %+v", seed, s.All(), fresh.All())
 			}
 		}
 	}
+}
+
+func sameProducer(a, b *producer) bool {
+	x, y := *a, *b
+	clear(x.batches[x.n:])
+	clear(y.batches[y.n:])
+	return x == y
 }
