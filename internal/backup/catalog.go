@@ -82,7 +82,7 @@ func (e *entry) rewriting() bool { return e.Next != nil && e.current() != e.Next
 func (c *catalog) extend(e *entry, chain *point.Chain, r *backupv1.Result) {
 	if r.GetRestarted() {
 		invariant.Sometimes(len(chain.Extents) > 0 && r.GetPosition().GetStart() < chain.End, "a log is uploaded again, because it does not continue its backup")
-		e.Outdated = e.Outdated || chain == &e.Chain
+		e.Outdated = e.Outdated || chain == e.current()
 		e.Next = &point.Chain{}
 		chain = e.Next
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
 
 func TestWhenAChainIsRewritten(t *testing.T) {
@@ -40,5 +41,17 @@ func TestWhenAChainIsRewritten(t *testing.T) {
 		case next != nil && (len(next.Extents) != c.kept || next.End != int64(c.kept)):
 			t.Errorf("%s: the rewrite keeps %+v, want %d extents", c.name, next, c.kept)
 		}
+	}
+}
+
+func TestALogThatDivergesAfterARewriteDropsBothChains(t *testing.T) {
+	chain := func(nonce uint64, end int64) point.Chain {
+		return point.Chain{Position: point.Position{End: end}, Extents: []point.Extent{{Object: point.Name{Nonce: nonce}, End: end}}}
+	}
+	e, shorter := &entry{Log: point.Log{End: 10, Chain: chain(1, 10), Next: new(chain(2, 10))}}, chain(3, 8)
+	result := &backupv1.Result{Restarted: true, Position: shorter.Message(), Extents: []*backupv1.Extent{shorter.Extents[0].Message()}}
+	new(catalog).extend(e, e.current(), result)
+	if e.advance(&point.Log{End: 8}); !slices.Equal(e.Extents(0), shorter.Extents) {
+		t.Errorf("the point has the extents %+v, want %+v", e.Extents(0), shorter.Extents)
 	}
 }

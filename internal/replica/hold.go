@@ -24,10 +24,17 @@ var (
 	ErrWatermarkLags = errors.New("the new leader's high watermark has not reached the start of its epoch")
 )
 
-// hold is the identifier of the cut for which the watermarks stand still, or 0.
-type hold struct{ cut atomic.Uint64 }
+// hold has the cut for which the watermarks are stopped, or nil.
+type hold struct{ cut atomic.Pointer[heldCut] }
 
-func (h *hold) active() bool { return h.cut.Load() != 0 }
+type heldCut struct {
+	id uint64
+	// before has the led partitions just before the hold. Log starts are not held, so those at the release may reflect
+	// a DeleteRecords that follows an offset commit on a broker that was released earlier.
+	before map[*Partition]Committed
+}
+
+func (h *hold) active() bool { return h.cut.Load() != nil }
 
 // Committed describes the committed records of a partition on its leader.
 type Committed struct {
@@ -61,30 +68,41 @@ func (p *Partition) Committed(leaderEpoch int32) (Committed, error) {
 	}, nil
 }
 
-// Hold stops the high watermarks until Release, or for MaxHold. cut is not 0. Hold does nothing during another hold, so
-// that a series of calls cannot prolong it.
+// Hold stops the high watermarks until Release, or for MaxHold. Hold does nothing during another hold, so that a series
+// of calls cannot prolong it.
 func (m *Manager) Hold(cut uint64) {
-	if m.hold.cut.CompareAndSwap(0, cut) {
-		time.AfterFunc(MaxHold, func() { m.endHold(cut) })
+	h := &heldCut{id: cut, before: map[*Partition]Committed{}}
+	for _, p := range m.all() {
+		if c, err := p.Committed(-1); err == nil {
+			h.before[p] = c
+		}
+	}
+	if m.hold.cut.CompareAndSwap(nil, h) {
+		time.AfterFunc(MaxHold, func() { m.endHold(h) })
 	}
 }
 
 // Release ends a hold, and returns the state in which it has kept the partitions that this broker leads. It omits those
-// for which Partition.Committed fails.
+// for which Partition.Committed fails, and those whose leader epoch has changed since Hold.
 func (m *Manager) Release(cut uint64) (held []Committed, err error) {
-	for _, p := range m.all() {
-		if c, err := p.Committed(-1); err == nil {
+	h := m.hold.cut.Load()
+	if h == nil || h.id != cut {
+		return nil, ErrHoldEnded
+	}
+	for p, before := range h.before {
+		if c, err := p.Committed(before.LeaderEpoch); err == nil {
+			c.Start = min(c.Start, before.Start)
 			held = append(held, c)
 		}
 	}
-	if !m.endHold(cut) {
+	if !m.endHold(h) {
 		return nil, ErrHoldEnded
 	}
 	return held, nil
 }
 
-func (m *Manager) endHold(cut uint64) bool {
-	if cut == 0 || !m.hold.cut.CompareAndSwap(cut, 0) {
+func (m *Manager) endHold(h *heldCut) bool {
+	if !m.hold.cut.CompareAndSwap(h, nil) {
 		return false
 	}
 	var n Notifications

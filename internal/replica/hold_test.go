@@ -48,3 +48,22 @@ func TestAHoldEndsByItself(t *testing.T) {
 		}
 	})
 }
+
+func TestAHoldReportsTheLogStartFromBeforeIt(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		b.topic("a")
+		b.settle()
+		p := b.partition("a")
+		end := b.append(p, "consumed after the cut")
+		b.settle()
+		log, _, err := p.LeaderLog(-1)
+		b.must(err)
+
+		b.m.Hold(1)
+		b.must(log.TrimBefore(end))
+		held, err := b.m.Release(1)
+		if err != nil || len(held) != 1 || held[0].Start != 0 || log.Start() != end {
+			t.Fatalf("released %+v, %v; the log starts at %d", held, err, log.Start())
+		}
+	})
+}

@@ -41,4 +41,24 @@ var backupUploadMutants = []mutant{
 			New:  `r.tiered[key]; !used || MUTATED`,
 		}},
 	},
+	{
+		Name:  "backup-log-start-after-cut",
+		Bug:   "a point lacks records that were deleted after its cut",
+		Tests: tests{"internal/replica": "TestAHoldReportsTheLogStartFromBeforeIt"},
+		Edits: []edit{{
+			File: "internal/replica/hold.go",
+			Old:  `c.Start = min(c.Start, before.Start)`,
+			New:  `if !MUTATED { c.Start = min(c.Start, before.Start) }`,
+		}},
+	},
+	{
+		Name:  "backup-returns-to-diverged-chain",
+		Bug:   "after a rewrite, a point has records that an unclean election has discarded",
+		Tests: tests{"internal/backup": "TestALogThatDivergesAfterARewriteDropsBothChains"},
+		Edits: []edit{{
+			File: "internal/backup/catalog.go",
+			Old:  `chain == e.current()`,
+			New:  `chain == e.current() && (chain == &e.Chain || !MUTATED)`,
+		}},
+	},
 }
