@@ -22,6 +22,9 @@ const (
 	maxBackoff = 30 * time.Second
 	// warnInterval separates the log messages about failing attempts, and precedes the first.
 	warnInterval = time.Minute
+	// settleAfter is how long a disabled backup keeps its uploads for a "backup create" that returns after a failure
+	// or a failover.
+	settleAfter = time.Minute
 )
 
 var (
@@ -35,6 +38,7 @@ type coordinator struct {
 	catalog *catalog // nil if it must be loaded
 
 	lastPoint    time.Time // when the cut of the last point was made
+	lastWork     time.Time // or the start of the term
 	overdueSince time.Time // the first attempt after the last complete point
 	failingSince time.Time
 	warned       time.Time
@@ -48,7 +52,7 @@ type coordinator struct {
 func (m *Manager) coordinate(ctx context.Context) {
 	defer m.requests.accept()()
 	defer m.status.set(0, nil)
-	c := &coordinator{Manager: m}
+	c := &coordinator{Manager: m, lastWork: time.Now()}
 	if latest := m.o.Cluster.Image().Backup().Latest; latest.ID > 0 {
 		c.lastPoint = time.Now().Add(-time.Duration(max(m.o.Clock.NowMillis()-latest.Time, 0)) * time.Millisecond)
 		c.upkeep = true // the previous coordinator may have left work, such as the root of that point
@@ -57,6 +61,9 @@ func (m *Manager) coordinate(ctx context.Context) {
 		worked, err := c.step(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+		if worked {
+			c.lastWork = time.Now()
 		}
 		c.status.set(c.backlog, cmp.Or(err, c.incomplete))
 		if err != nil {
@@ -74,7 +81,7 @@ func (c *coordinator) step(ctx context.Context) (worked bool, err error) {
 	settings, requested := c.o.Settings(), c.requests.take()
 	due := requested || settings.Enabled && time.Since(c.lastPoint) >= settings.Interval
 	switch {
-	case settings.Enabled && c.upkeep && (c.upkeepFirst || !due):
+	case (settings.Enabled || requested) && c.upkeep && (c.upkeepFirst || !due):
 		c.upkeepFirst = false
 		return true, c.maintain(ctx)
 	case due:
@@ -231,7 +238,7 @@ func (c *coordinator) maintain(ctx context.Context) error {
 // settle lets sweeps delete the uploads of a first backup that was disabled before it had a point.
 func (c *coordinator) settle(ctx context.Context) error {
 	state := c.o.Cluster.Image().Backup()
-	if state.Latest.ID > 0 || state.Nonce == 0 && (c.catalog == nil || !c.catalog.dirty) {
+	if state.Latest.ID > 0 || time.Since(c.lastWork) < settleAfter || state.Nonce == 0 && (c.catalog == nil || !c.catalog.dirty) {
 		return c.publishPending(ctx)
 	}
 	next := stateWith(state, nil)

@@ -24,6 +24,7 @@ type soleReplica struct {
 	log   *storage.Log
 	clock *clock.Manual
 	epoch int32
+	lease time.Duration // of KeepTombstones
 }
 
 func (r *soleReplica) Committed(int32) (replica.Committed, error) {
@@ -32,8 +33,10 @@ func (r *soleReplica) Committed(int32) (replica.Committed, error) {
 
 func (r *soleReplica) LeaderLog(int32) (*storage.Log, int64, error) { return r.log, r.log.End(), nil }
 func (r *soleReplica) CheckLeader(int32) error                      { return nil }
-func (r *soleReplica) Config() *config.Topic                        { return &config.Topic{} }
-func (r *soleReplica) KeepTombstones(int64, time.Duration)          {}
+func (r *soleReplica) Config() *config.Topic {
+	return &config.Topic{CleanupPolicy: []string{"compact"}}
+}
+func (r *soleReplica) KeepTombstones(_ int64, d time.Duration) { r.lease = d }
 
 func withReplica(t *testing.T, test func(*soleReplica)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -188,5 +191,23 @@ func TestAChainThatDivergesStartsAgain(t *testing.T) {
 		r.want(newJob(r, r.cut(point.Position{End: 2, LastEpoch: 2})), true, 0, 1, 2)
 		r.want(newJob(r, r.cut(point.Position{End: 4, LastEpoch: 3})), true, 0, 1, 2)
 		r.want(newJob(r, r.cut(point.Position{Start: 1, End: 2, LastEpoch: 3})), true, 0, 1, 2)
+	})
+}
+
+func TestACutKeepsTheTombstonesOfAnUnfinishedRewrite(t *testing.T) {
+	withReplica(t, func(r *soleReplica) {
+		r.write("value", "a", "b")
+		r.lease = tombstoneLease
+		cut := newJob(r, r.cut(point.Position{}))
+		r.want(cut, true, 0, 1)
+		if cut.finish(); r.lease == 0 {
+			r.t.Error("the cut has ended the lease")
+		}
+		rewrite := newJob(r, &backupv1.Task{Rewrite: true})
+		rewrite.open()
+		r.want(rewrite, true, 0, 1)
+		if rewrite.finish(); r.lease != 0 {
+			r.t.Error("the finished rewrite has kept the lease")
+		}
 	})
 }

@@ -9,11 +9,16 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
+
+// parallelManifests is the number of tier manifests that a sweep reads at a time.
+const parallelManifests = 16
 
 // references records which objects the indexes refer to, so that a sweep reads only the new indexes. It belongs to the
 // sweeper's goroutine, except for lost.
@@ -25,7 +30,7 @@ type references struct {
 	objects map[point.Name]span
 	tiered  map[string]span
 	// histories has the keys of each partition's last tier pointer, which the next point often has too.
-	histories map[manifest.Partition]history
+	histories map[manifest.Partition]*history
 
 	swept int64 // the sequence number of the backup state at the previous sweep
 	lost  atomic.Pointer[map[point.Name]bool]
@@ -35,7 +40,7 @@ type span struct{ first, last int64 }
 
 type history struct {
 	pointer metadata.TierPointer
-	keys    []string
+	keys    archive.TieredKeys
 }
 
 func widen[K comparable](spans map[K]span, key K, sequence int64) {
@@ -78,7 +83,11 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	if state.Nonce != 0 {
 		indexes[point.Name{Sequence: state.Sequence, Nonce: state.Nonce}] = true
 	}
-	if err := r.update(ctx, archive.New(m.store, cluster), cluster, indexes); err != nil {
+	err = r.update(ctx, archive.New(m.store, cluster), cluster, indexes)
+	if err == nil || archive.IsFault(err) { // an unreadable point must not keep later ones from recovering
+		r.findLost(cluster, stored, state.Sequence, err)
+	}
+	if err != nil {
 		return garbage, err // the unreadable index may refer to any object
 	}
 	for name, key := range stored {
@@ -91,7 +100,6 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 			garbage = append(garbage, key)
 		}
 	}
-	r.findLost(stored, state.Sequence)
 	return garbage, nil
 }
 
@@ -114,7 +122,6 @@ func (r *references) update(ctx context.Context, a *archive.Archive, cluster str
 			return err
 		default:
 			unreadable = fmt.Errorf("restore point %d is unreadable, and keeps all objects until it expires or is deleted: %w", name.Sequence, err)
-			r.noteUnreadable(cluster, err)
 		}
 	}
 	if unreadable != nil {
@@ -139,60 +146,70 @@ func (r *references) add(ctx context.Context, a *archive.Archive, cluster string
 	if base.Name != (point.Name{}) {
 		widen(r.objects, base.Name, name.Sequence)
 	}
-	histories := map[manifest.Partition]history{}
 	for _, l := range x.Logs {
 		for _, chain := range []*point.Chain{&l.Chain, l.Next} {
 			for i := 0; chain != nil && i < len(chain.Extents); i++ {
 				widen(r.objects, chain.Extents[i].Object, name.Sequence)
 			}
 		}
+	}
+	if err := r.loadHistories(ctx, a, cluster, x); err != nil {
+		return err
+	}
+	for _, h := range r.histories {
+		for _, keys := range h.keys {
+			for _, key := range keys {
+				widen(r.tiered, key, name.Sequence)
+			}
+		}
+	}
+	return nil
+}
+
+// loadHistories replaces r.histories with those of an index. It reads only the manifests that have changed.
+func (r *references) loadHistories(ctx context.Context, a *archive.Archive, cluster string, x *point.Index) error {
+	histories := map[manifest.Partition]*history{}
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(parallelManifests)
+	for _, l := range x.Logs {
 		if l.Tier.Empty() || l.Tier.Manifest.Cluster != cluster {
 			continue
 		}
-		id := manifest.Partition{Topic: l.Topic, Index: l.Index}
-		if histories[id], err = r.history(ctx, a, id, l); err != nil {
-			return err
+		id, h := manifest.Partition{Topic: l.Topic, Index: l.Index}, &history{}
+		if known := r.histories[id]; known != nil {
+			*h = *known
 		}
-		for _, key := range histories[id].keys {
-			widen(r.tiered, key, name.Sequence)
+		if histories[id] = h; h.pointer != l.Tier {
+			readers.Go(func() (err error) {
+				h.pointer = l.Tier
+				h.keys, err = a.TieredKeys(ctx, l, h.keys)
+				return err
+			})
 		}
+	}
+	if err := readers.Wait(); err != nil {
+		return err
 	}
 	r.histories = histories
 	return nil
 }
 
-func (r *references) history(ctx context.Context, a *archive.Archive, id manifest.Partition, l *point.Log) (history, error) {
-	if h := r.histories[id]; h.pointer == l.Tier {
-		return h, nil
-	}
-	t, err := a.Tiered(ctx, l)
-	h := history{l.Tier, t.Keys}
-	for _, stored := range t.Ranges {
-		h.keys = append(h.keys, stored.Key)
-	}
-	return h, err
-}
-
-// findLost notes the objects of the newest index that the store lacks. Those committed since the previous sweep may
-// be newer than the listing.
-func (r *references) findLost(stored map[point.Name]string, sequence int64) {
+// findLost notes the objects of the newest index that the store lacks, and a base that is corrupt. Objects committed
+// since the previous sweep may be newer than the listing.
+func (r *references) findLost(cluster string, stored map[point.Name]string, sequence int64, unreadable error) {
 	lost := map[point.Name]bool{}
 	for name, s := range r.objects {
 		if _, found := stored[name]; !found && s.last == sequence && name.Sequence <= r.swept {
 			lost[name] = true
 		}
 	}
-	r.swept = sequence
-	r.lost.Store(&lost)
-}
-
-// noteUnreadable keeps later indexes from referring to a missing or corrupt base.
-func (r *references) noteUnreadable(cluster string, err error) {
-	if bad, named := errors.AsType[*archive.ObjectError](err); named {
+	if bad, named := errors.AsType[*archive.ObjectError](unreadable); named {
 		if name, kind, _ := point.ParseKey(cluster, bad.Key); kind == point.KindBase {
-			r.lost.Store(&map[point.Name]bool{name: true})
+			lost[name] = true
 		}
 	}
+	r.swept = sequence
+	r.lost.Store(&lost)
 }
 
 // takeLost returns the result of findLost once.

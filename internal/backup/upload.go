@@ -36,10 +36,13 @@ type upload struct {
 
 	puts *errgroup.Group
 	pack *dataObject // being filled; may be nil
+	// On a nearly full disk, a long call is abandoned with all its progress. A call without a cut then starts only one
+	// object, and leaves nothing to the cut.
+	diskFull, started bool
 }
 
 func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*backupv1.UploadResponse, error) {
-	u := &upload{Manager: m, cluster: m.o.Cluster.Image().ClusterID(), sequence: req.GetSequence(), began: time.Now()}
+	u := &upload{Manager: m, cluster: m.o.Cluster.Image().ClusterID(), sequence: req.GetSequence(), began: time.Now(), diskFull: m.o.DiskFull()}
 	ctx, stop := while(ctx, func() error {
 		if time.Since(u.began) > roundTime && m.o.DiskFull() {
 			return errDiskFull
@@ -60,7 +63,7 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 		}
 		defer jobs[i].release()
 	}
-	for _, j := range schedule(jobs) {
+	for _, j := range u.schedule(jobs) {
 		if j.task.GetCut() == nil && !u.outOfTime(j) {
 			j.open()
 		}
@@ -80,12 +83,12 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 }
 
 // schedule returns the jobs to run, the smallest first. It leaves the smallest backlogs to the cut.
-func schedule(jobs []*job) (due []*job) {
+func (u *upload) schedule(jobs []*job) (due []*job) {
 	var left int64
 	for _, j := range slices.SortedStableFunc(slices.Values(jobs), func(a, b *job) int { return cmp.Compare(a.pending, b.pending) }) {
 		switch {
 		case j.err != nil:
-		case j.task.GetCut() == nil && !j.task.GetRewrite() && left+j.pending <= cutBytes:
+		case j.task.GetCut() == nil && !j.task.GetRewrite() && !u.diskFull && left+j.pending <= cutBytes:
 			left, j.pending = left+j.pending, 0
 		default:
 			due = append(due, j)
@@ -95,7 +98,7 @@ func schedule(jobs []*job) (due []*job) {
 }
 
 func (u *upload) outOfTime(j *job) bool {
-	return u.ctx.Err() != nil || j.task.GetCut() == nil && time.Since(u.began) >= roundTime
+	return u.ctx.Err() != nil || j.task.GetCut() == nil && (time.Since(u.began) >= roundTime || u.diskFull && u.started)
 }
 
 // copy uploads the batches of a job's snapshot, and extends the job's chain by them.
@@ -142,6 +145,7 @@ func (u *upload) flushPack() {
 
 // start uploads an object in the background. It waits while too many uploads are in progress.
 func (u *upload) start(o *dataObject) {
+	u.started = true
 	admitted := u.o.Owner.Admit(u.ctx, o.size)
 	u.puts.Go(func() error {
 		if admitted != nil {
@@ -166,7 +170,7 @@ func (j *job) finish() *backupv1.Result {
 		case len(j.extents) == 0:
 		case j.pending > 0:
 			j.partition.KeepTombstones(j.position.End, tombstoneLease)
-		default:
+		case j.task.GetCut() == nil: // the lease may belong to a rewrite, which a cut does not finish
 			j.partition.KeepTombstones(0, 0)
 		}
 	}

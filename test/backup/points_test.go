@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/ops/envelope"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -394,6 +395,85 @@ func TestACommittedPointGetsItsRootAfterACrash(t *testing.T) {
 		w.awaitStored(".complete", 1)
 		if points := w.points(); points[0] != committed {
 			t.Errorf("the store has %+v, want %+v", points, committed)
+		}
+	})
+}
+
+func TestLaterPointsRecoverWhileAnEarlierOneIsUnreadable(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := startWriter(t, 1)
+		w.createTopic("orders", 1, 1)
+		w.produce(w.kafka, "orders", 0, "a")
+		p := w.nextPoint(false)
+		w.nextPoint(false)
+		w.Kill()
+		must(t, w.store.Delete(w.ctx, w.archive.Ranges(w.log(p, "orders", 0), 0)[0].Key))
+		must(t, w.store.Delete(w.ctx, point.IndexOf(p).Key(p.Cluster, point.KindIndex)))
+		w.startAll()
+		wait.For(t, "an intact point", func() error {
+			if faults := w.faults(w.nextPoint(false)); faults != nil {
+				return fmt.Errorf("the faults are %q", faults)
+			}
+			return nil
+		})
+	})
+}
+
+func TestACompactedBackupShrinksWithManualPoints(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false")
+		w.createTopic("table", 1, 1, "cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0")
+		for range 8 {
+			w.fill("table", 1)
+			time.Sleep(2 * time.Second) // for the cleaner
+			w.backUp()
+		}
+		w.backUp()
+		if l := w.log(w.image().Backup().Latest, "table", 0); l.End != 8 || l.Bytes() > 5<<20 {
+			t.Errorf("the backup of a log with two records has %d bytes, up to offset %d", l.Bytes(), l.End)
+		}
+	})
+}
+
+// startOnANearlyFullDisk returns a cluster with topics of which the copy quota admits one every eight seconds.
+func startOnANearlyFullDisk(t *testing.T) (w *writer, topics []string) {
+	w = startWriter(t, 1, "backup.enable=false", "remote.log.manager.copy.max.bytes.per.second=1100000")
+	topics = []string{"a", "b", "c", "d"}
+	for _, topic := range topics {
+		w.createTopic(topic, 1, 1)
+		w.fill(topic, 9)
+	}
+	disk := w.Nodes[0].Files().(*vfs.Mem)
+	disk.SetCapacity(1<<40, 0)
+	total, free, err := disk.Usage("/")
+	must(t, err)
+	disk.SetCapacity((total-free)*100/97, 0)
+	wait.For(t, "a nearly full disk", func() error {
+		if problems := w.problems(w.Nodes[0].ID); !strings.Contains(problems, "free of") {
+			return fmt.Errorf("the problems are %s", problems)
+		}
+		return nil
+	})
+	return w, topics
+}
+
+func TestAManualBackupProgressesOnANearlyFullDiskAndAfterACrash(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w, topics := startOnANearlyFullDisk(t)
+		_, _ = envelope.Call(w.ctx, w.kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{ // it times out
+			CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
+		}})
+		w.awaitImage("progress without a point", func(img *metadata.Image) bool { return img.Backup().Nonce != 0 })
+		saved := w.image().Backup()
+		w.Kill()
+		w.startAll()
+		time.Sleep(10 * time.Second) // until the operator repeats the command
+		if state := w.image().Backup(); state != saved || saved.Latest.ID > 0 {
+			t.Fatalf("the state has changed from %+v to %+v", saved, state)
+		}
+		w.backUp()
+		for _, topic := range topics {
+			w.wantOffsets(w.points()[0], topic, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8)
 		}
 	})
 }

@@ -43,17 +43,64 @@ type Tiered struct {
 }
 
 // Tiered reads the manifest of a log whose tier pointer is not empty.
-func (a *Archive) Tiered(ctx context.Context, l *point.Log) (t Tiered, err error) {
+func (a *Archive) Tiered(ctx context.Context, l *point.Log) (Tiered, error) {
+	root, err := a.tierRoot(ctx, l)
+	if err != nil {
+		return Tiered{}, err
+	}
+	return a.expand(ctx, l, root)
+}
+
+// TieredKeys has the keys of a tiered history, grouped by manifest page. The zero page stands for the root.
+type TieredKeys map[manifest.Page][]string
+
+// TieredKeys returns the keys that Tiered would name. It does not read the pages that an earlier result has.
+func (a *Archive) TieredKeys(ctx context.Context, l *point.Log, known TieredKeys) (TieredKeys, error) {
+	root, err := a.tierRoot(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	parts := map[manifest.Page]*manifest.Root{{}: {Tail: root.Tail}}
+	for _, p := range root.Pages {
+		part := &manifest.Root{Pages: []manifest.Page{p}}
+		p.Start = max(p.Start, l.Tier.Start) // the keys depend on it
+		parts[p] = part
+	}
+	keys := TieredKeys{}
+	for p, part := range parts {
+		if keys[p] = known[p]; keys[p] != nil && len(part.Pages) > 0 {
+			continue
+		}
+		t, err := a.expand(ctx, l, part)
+		if err != nil {
+			return nil, err
+		}
+		keys[p] = t.Keys[len(part.Pages):] // a page outlives the root with which it was read
+		for _, r := range t.Ranges {
+			keys[p] = append(keys[p], r.Key)
+		}
+	}
+	return keys, nil
+}
+
+func (a *Archive) tierRoot(ctx context.Context, l *point.Log) (*manifest.Root, error) {
+	key := manifest.Partition{Topic: l.Topic, Index: l.Index}.Key(l.Tier.Manifest, manifest.KindRoot)
+	root, err := load(ctx, a.store, key, manifest.DecodeRoot)
+	if err != nil {
+		return nil, err
+	}
+	if end := root.Extent().End; end != l.Tier.End {
+		return nil, &ObjectError{key, fmt.Errorf("%w: it ends at offset %d instead of %d", manifest.ErrCorrupt, end, l.Tier.End)}
+	}
+	root.Trim(l.Tier.Start)
+	return root, nil
+}
+
+// expand reads the pages of a log's root, or of a part of it.
+func (a *Archive) expand(ctx context.Context, l *point.Log, root *manifest.Root) (Tiered, error) {
 	id := manifest.Partition{Topic: l.Topic, Index: l.Index}
 	key := id.Key(l.Tier.Manifest, manifest.KindRoot)
-	if t.Root, err = load(ctx, a.store, key, manifest.DecodeRoot); err != nil {
-		return t, err
-	}
-	if end := t.Root.Extent().End; end != l.Tier.End {
-		return t, &ObjectError{key, fmt.Errorf("%w: it ends at offset %d instead of %d", manifest.ErrCorrupt, end, l.Tier.End)}
-	}
-	t.Root.Trim(l.Tier.Start)
-	t.Keys = []string{key}
+	t := Tiered{Root: root, Keys: []string{key}}
 	page := func(p manifest.Page) ([]manifest.Object, error) {
 		key = id.Key(p.Name, manifest.KindPage)
 		t.Keys = append(t.Keys, key)
