@@ -140,6 +140,9 @@ func TestGeneratedAvroSchemasAreStableAndReadThemselves(t *testing.T) {
 func TestADescriptorAndItsTextAreIdentical(t *testing.T) {
 	file := protodesc.ToFileDescriptorProto(structpb.File_google_protobuf_struct_proto) // as protoc has compiled it
 	file.Options = nil
+	for _, field := range file.GetMessageType()[1].GetField() {
+		field.JsonName = nil // as in generated Python code
+	}
 	data, err := proto.Marshal(file)
 	if err != nil {
 		t.Fatal(err)

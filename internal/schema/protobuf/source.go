@@ -75,11 +75,27 @@ func parseDescriptor(name string, serialized []byte) (parser.Result, error) {
 	file.Name, file.SourceCodeInfo = &name, nil
 	err := checkNames(file)
 	eachMessage(file.ProtoReflect(), func(m protoreflect.Message) {
-		if _, ok := m.Interface().(*descriptorpb.UninterpretedOption); ok {
+		switch part := m.Interface().(type) {
+		case *descriptorpb.UninterpretedOption:
 			err = errors.New("the descriptor has uninterpreted options; send the descriptor of a compiled file")
+		case *descriptorpb.FieldDescriptorProto:
+			if part.JsonName == nil { // generated Python code omits the default, which the linker would read as ""
+				part.JsonName = new(defaultJSONName(part.GetName()))
+			}
 		}
 	})
 	return parser.ResultWithoutAST(file), err
+}
+
+// defaultJSONName converts a field's name to camel case, as protoc does.
+func defaultJSONName(name string) string {
+	words := strings.Split(name, "_")
+	for i, word := range words[1:] {
+		if word != "" {
+			words[i+1] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
 }
 
 // takeMapEntryOptions removes the option map_entry, and returns its value for the messages that had it.
