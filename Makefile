@@ -83,6 +83,10 @@ corruption: ## 15 min | - | corrupt every field of every file in a data director
 clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); after make java also the Java client and Kafka's tools
 	cd test/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
 
+.PHONY: schema-clients
+schema-clients: build ## 2 min | cc, npm, JDK | test the schema registry with third-party serializers and clients (also needs pip and Maven)
+	cd test/schemas && TEST_BIN=$(CURDIR)/$(BIN) CGO_ENABLED=1 $(GO) test -count=1 -vet=all $(TESTFLAGS) .
+
 .PHONY: stores
 stores: build ## 2 min | store servers | test object stores with minio, weed and azurite-blob on the PATH; TEST_STORES=minio,...
 	TEST_STORES=$${TEST_STORES:-minio,seaweedfs,azurite} TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -tags $(TAGS) -run TestStores ./test/stores

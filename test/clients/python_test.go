@@ -32,7 +32,7 @@ func pythonCommand(t *testing.T, args ...string) *exec.Cmd {
 }
 
 func TestPythonTypes(t *testing.T) {
-	if out, err := pythonCommand(t, "-m", "mypy", "--strict", "--cache-dir", t.TempDir(), "python").CombinedOutput(); err != nil {
+	if out, err := pythonCommand(t, "-m", "mypy", "--strict", "--cache-dir", t.TempDir(), "python", "../schemas/python").CombinedOutput(); err != nil {
 		t.Errorf("mypy: %v\n%s", err, out)
 	}
 }
