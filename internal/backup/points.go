@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
 
@@ -18,52 +20,51 @@ import (
 const createBackoff = 200 * time.Millisecond
 
 // Create returns a point that has everything that was committed before the call. It works while backups are disabled.
-func (m *Manager) Create(ctx context.Context) (metadata.BackupPoint, error) {
+func (m *Manager) Create(ctx context.Context) (*adminv1.RestorePoint, error) {
 	for {
 		img := m.o.Cluster.Image()
 		if err := m.available(img); err != nil {
-			return metadata.BackupPoint{}, err
+			return nil, err
 		}
 		if coordinator := coordinatorOf(img); coordinator >= 0 {
 			if p, err := m.client(coordinator).Create(ctx, &backupv1.CreateRequest{}); err == nil {
-				return metadata.BackupPointOf(p), nil
+				return describe(metadata.BackupPointOf(p)), nil
 			}
 		}
 		if clock.Sleep(ctx, createBackoff) != nil {
-			reason := cmp.Or(m.Status(context.WithoutCancel(ctx)).Failure, "the upload continues")
-			return metadata.BackupPoint{}, metadata.Errorf(metadata.CodeRequestTimedOut, "the restore point is not written yet: %s", reason)
+			reason := cmp.Or(m.Status(context.WithoutCancel(ctx)).GetError(), "the upload continues")
+			return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "the restore point is not written yet: %s", reason)
 		}
 	}
 }
 
-// Listing is the result of List.
-type Listing struct {
-	Points []archive.Summary // the oldest first
-	Total  int
-	// Clusters has all clusters with points in the store, if the requested one has none.
-	Clusters []string
-}
-
-// List returns the newest points of a cluster in this cluster's store. An empty id stands for this cluster, and a limit
-// of 0 for all points.
-func (m *Manager) List(ctx context.Context, cluster string, limit int) (l Listing, err error) {
+// List returns the points of a cluster in this cluster's store.
+func (m *Manager) List(ctx context.Context, req *adminv1.ListBackupsRequest) (*adminv1.ListBackupsResponse, error) {
 	img := m.o.Cluster.Image()
 	if err := m.available(img); err != nil {
-		return l, err
+		return nil, err
 	}
-	a := archive.New(m.store, cmp.Or(cluster, img.ClusterID()))
+	a := archive.New(m.store, cmp.Or(req.GetClusterId(), img.ClusterID()))
 	points, err := a.Points(ctx)
+	list := &adminv1.ListBackupsResponse{Total: int32(len(points))}
 	if err == nil && len(points) == 0 {
-		l.Clusters, err = archive.Clusters(ctx, m.store)
+		list.ClusterIds, err = archive.Clusters(ctx, m.store)
 	}
 	if err != nil {
-		return l, storeError(err)
+		return nil, storeError(err)
 	}
-	if l.Total = len(points); limit > 0 {
+	if limit := int(req.GetLimit()); limit > 0 {
 		points = points[max(len(points)-limit, 0):]
 	}
-	l.Points = a.Summaries(ctx, points)
-	return l, nil
+	for _, s := range a.Summaries(ctx, points) {
+		p := describe(s.BackupPoint)
+		p.Topics, p.Partitions, p.StalePartitions, p.Bytes, p.Borrows = s.Topics, s.Partitions, s.Stale, s.Bytes, s.Borrows
+		if s.Err != nil {
+			p.Error = strings.ToValidUTF8(s.Err.Error(), "?")
+		}
+		list.Points = append(list.Points, p)
+	}
+	return list, nil
 }
 
 // Delete deletes a point. Sweeps then delete the objects that only it needs.

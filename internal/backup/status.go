@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/problem"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -63,51 +63,55 @@ func (m *Manager) age() time.Duration {
 	return time.Since(s.waitingSince)
 }
 
-// Status describes the cluster's backups.
-type Status struct {
-	Settings config.Backup
-	State    metadata.BackupState
-	// Store is the location of the object store, if there is one.
-	Store string
-	// Now is this node's time, in milliseconds.
-	Now int64
-	// Coordinator is -1 if there is none.
-	Coordinator int32
-	// Backlog is the size of the records to upload before the next cut. It is nil if the coordinator does not respond.
-	Backlog *int64
-	// Failure explains why the last attempt failed, or why backups cannot run.
-	Failure string
-	// Origin is nil unless the cluster was restored from a backup.
-	Origin *metadatav1.RestoreOrigin
-	// SourceNeeded is set while the cluster or its newest complete point depends on the objects of the origin.
-	SourceNeeded bool
-}
-
-// Status returns the status, with the coordinator's part if that responds.
-func (m *Manager) Status(ctx context.Context) Status {
+// Status describes the cluster's backups, with the coordinator's part if that responds.
+func (m *Manager) Status(ctx context.Context) *adminv1.BackupStatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	_ = m.o.Cluster.Sync(ctx) // without a quorum, the last known state is the best answer
-	img := m.o.Cluster.Image()
-	s := Status{Settings: m.o.Settings(), State: img.Backup(), Now: m.o.Clock.NowMillis(), Coordinator: coordinatorOf(img)}
-	s.Origin, s.SourceNeeded = img.RestoreOrigin(), m.sourceNeeded(ctx, img)
+	img, settings := m.o.Cluster.Image(), m.o.Settings()
+	s := &adminv1.BackupStatusResponse{
+		Enabled: settings.Enabled, IntervalMs: settings.Interval.Milliseconds(), RetentionMs: settings.Retention.Milliseconds(),
+		ClusterId: img.ClusterID(), Now: m.o.Clock.NowMillis(), Coordinator: coordinatorOf(img),
+		Newest: describe(img.Backup().Latest), NewestComplete: describe(img.Backup().Complete),
+	}
+	if origin := img.RestoreOrigin(); origin != nil {
+		s.RestoredFrom = describeOrigin(origin, m.sourceNeeded(ctx, img))
+	}
 	if b := img.Broker(m.o.NodeID); b != nil {
 		s.Store = b.Store
 	}
 	if err := m.available(img); err != nil {
-		s.Failure = err.Error()
+		s.Error = err.Error()
 		return s
 	}
 	if s.Coordinator < 0 {
-		s.Failure = errNotOwned.Error()
+		s.Error = errNotOwned.Error()
 		return s
 	}
 	if resp, err := m.client(s.Coordinator).Status(ctx, &backupv1.StatusRequest{}); err != nil {
-		s.Failure = fmt.Sprintf("the coordinator, broker %d, does not respond: %v", s.Coordinator, plain(err))
+		s.Error = fmt.Sprintf("the coordinator, broker %d, does not respond: %v", s.Coordinator, plain(err))
 	} else {
-		s.Backlog, s.Failure = new(resp.GetBacklogBytes()), resp.GetError()
+		s.BacklogBytes, s.Error = new(resp.GetBacklogBytes()), resp.GetError()
 	}
 	return s
+}
+
+func describe(p metadata.BackupPoint) *adminv1.RestorePoint {
+	if p == (metadata.BackupPoint{}) {
+		return nil
+	}
+	return &adminv1.RestorePoint{Id: p.ID, Time: p.Time, Partial: p.Partial}
+}
+
+func describeOrigin(origin *metadatav1.RestoreOrigin, sourceNeeded bool) *adminv1.ClusterRestore {
+	r := &adminv1.ClusterRestore{
+		Store: origin.GetStore(), ClusterId: origin.GetClusterId(), SourceNeeded: sourceNeeded, LoweredTopics: origin.GetLoweredTopics(),
+		Point: &adminv1.RestorePoint{Id: origin.GetPointId(), Time: origin.GetPointTimeMs(), Partial: origin.GetPartial()},
+	}
+	for _, l := range origin.GetLowered() {
+		r.Lowered = append(r.Lowered, &adminv1.ClusterRestore_Lowered{Topic: l.GetTopic(), SourceFactor: l.GetSourceFactor(), Factor: l.GetFactor()})
+	}
+	return r
 }
 
 // available returns an error if the cluster cannot have backups.

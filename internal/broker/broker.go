@@ -40,7 +40,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/chronik-stream/chronik/internal/backup"
 	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
@@ -151,8 +150,7 @@ type Options struct {
 	Tier *tier.Manager
 	// Restores is nil on a dedicated controller.
 	Restores Restores
-	// Backup serves the operations on restore points.
-	Backup *backup.Manager
+	Backups  Backups
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

@@ -275,7 +275,7 @@ func (n *Node) brokerOptions() broker.Options {
 		ProblemsOf: n.cluster.ProblemsOf,
 		Tier:       n.tier,
 		Restores:   n.brokerRestores(),
-		Backup:     n.backup,
+		Backups:    n.backup,
 		Validator:  n.validator,
 
 		TxnCoordinator: n.txns,
