@@ -166,12 +166,13 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 	if l.Stale {
 		t.log.Warn("restoring an earlier state of a partition", "topic", topic.Name, "partition", from.Index, "end_offset", l.End)
 	}
-	pointer := l.Tier
-	if topic.Tiered() || !pointer.Empty() {
-		if err := t.requireStore(); err != nil {
-			return fmt.Errorf("it is tiered, but %w", err)
-		}
+	if !topic.Tiered() { // a stale log may still have a pointer, whose records the leader then downloads
+		return nil
 	}
+	if err := t.requireStore(); err != nil {
+		return fmt.Errorf("it is tiered, but %w", err)
+	}
+	pointer := l.Tier
 	if pointer.Adoption, pointer.Adopting = 0, false; pointer != (metadata.TierPointer{}) { // the new cluster has never adopted a store
 		t.emit(metadata.TierRecord(topic.ID, from.Index, pointer))
 	}

@@ -1,0 +1,50 @@
+package seed
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+var topicID = metadata.ID{1}
+
+// seedOf restores a point with one untiered partition onto a broker without a store.
+func seedOf(t *testing.T, p metadata.Partition, logs ...*point.Log) *metadata.Image {
+	t.Helper()
+	p.Leader, p.Replicas, p.ISR, p.Directories = metadata.NoLeader, []int32{1}, []int32{1}, make([]metadata.ID, 1)
+	image, _ := metadata.Empty().Apply(1, []*metadata.Record{metadata.TopicRecord(topicID, "t"), metadata.PartitionRecord(topicID, &p)})
+	from := &Point{
+		name: metadata.BackupPoint{Cluster: "source", ID: 1}, index: &point.Index{Logs: logs}, image: image, log: slog.New(slog.DiscardHandler),
+	}
+	seed, err := from.Seed([]*clusterv1.RestoreOffer_Broker{{Id: 7}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return seed
+}
+
+// Tiering was disabled while the partition was offline. Nothing would ever copy or clear its pointer.
+func TestAnUntieredTopicGetsNoPointer(t *testing.T) {
+	pointer := metadata.TierPointer{Version: 1, Manifest: metadata.ObjectName{Cluster: "source", Version: 1}, End: 5, UploadedEnd: 5}
+	seed := seedOf(t, metadata.Partition{}, &point.Log{Topic: topicID, End: 5, Tier: pointer, Stale: true})
+	if got := seed.Partition(topicID, 0).Tier(); !got.Empty() {
+		t.Errorf("the partition has the pointer %+v", got)
+	}
+}
+
+func TestTheBarrierOfAnEarlierTopicRestoreIsKept(t *testing.T) {
+	barrier := metadata.ProducerBarrier{Offset: 3, LeaderEpoch: 4}
+	seed := seedOf(t, metadata.Partition{LeaderEpoch: 4, Barrier: barrier}, &point.Log{Topic: topicID, End: 5})
+	if got := seed.Partition(topicID, 0).Barrier; got != barrier {
+		t.Errorf("the barrier is %+v, want %+v", got, barrier)
+	}
+}
+
+func TestATopicWithoutLogsIsLeftOut(t *testing.T) {
+	if topic := seedOf(t, metadata.Partition{Restoring: true}).TopicByID(topicID); topic != nil {
+		t.Errorf("the seed has %+v", topic)
+	}
+}
