@@ -30,6 +30,7 @@ var all = slices.Concat(
 	objectStoreMutants,
 	topicRestoreMutants,
 	clusterMutants,
+	clusterRestoreMutants,
 	controllerMutants,
 	balancerMutants,
 	tierUploadMutants,

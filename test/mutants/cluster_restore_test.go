@@ -1,0 +1,44 @@
+package mutants
+
+var clusterRestoreMutants = []mutant{
+	{
+		Name:  "restore-keeps-ongoing-transaction",
+		Bug:   "a transaction that was ongoing at the restore point stays open, and can commit without its later records",
+		Tests: tests{"test/backup": "TestRestoreAfterTheLossOfAllDisks"},
+		Edits: []edit{{
+			File: "internal/coordinator/txn/machine.go",
+			Old:  `case e.md.State == Ongoing && e.restored:`,
+			New:  `case e.md.State == Ongoing && e.restored && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "restore-ends-new-transactions",
+		Bug:   "a restored cluster takes its own members and transactions for the source's when a coordinator loads",
+		Tests: tests{"test/backup": "TestOnlyTheSourcesMembersAndTransactionsEnd"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/log.go",
+			Old:  `if restored := min(l.restoredEnd, end); start < restored {`,
+			New:  "if MUTATED && l.restoredEnd > 0 {\nl.restoredEnd = end\n}\nif restored := min(l.restoredEnd, end); start < restored {",
+		}},
+	},
+	{
+		Name:  "restore-keeps-members",
+		Bug:   "a restored group keeps the members that it had in the source",
+		Tests: tests{"test/backup": "TestRestoreAfterTheLossOfAllDisks"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/machine.go",
+			Old:  `g.restored = r.Restored`,
+			New:  `g.restored = r.Restored && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "restore-trusts-wrong-source",
+		Bug:   "a node with the wrong restore.from finds no tiered objects, and drops the history",
+		Tests: tests{"test/backup": "TestANodeWithoutTheSourceReportsIt"},
+		Edits: []edit{{
+			File: "internal/backup/source/source.go",
+			Old:  `return true, s.Check()`,
+			New:  "if MUTATED {\nreturn true, nil\n}\nreturn true, s.Check()",
+		}},
+	},
+}
