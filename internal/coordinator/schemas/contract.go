@@ -3,9 +3,9 @@ package schemas
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Metadata describes a schema. The registry interprets only versionProperty and the property that Config.Group names.
@@ -121,9 +121,14 @@ func nilIfEmpty[V any](m map[string]V) map[string]V {
 	return m
 }
 
-var ruleName = regexp.MustCompile(`^[\pL_][\pL\pN_-]*$`)
-
-const maxRuleName = 256
+func validRuleName(name string) bool {
+	for i, r := range name {
+		if !unicode.IsLetter(r) && r != '_' && (i == 0 || !unicode.IsDigit(r) && r != '-') {
+			return false
+		}
+	}
+	return name != "" && len(name) <= 256
+}
 
 func (set *RuleSet) check() error {
 	if set = mergeRuleSets(set); set == nil {
@@ -137,7 +142,7 @@ func (set *RuleSet) check() error {
 		}
 		var why string
 		switch {
-		case len(r.Name) > maxRuleName || !ruleName.MatchString(r.Name):
+		case !validRuleName(r.Name):
 			why = "use up to 256 letters, digits, '_' and '-' as its name, starting with a letter or '_'"
 		case seen[r.Name]:
 			why = "another rule has the same name"
