@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -179,6 +180,50 @@ func TestATieredTopicIsRestored(t *testing.T) {
 		must(t, k.ProduceSync(c.ctx, &kgo.Record{Topic: "replicated", Key: []byte("new"), Value: value}).FirstErr())
 		c.awaitImage("the next upload", func(img *metadata.Image) bool { return img.TopicByName("replicated").Partitions[0].Tier().End == 3 })
 		c.wantKeys("replicated", 0, append(history, "new")...)
+	})
+}
+
+// Only the manifest knows that the transaction starts in the tier. Its abort marker is in the restored local log.
+func TestATransactionSpansTheTieredEnd(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, setup{store: newStore("backups"), Options: testcluster.Options{Nodes: 3}})
+		c.createTopic("t", 1, 3, "remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=1")
+		producer := c.newClient(kgo.TransactionalID("id"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		must(t, producer.BeginTransaction())
+		for range 2 {
+			must(t, producer.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600<<10)}).FirstErr())
+		}
+		must(t, producer.EndTransaction(c.ctx, kgo.TryAbort))
+		c.produce(c.kafka, "t", 0, "plain")
+		c.awaitImage("a tiered segment", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Tier().End == 1 })
+		c.backUp()
+		c.restoreTopic(&restoreRequest{Topic: "t", NewName: "copy"})
+		c.wantKeys("copy", 0, "plain")
+		c.Node(c.image().TopicByName("copy").Partitions[0].Leader).Kill()
+		c.wantKeys("copy", 0, "plain")
+	})
+}
+
+func TestARestoreKeepsItsPointFromExpiring(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		backups := newStore("backups")
+		c := start(t, setup{store: backups})
+		history := c.createTiered("t", 1)
+		c.backUp()
+		root := point.RootKey(c.image().Backup().Complete)
+		c.removeTopic("t")
+		download := backups.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Mode: storetest.Fail})
+		c.startRestore(&restoreRequest{Topic: "t"})
+		c.set("backup.retention.ms", "1")
+		c.set("backup.interval.ms", "1000")
+		c.set("backup.enable", "true")
+		time.Sleep(10 * time.Second) // several sweeps
+		c.Kill()
+		download()
+		c.startAll()
+		c.awaitRestored()
+		c.awaitImage("the expiry of the point", func(*metadata.Image) bool { return !slices.Contains(backups.keys(t, ""), root) })
+		c.wantKeys("t", 0, history...)
 	})
 }
 
