@@ -66,6 +66,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		"raft.snapshot.threshold":      strconv.Itoa(20 + rng.IntN(500)),
 		"raft.trailing.logs":           strconv.Itoa(10 + rng.IntN(100)),
 		"raft.snapshot.interval.ms":    "1000",
+		"registry.listeners":           history.RegistryListener,
 
 		"transaction.state.log.num.partitions": "4",
 	}
@@ -81,6 +82,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 			{Replicas: 3, MinISR: 2, Tiered: true, Trims: true},
 		},
 		FlushWithin: flushWithin,
+		Registry:    m.registry(),
 		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Clients: m.client,
 	}
 	m.load = w

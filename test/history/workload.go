@@ -53,6 +53,9 @@ type Workload struct {
 	// Queue adds a share group with unreliable consumers. It needs three nodes with WithGroupProperties, and
 	// DrainQueue before the load ends.
 	Queue bool
+	// Registry adds clients of the schema registry, and a topic that validates its records. It needs three nodes with
+	// RegistryListener.
+	Registry *Registry
 
 	serial atomic.Int64
 
@@ -75,6 +78,7 @@ type Workload struct {
 	txns     atomic.Pointer[txnWorkload]
 	groups   atomic.Pointer[groupWorkload]
 	shares   atomic.Pointer[shareWorkload]
+	schemas  atomic.Pointer[registryWorkload]
 }
 
 // ack is a record that was acknowledged.
@@ -151,6 +155,10 @@ func (w *Workload) Load(ctx context.Context) {
 	if w.Queue {
 		w.shares.Store(newShareWorkload(ctx, w))
 		wg.Go(func() { w.shares.Load().run(ctx) })
+	}
+	if w.Registry != nil {
+		w.schemas.Store(newRegistryWorkload(w))
+		wg.Go(func() { w.schemas.Load().run(ctx) })
 	}
 	wg.Go(func() { w.create(ctx, k) })
 	if w.tiered() {
@@ -306,16 +314,17 @@ func (w *Workload) pause(ctx context.Context, d time.Duration) {
 
 // Summary is what a check found.
 type Summary struct {
-	Acked, Found, Lost int         // records acknowledged, read back, acknowledged and not read back
-	Excused            int         // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
-	Seen, Starts       int         // records that consumers saw while it ran; partitions that members of the group began to read
-	Late               int         // records that were appended during the check
-	Commits, Topics    int         // partitions with acknowledged commits; acknowledged topics
-	Polls              int         // responses to polls of a committed offset
-	Transactions       TxnEvents   // nil without Workload.Transactions
-	Groups             GroupEvents // nil without Workload.Groups
-	Queue              ShareEvents // nil without Workload.Queue
-	Wrong              []string    // what must not be, in words; the first ones of each kind
+	Acked, Found, Lost int            // records acknowledged, read back, acknowledged and not read back
+	Excused            int            // records that are missing and may be: those with acks=1 where another replica took over, or not flushed where they did not have to be
+	Seen, Starts       int            // records that consumers saw while it ran; partitions that members of the group began to read
+	Late               int            // records that were appended during the check
+	Commits, Topics    int            // partitions with acknowledged commits; acknowledged topics
+	Polls              int            // responses to polls of a committed offset
+	Transactions       TxnEvents      // nil without Workload.Transactions
+	Groups             GroupEvents    // nil without Workload.Groups
+	Queue              ShareEvents    // nil without Workload.Queue
+	Registry           RegistryEvents // nil without Workload.Registry
+	Wrong              []string       // what must not be, in words; the first ones of each kind
 }
 
 // String is one line.
@@ -329,6 +338,9 @@ func (s *Summary) String() string {
 	}
 	if s.Queue != nil {
 		line += "; " + s.Queue.String()
+	}
+	if s.Registry != nil {
+		line += "; " + s.Registry.String()
 	}
 	return line
 }
@@ -393,6 +405,11 @@ func (w *Workload) Check(ctx context.Context, addrs []string) (*Summary, error) 
 		}
 	}
 	if x := w.shares.Load(); x != nil {
+		if err := x.check(ctx, s); err != nil {
+			return s, err
+		}
+	}
+	if x := w.schemas.Load(); x != nil {
 		if err := x.check(ctx, s); err != nil {
 			return s, err
 		}

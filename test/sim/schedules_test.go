@@ -163,6 +163,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"raft.snapshot.interval.ms":    "1000",
 			"offsets.topic.num.partitions": "4",
 			"log.cleaner.backoff.ms":       "500",
+			"registry.listeners":           history.RegistryListener,
 
 			"transaction.state.log.num.partitions": "2",
 
@@ -192,7 +193,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: store.tier(kinds), Partitions: 3, FlushWithin: flushWithin,
-		PollOffsets: true, Transactions: true, Groups: true, Queue: true,
+		PollOffsets: true, Transactions: true, Groups: true, Queue: true, Registry: registryOf(c),
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
 				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)

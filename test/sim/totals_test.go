@@ -11,13 +11,14 @@ import (
 
 // eventTotals sums the events of all seeds. A single seed may have too many faults for some.
 type eventTotals struct {
-	mu     sync.Mutex
-	txns   history.TxnEvents
-	groups history.GroupEvents
-	queue  history.ShareEvents
+	mu       sync.Mutex
+	txns     history.TxnEvents
+	groups   history.GroupEvents
+	queue    history.ShareEvents
+	registry history.RegistryEvents
 }
 
-var totals = eventTotals{txns: history.TxnEvents{}, groups: history.GroupEvents{}, queue: history.ShareEvents{}}
+var totals = eventTotals{txns: history.TxnEvents{}, groups: history.GroupEvents{}, queue: history.ShareEvents{}, registry: history.RegistryEvents{}}
 
 func (c *eventTotals) add(s *history.Summary) {
 	c.mu.Lock()
@@ -27,6 +28,9 @@ func (c *eventTotals) add(s *history.Summary) {
 	}
 	for name, n := range s.Queue {
 		c.queue[name] += n
+	}
+	for name, n := range s.Registry {
+		c.registry[name] += n
 	}
 	for name, n := range s.Groups {
 		c.groups[name] += n
@@ -39,8 +43,8 @@ const enoughEventSeeds = 30
 func (c *eventTotals) check(t *testing.T, seeds int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fmt.Printf("%v\n%v\n%v\n", c.txns, c.groups, c.queue)
-	if missing := slices.Concat(c.txns.Missing(), c.groups.Missing(), c.queue.Missing()); len(missing) > 0 && seeds >= enoughEventSeeds {
+	fmt.Printf("%v\n%v\n%v\n%v\n", c.txns, c.groups, c.queue, c.registry)
+	if missing := slices.Concat(c.txns.Missing(), c.groups.Missing(), c.queue.Missing(), c.registry.Missing()); len(missing) > 0 && seeds >= enoughEventSeeds {
 		t.Errorf("%d seeds had no %q", seeds, missing)
 	}
 }
