@@ -207,6 +207,10 @@ bench-tiered: build java ## 4 min | JDK, Maven | measure cold reads beside Apach
 bench-backup: build ## 6 min | - | measure the cost of continuous backup, on three nodes
 	cd test/bench && $(GO) run ./backup -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
+.PHONY: bench-registry
+bench-registry: build ## 3 min | git history | measure schema validation, and a node without a registry beside 0.3.0; BASELINE=its binary
+	cd test/bench && $(GO) run ./registry -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/reference/MEASUREMENTS.md
+
 .PHONY: bench-share
 bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
 	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md

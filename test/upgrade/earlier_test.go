@@ -2,9 +2,6 @@
 package upgrade
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/chronik-stream/chronik/test/proctest"
@@ -22,30 +19,9 @@ var (
 // binary returns the release's chronik-server, which is built once from the history of this clone.
 func (r release) binary(t *testing.T) string {
 	t.Helper()
-	top, err := proctest.Top()
+	bin, err := proctest.BinaryAt(r.commit)
 	if err != nil {
 		t.Fatal(err)
 	}
-	bin := filepath.Join(top, "bin", "chronik-server-"+r.commit)
-	if _, err := os.Stat(bin); err == nil {
-		return bin
-	}
-	dir := t.TempDir()
-	archive := filepath.Join(dir, "source.tar")
-	run(t, top, "git", "archive", "-o", archive, r.commit) // a shallow clone lacks it: git fetch --unshallow
-	run(t, dir, "tar", "-xf", archive)
-	run(t, dir, "go", "build", "-o", bin+".new", "./cmd/chronik-server")
-	if err := os.Rename(bin+".new", bin); err != nil {
-		t.Fatal(err)
-	}
 	return bin
-}
-
-func run(t *testing.T, dir, name string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
-	if said, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, said)
-	}
 }
