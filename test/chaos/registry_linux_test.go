@@ -2,11 +2,15 @@
 
 package chaos
 
-import "github.com/chronik-stream/chronik/test/history"
+import (
+	"time"
+
+	"github.com/chronik-stream/chronik/test/history"
+)
 
 // registry locates the schema registry of nodes that listen on history.RegistryListener.
 func (m *machines) registry() *history.Registry {
-	r := &history.Registry{}
+	r := &history.Registry{Pace: 400 * time.Millisecond}
 	for _, n := range m.Nodes {
 		r.Hosts = append(r.Hosts, n.Host)
 	}

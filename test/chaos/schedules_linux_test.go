@@ -22,7 +22,7 @@ import (
 )
 
 // TestChaos runs seeded schedules of faults. TEST_SEEDS is how many (1), or TEST_SEED the only one, and TEST_SECONDS how long each makes faults (180).
-// With TEST_FAULT there are only faults whose names contain it.
+// With TEST_FAULT there are only faults whose names contain it. TEST_LOAD=registry drops most load except that of the schema registry.
 func TestChaos(t *testing.T) {
 	first, last := 1, number(t, "TEST_SEEDS", 1)
 	if seed := number(t, "TEST_SEED", 0); seed > 0 {
@@ -85,6 +85,10 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		Registry:    m.registry(),
 		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Clients: m.client,
 	}
+	registryOnly := os.Getenv("TEST_LOAD") == "registry"
+	if registryOnly {
+		w.ReduceToRegistry(w.Kinds[:2])
+	}
 	m.load = w
 	events.add("a write every %v; %v", w.Pace, settings)
 	loading, stopLoad := context.WithCancel(context.Background())
@@ -104,9 +108,11 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		}
 	}
 	m.writable(t, w, events, "the last fault")
-	m.commits(t, w)
-	m.stableGroups(t, w)
-	m.emptyQueue(t, w)
+	if !registryOnly {
+		m.commits(t, w)
+		m.stableGroups(t, w)
+		m.emptyQueue(t, w)
+	}
 	stopLoad()
 	load.Wait()
 	m.inSync(t, events)
@@ -132,7 +138,9 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	m.inSync(t, events)
 	m.writable(t, w, events, "the return of the last node")
 	m.check(t, w, events) // that node follows the others, and brings back nothing that they lack
-	m.swept(t, store, events)
+	if !registryOnly {
+		m.swept(t, store, events)
+	}
 	for _, n := range m.Nodes {
 		if err := n.Stop(); err != nil {
 			t.Errorf("node %d: its stop: %v", n.ID, err)
@@ -387,7 +395,7 @@ func (m *machines) check(t *testing.T, w *history.Workload, events *timeline) {
 	for _, wrong := range s.Wrong {
 		t.Error(wrong)
 	}
-	if s.Acked == 0 || s.Commits == 0 || s.Polls == 0 || w.Queue && s.Queue.Accepted() == 0 {
+	if s.Acked == 0 || s.Commits == 0 || w.PollOffsets && s.Polls == 0 || w.Queue && s.Queue.Accepted() == 0 {
 		t.Error("nothing was acknowledged: this seed shows nothing")
 	}
 	if t.Failed() {

@@ -24,6 +24,8 @@ const (
 // Registry locates the schema registry of a cluster.
 type Registry struct {
 	Hosts []string
+	// Pace is the mean time between rounds of registrations.
+	Pace time.Duration
 	// Dial is nil for the real network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }

@@ -34,6 +34,14 @@ func (e RegistryEvents) Missing() []string {
 // String is one line.
 func (e RegistryEvents) String() string { return formatEvents("registry", e) }
 
+// ReduceToRegistry drops most other load, so that the same faults need a fraction of the CPU time. Call it before Load.
+func (w *Workload) ReduceToRegistry(kinds []Kind) {
+	w.Kinds, w.Pace, w.TopicPace = kinds, 400*time.Millisecond, 5*time.Second
+	w.Tails, w.Members = 0, 0
+	w.PollOffsets, w.Transactions, w.Groups, w.Queue = false, false, false, false
+	w.Registry.Pace = 400 * time.Millisecond
+}
+
 // registryWorkload works in rounds. In each, incompatible schemas compete through all nodes for the next version of one
 // subject, and another subject is created and deleted. A topic validates its values against the first subject.
 type registryWorkload struct {
@@ -55,9 +63,6 @@ func newRegistryWorkload(w *Workload) *registryWorkload {
 		fresh: make(chan *registration, 8), events: RegistryEvents{},
 	}
 }
-
-// pace is the mean time between rounds.
-func (x *registryWorkload) pace() time.Duration { return max(20*x.Pace, 400*time.Millisecond) }
 
 func (x *registryWorkload) anyHost() string {
 	return x.Registry.Hosts[rand.IntN(len(x.Registry.Hosts))]
@@ -99,9 +104,9 @@ func (x *registryWorkload) run(ctx context.Context) {
 			s := testSchema{x.serial.Add(1), fmt.Sprint("f", round), kinds[i%len(kinds)]}
 			running.Go(func() { x.register(ctx, host, x.subject, s) })
 		}
-		x.pause(ctx, rand.N(x.pace()))
+		x.pause(ctx, rand.N(x.Registry.Pace))
 		running.Go(func() { x.registerAndDelete(ctx) })
-		x.pause(ctx, rand.N(x.pace()))
+		x.pause(ctx, rand.N(x.Registry.Pace))
 		running.Go(func() { x.readOlder(ctx) })
 	}
 }

@@ -66,7 +66,7 @@ func TestSchedules(t *testing.T) {
 	run := func(t *testing.T, seed int) (again bool) {
 		green := t.Run("run", func(t *testing.T) {
 			bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
-			if changesNodes(seed) {
+			if changesNodes(seed) && !registryOnly {
 				bubble(t, func(t *testing.T) { nodeSchedule(t, uint64(seed), duration) })
 			}
 		})
@@ -117,7 +117,7 @@ func checkReached(t *testing.T, seeds int) {
 	reached := invariant.Reached()
 	for _, s := range situations {
 		fmt.Printf("%6d times: %s\n", reached[s], s)
-		if reached[s] == 0 && seeds >= enoughSeeds && invariant.Enabled {
+		if reached[s] == 0 && seeds >= enoughSeeds && invariant.Enabled && !registryOnly {
 			t.Errorf("%d seeds have never got there: %s", seeds, s)
 		}
 	}
@@ -201,6 +201,10 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			return c.Client(client, opts...)
 		},
 	}
+	if registryOnly {
+		w.ReduceToRegistry(kinds[:1])
+		w.Partitions = 1
+	}
 	inv, reps := newInvariants(c), newReplicas(c, w.Lossy)
 	inv.supervise = func() { restartEnded(t, c, events) }
 	load := startLoad(w)
@@ -268,7 +272,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	}
 	events.add("every partition takes records")
-	if !awaitCommit(t, w, healed, look) || !awaitStableGroups(t, w, look) || !awaitEmptyQueue(t, w, look) {
+	if w.Transactions && !awaitCommit(t, w, healed, look) || w.Groups && !awaitStableGroups(t, w, look) || w.Queue && !awaitEmptyQueue(t, w, look) {
 		return
 	}
 	load.end()
@@ -284,7 +288,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	if err != nil {
 		t.Errorf("reading back: %v", err)
 	}
-	if err == nil && s.Polls == 0 {
+	if err == nil && w.PollOffsets && s.Polls == 0 {
 		t.Error("void: no poll of the committed offset succeeded")
 	}
 	for _, wrong := range s.Wrong {

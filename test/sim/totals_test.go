@@ -44,7 +44,11 @@ func (c *eventTotals) check(t *testing.T, seeds int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fmt.Printf("%v\n%v\n%v\n%v\n", c.txns, c.groups, c.queue, c.registry)
-	if missing := slices.Concat(c.txns.Missing(), c.groups.Missing(), c.queue.Missing(), c.registry.Missing()); len(missing) > 0 && seeds >= enoughEventSeeds {
+	missing := c.registry.Missing()
+	if !registryOnly {
+		missing = slices.Concat(missing, c.txns.Missing(), c.groups.Missing(), c.queue.Missing())
+	}
+	if len(missing) > 0 && seeds >= enoughEventSeeds {
 		t.Errorf("%d seeds had no %q", seeds, missing)
 	}
 }
