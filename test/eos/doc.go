@@ -7,4 +7,5 @@
 // The tests need the build tag eos, a JDK and Maven. TEST_SECONDS sets how long each application is exposed
 // to faults. With 0, each runs the minimum: one kill of the transaction coordinator and one of the application.
 // TestStreamsGroup does the same for group.protocol=streams, with a fixed sequence of faults.
+// TestStreamsOnARestoredCluster restarts Kafka Streams on a cluster that was restored from a backup.
 package eos

@@ -234,9 +234,15 @@ func (r *run) topics(ctx context.Context) (kadm.TopicDetails, error) {
 	return r.admin.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx))
 }
 
-// killApplicationInTransaction kills the application while the output has uncommitted records. It pauses the
-// process to look, because a transaction may last only milliseconds.
+// killApplicationInTransaction kills the application while the output has uncommitted records.
 func (r *run) killApplicationInTransaction() {
+	r.pauseApplicationInTransaction()
+	r.killApplication()
+}
+
+// pauseApplicationInTransaction leaves the application paused while the output has uncommitted records. It pauses the
+// process to look, because a transaction may last only milliseconds.
+func (r *run) pauseApplicationInTransaction() {
 	r.await("the paused application has an open transaction", func(ctx context.Context) error {
 		r.process.signal(syscall.SIGSTOP)
 		open, err := r.openTransaction(ctx)
@@ -250,7 +256,6 @@ func (r *run) killApplicationInTransaction() {
 		}
 		return nil
 	})
-	r.killApplication()
 }
 
 func (r *run) killApplication() {
@@ -282,19 +287,7 @@ func (r *run) restartApplication() {
 func (r *run) verify() {
 	inputs := r.input.stop()
 	r.awaitOutput(inputs)
-	var ends kadm.ListedOffsets
-	r.await("no transaction is open", func(ctx context.Context) (err error) {
-		if ends, err = r.admin.ListEndOffsets(ctx, r.job.output); err != nil {
-			return err
-		}
-		open, err := r.openTransaction(ctx)
-		if open {
-			return errors.New("the last stable offset is below the high watermark")
-		}
-		return cmp.Or(err, ends.Error())
-	})
-	final := startReader(r.t, r.cluster, r.job.output, kgo.ReadCommitted())
-	r.await("the output is read again", func(context.Context) error { return final.reached(ends) })
+	final := r.readOutput(kgo.ReadCommitted())
 	records := final.all()
 	if err := final.covers(inputs); err != nil || len(records) != inputs {
 		r.t.Fatalf("the committed output has %d records for %d inputs, with %d duplicates (%v)",
@@ -307,4 +300,22 @@ func (r *run) verify() {
 	}
 	r.logf("%d inputs committed once; %d aborted records; %d node kills; %d application kills",
 		inputs, r.uncommitted.repeated(), r.nodeKills, r.applicationKills)
+}
+
+// readOutput reads the whole output with a new consumer, once no transaction is open.
+func (r *run) readOutput(level kgo.IsolationLevel) *reader {
+	var ends kadm.ListedOffsets
+	r.await("no transaction is open", func(ctx context.Context) (err error) {
+		if ends, err = r.admin.ListEndOffsets(ctx, r.job.output); err != nil {
+			return err
+		}
+		open, err := r.openTransaction(ctx)
+		if open {
+			return errors.New("the last stable offset is below the high watermark")
+		}
+		return cmp.Or(err, ends.Error())
+	})
+	output := startReader(r.t, r.cluster, r.job.output, level)
+	r.await("the output is read again", func(context.Context) error { return output.reached(ends) })
+	return output
 }
