@@ -89,6 +89,7 @@ func TestScripts(t *testing.T) {
 			"input":     func(ts *testscript.TestScript, _ bool, args []string) { state(ts).input = ts.ReadFile(args[0]) },
 			"kfake":     startKfake,
 			"registry":  startRegistry,
+			"karapace":  disguiseAsKarapace,
 			"exitcode":  wantExitCode,
 			"signal":    sendSignal,
 			"waitready": waitReady,

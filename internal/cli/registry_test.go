@@ -2,8 +2,13 @@ package cli
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -56,4 +61,14 @@ func startRegistry(ts *testscript.TestScript, _ bool, args []string) {
 	case <-exited:
 		ts.Fatalf("the node did not start: %v", err)
 	}
+}
+
+// disguiseAsKarapace sets $KARAPACE to a proxy of a registry that adds Karapace's health check: karapace HOST:PORT.
+func disguiseAsKarapace(ts *testscript.TestScript, _ bool, args []string) {
+	mux := http.NewServeMux()
+	mux.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: args[0]}))
+	mux.HandleFunc("/_health", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"karapace_version":"6"}`) })
+	server := httptest.NewServer(mux)
+	ts.Defer(server.Close)
+	ts.Setenv("KARAPACE", server.Listener.Addr().String())
 }

@@ -44,6 +44,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, err
 	}
+	if err := from.adaptKarapace(ctx, source); err != nil {
+		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
+	}
 	to, err := read(ctx, destination)
 	if err != nil {
 		return nil, err

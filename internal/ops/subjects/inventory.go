@@ -66,6 +66,18 @@ func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 	return guids, err
 }
 
+// IsKarapace reports whether the registry is Karapace, which names itself in its health check.
+func (c *Client) IsKarapace(ctx context.Context) (bool, error) {
+	var health struct {
+		Version string `json:"karapace_version"`
+	}
+	err := c.do(ctx, http.MethodGet, "/_health", nil, &health)
+	if Status(err)/100 == 4 || isUnsupported(err) {
+		return false, nil
+	}
+	return health.Version != "", err
+}
+
 // isUnsupported reports whether a registry lacks a path.
 func isUnsupported(err error) bool {
 	return slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, Status(err))
