@@ -61,6 +61,7 @@ type Manager struct {
 	o Options
 
 	jobs       atomic.Pointer[map[manifest.Partition]*job] // replaced by Run
+	announced  atomic.Uint64                               // the index of the last image that has woken Run
 	wake       chan struct{}                               // capacity 1
 	downloads  chan struct{}                               // has a token for each running download
 	topicsOpen chan struct{}                               // closed when a cluster restore has opened the users' topics
@@ -77,6 +78,7 @@ func New(o Options) *Manager {
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	for _, changed := range d.Topics() {
 		if t := img.TopicByID(changed.ID); t == nil || t.Restore != nil {
+			m.announced.Store(img.Index())
 			select {
 			case m.wake <- struct{}{}:
 			default:
@@ -101,6 +103,9 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 		if clock.Sleep(ctx, scanPause) != nil {
 			return nil
+		}
+		if img.Index() < m.announced.Load() { // the cluster publishes an image only after all subscribers have seen it
+			continue
 		}
 		select {
 		case <-ctx.Done():
