@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -125,7 +126,7 @@ func TestNoInvalidRecordIsStored(t *testing.T) {
 
 		end := &kgo.Record{Key: []byte("valid")} // a null value
 		v.must(v.k.ProduceSync(v.ctx, end).FirstErr())
-		k := v.c.Client(client, kgo.ConsumeTopics(validated)) // also reads aborted records
+		k := v.c.Client(client, kgo.ConsumeTopics(validated), kgo.WithDecompressor(bubbleDecompressor{})) // also reads aborted records
 		defer k.Close()
 		kinds := map[string]bool{}
 		for next := int64(0); next <= end.Offset && v.ctx.Err() == nil; {
@@ -140,6 +141,22 @@ func TestNoInvalidRecordIsStored(t *testing.T) {
 			v.t.Errorf("stored only these codecs, with and without transactions: %v", kinds)
 		}
 	})
+}
+
+// bubbleDecompressor closes its zstd decoders itself. kgo's default leaves that to a finalizer, which runs outside the
+// synctest bubble and crashes the process.
+type bubbleDecompressor struct{}
+
+func (bubbleDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if codec != kgo.CodecZstd {
+		return kgo.DefaultDecompressor().Decompress(src, codec)
+	}
+	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	return d.DecodeAll(src, nil)
 }
 
 // produceMixed alternates between a record with a new schema and each kind of invalid record.
