@@ -355,9 +355,13 @@ func TestAPreparedTransactionIsFinished(t *testing.T) {
 		c.awaitImage("a smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("strict").Partitions[0].ISR) == 2 })
 		must(t, producer.EndTransaction(c.ctx, kgo.TryCommit))
 		c.backUp()
-		described, err := c.admin.DescribeTransactions(c.ctx, "id")
-		if err != nil || described["id"].State != "PrepareCommit" {
-			t.Fatalf("the transaction is %+v, %v", described["id"], err)
+		var described kadm.DescribedTransactions
+		wait.For(t, "a running coordinator", func() (err error) {
+			described, err = c.admin.DescribeTransactions(c.ctx, "id")
+			return err
+		})
+		if described["id"].State != "PrepareCommit" {
+			t.Fatalf("the transaction is %+v", described["id"])
 		}
 		c.Kill()
 
