@@ -164,6 +164,10 @@ func TestSelection(t *testing.T) {
 		{"4", true, nil, ErrUnknown},
 		{FormatTime(list[1]), false, []int64{2, 1}, nil},
 		{"2026-03-01 12:30+02:00", false, []int64{1}, nil},
+		{"2026-03-01 10:30:00 UTC", false, []int64{1}, nil},
+		{"2026-03-01T12:30:00+0200", false, []int64{1}, nil},
+		{"2026-03-01T12:30:00 +02:00", false, []int64{1}, nil},
+		{"2026-03-01 05:30 -05", false, []int64{1}, nil},
 		{"2026-02-28t00:00:00z", false, nil, ErrUnknown},
 	} {
 		s, err := ParseSelector(c.text)
@@ -174,7 +178,7 @@ func TestSelection(t *testing.T) {
 			t.Errorf("%q selects %v, %v; want %v, %v", c.text, ids(got), err, c.want, c.err)
 		}
 	}
-	for _, text := range []string{"0", "-1", "2026-03-01T12:00:00", "yesterday"} {
+	for _, text := range []string{"0", "-1", "2026-03-01T12:00:00", "yesterday", "2026-03-01 12:00 CST", "2026-03-01 12:00 UTC+2"} {
 		if _, err := ParseSelector(text); err == nil {
 			t.Errorf("%q is accepted", text)
 		}

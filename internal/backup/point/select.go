@@ -30,6 +30,11 @@ type Selector struct {
 	Latest time.Time // only the points up to this time
 }
 
+var timeLayouts = []string{
+	time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07",
+	"2006-01-02T15:04Z07:00", "2006-01-02T15:04Z0700", "2006-01-02T15:04Z07",
+}
+
 // ParseSelector parses a point ID or a time. A time needs a zone, because the nodes may be in different ones.
 func ParseSelector(s string) (Selector, error) {
 	if s = strings.TrimSpace(s); s == "" {
@@ -38,8 +43,14 @@ func ParseSelector(s string) (Selector, error) {
 	if id, err := strconv.ParseInt(s, 10, 64); err == nil && id > 0 {
 		return Selector{ID: id}, nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00"} {
-		if t, err := time.Parse(layout, strings.ToUpper(strings.Replace(s, " ", "T", 1))); err == nil {
+	// Logs and the date command separate the parts with spaces, and spell the zone in several ways.
+	compact := strings.ToUpper(s)
+	if date := len(time.DateOnly); len(compact) > date && compact[date] == ' ' {
+		compact = compact[:date] + "T" + compact[date+1:]
+	}
+	compact = strings.NewReplacer(" ", "", "UTC", "Z", "GMT", "Z").Replace(compact)
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, compact); err == nil {
 			if !strings.ContainsAny(s, ".,") { // the time that a listing shows for a point selects that point
 				t = t.Add(time.Second - time.Millisecond)
 			}
