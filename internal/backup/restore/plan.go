@@ -31,7 +31,7 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 	if img.TopicByName(name) != nil { // the controller decides, but the search may take long
 		return nil, nil, metadata.Errorf(metadata.CodeTopicAlreadyExists, "topic %s already exists; delete it, or choose another name with --as", name)
 	}
-	s, err := m.search(ctx, cmp.Or(req.GetCluster(), img.ClusterID()), req)
+	s, warnings, err := m.search(ctx, cmp.Or(req.GetCluster(), img.ClusterID()), req)
 	if err != nil {
 		return nil, nil, clientError(err)
 	}
@@ -53,6 +53,7 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 		}
 	}
 	resp := &adminv1.RestoreTopicResponse{SourceReplicationFactor: cmd.ReplicationFactor, Excluded: logs[0].Excluded}
+	resp.Warnings = append(warnings, staleWarnings(logs)...)
 	if req.GetOffsets() {
 		if resp.Offsets, err = s.committedOffsets(ctx, c, t); err != nil {
 			return nil, nil, clientError(err)
@@ -61,30 +62,55 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 	return cmd, resp, nil
 }
 
-// search returns the newest of the requested points that contains the topic. It does not skip an unreadable point,
-// because the operator would get older records without noticing.
-func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.RestoreTopicRequest) (*source, error) {
+// search returns the newest of the requested points that contains the topic, and warnings about that choice.
+func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.RestoreTopicRequest) (*source, []string, error) {
 	selector, err := point.ParseSelector(req.GetPoint())
 	if err != nil {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "%s", err)
+		return nil, nil, metadata.Errorf(metadata.CodeInvalidRequest, "%s", err)
 	}
 	a := archive.New(m.o.Store, cluster)
-	points, err := a.Points(ctx)
+	all, err := a.Points(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the restore points: %w", err)
+		return nil, nil, fmt.Errorf("cannot list the restore points: %w", err)
 	}
-	points, err = selector.Candidates(points, req.GetAllowPartial())
+	points, err := selector.Candidates(all, req.GetAllowPartial())
 	if errors.Is(err, point.ErrPartial) {
 		err = fmt.Errorf("%w; use --allow-partial to restore it anyway", err)
 	}
 	if err != nil {
-		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cluster %s: %s", metadata.Clip(cluster), err)
+		return nil, nil, metadata.Errorf(metadata.CodeInvalidRequest, "cluster %s: %s", metadata.Clip(cluster), err)
 	}
+	s, err := firstWith(ctx, a, points, req.GetTopic())
+	if err != nil {
+		return nil, nil, err
+	}
+	withPartial, _ := selector.Candidates(all, true) // they include points
+	if s != nil {
+		warnings := partialWarnings(ctx, s, withPartial, req.GetTopic())
+		if selector.ID == 0 {
+			warnings = append(warnings, namesakeWarnings(ctx, s, points, req.GetTopic())...)
+		}
+		return s, warnings, nil
+	}
+	where := fmt.Sprintf("restore point %d", points[0].ID)
+	if len(points) > 1 {
+		where = fmt.Sprintf("restore points %d to %d", points[len(points)-1].ID, points[0].ID)
+	}
+	var advice string
+	if len(withPartial) > len(points) {
+		advice = "; --allow-partial also searches the partial points"
+	}
+	return nil, nil, metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not in %s of cluster %s%s", metadata.Clip(req.GetTopic()), where, cluster, advice)
+}
+
+// firstWith returns the first of points that contains a topic, or nil. It does not skip an unreadable point, because
+// the operator would get older records without noticing.
+func firstWith(ctx context.Context, a *archive.Archive, points []metadata.BackupPoint, topic string) (*source, error) {
 	for rest, n := points, 1; len(rest) > 0; rest, n = rest[n:], min(2*n, parallelSearches, len(rest)-n) {
 		found, errs := make([]*source, n), make([]error, n)
 		var loads sync.WaitGroup
 		for i, p := range rest[:n] {
-			loads.Go(func() { found[i], errs[i] = openIfContains(ctx, a, p, req.GetTopic()) })
+			loads.Go(func() { found[i], errs[i] = openIfContains(ctx, a, p, topic) })
 		}
 		loads.Wait()
 		for i, s := range found {
@@ -95,11 +121,7 @@ func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.Resto
 			}
 		}
 	}
-	where := fmt.Sprintf("restore point %d", points[0].ID)
-	if len(points) > 1 {
-		where = fmt.Sprintf("restore points %d to %d", points[len(points)-1].ID, points[0].ID)
-	}
-	return nil, metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not in %s of cluster %s", metadata.Clip(req.GetTopic()), where, cluster)
+	return nil, nil
 }
 
 // openIfContains returns nil if a point lacks a topic, or has expired since it was listed.

@@ -92,6 +92,9 @@ func (c *client) restoreTopic(ctx context.Context, req *adminv1.RestoreTopicRequ
 	if started.GetExcluded() {
 		c.Warn("the topic had backup.exclude=true, so it is restored without records")
 	}
+	for _, warning := range started.GetWarnings() {
+		c.Warn(warning)
+	}
 	// The offsets come first, so that an interruption does not lose them.
 	r := &restored{ReplicationFactor: factor, DeniedGroups: started.GetDeniedGroups()}
 	r.addGroups(restores.CommitOffsets(starting, c.Kafka, started))

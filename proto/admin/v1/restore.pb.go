@@ -132,7 +132,9 @@ type RestoreTopicResponse struct {
 	// Sorted by group and partition.
 	Offsets []*RestoreTopicResponse_Offset `protobuf:"bytes,5,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	// The number of groups whose offsets are omitted, because the client lacks READ on them.
-	DeniedGroups  int32 `protobuf:"varint,6,opt,name=denied_groups,json=deniedGroups,proto3" json:"denied_groups,omitempty"`
+	DeniedGroups int32 `protobuf:"varint,6,opt,name=denied_groups,json=deniedGroups,proto3" json:"denied_groups,omitempty"`
+	// Reasons why the topic may lack records that the operator expects.
+	Warnings      []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +209,13 @@ func (x *RestoreTopicResponse) GetDeniedGroups() int32 {
 		return x.DeniedGroups
 	}
 	return 0
+}
+
+func (x *RestoreTopicResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // DescribeRestoresRequest requests the topics that are being restored, or whose retention is still paused.
@@ -596,14 +605,15 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\x05point\x18\x04 \x01(\tR\x05point\x12\x18\n" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12#\n" +
 	"\rallow_partial\x18\x06 \x01(\bR\fallowPartial\x12\x18\n" +
-	"\aoffsets\x18\a \x01(\bR\aoffsets\"\xdb\x03\n" +
+	"\aoffsets\x18\a \x01(\bR\aoffsets\"\xf7\x03\n" +
 	"\x14RestoreTopicResponse\x128\n" +
 	"\arestore\x18\x01 \x01(\v2\x1e.chronik.admin.v1.TopicRestoreR\arestore\x12-\n" +
 	"\x12replication_factor\x18\x02 \x01(\x05R\x11replicationFactor\x12:\n" +
 	"\x19source_replication_factor\x18\x03 \x01(\x05R\x17sourceReplicationFactor\x12\x1a\n" +
 	"\bexcluded\x18\x04 \x01(\bR\bexcluded\x12G\n" +
 	"\aoffsets\x18\x05 \x03(\v2-.chronik.admin.v1.RestoreTopicResponse.OffsetR\aoffsets\x12#\n" +
-	"\rdenied_groups\x18\x06 \x01(\x05R\fdeniedGroups\x1a\x93\x01\n" +
+	"\rdenied_groups\x18\x06 \x01(\x05R\fdeniedGroups\x12\x1a\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings\x1a\x93\x01\n" +
 	"\x06Offset\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\fR\x05group\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
