@@ -218,6 +218,9 @@ func TestCoordinatorsOpenLast(t *testing.T) {
 		c := start(t, setup{from: backups})
 		c.awaitPending("t", func(p *adminv1.PartitionRestore) bool { return p.GetError() != "" })
 		c.awaitPending(metadata.OffsetsTopic, func(p *adminv1.PartitionRestore) bool { return p.GetState() == "waiting for the other topics" })
+		if text := c.problems(1); !strings.Contains(text, "closed to clients") {
+			t.Errorf("the problems during the restore are %s", text)
+		}
 		download()
 		c.awaitRestored()
 		c.wantCommitted("g", "t", 1)

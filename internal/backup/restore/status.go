@@ -83,6 +83,11 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	for _, j := range *m.jobs.Load() {
 		err := j.current().err
 		if err == nil {
+			// Applications must not start during a cluster restore, but one topic is no reason to stop a rolling restart.
+			problems = append(problems, problem.Problem{
+				Kind: problem.Backup, Topic: j.topic, Partition: j.id.Index, Warning: !j.restore.WholeCluster,
+				Message: "closed to clients until the restore finishes; 'chronik-server backup status' shows the progress",
+			})
 			continue
 		}
 		p := problem.Problem{Kind: problem.Backup, Topic: j.topic, Partition: j.id.Index, Detail: "(" + err.Error() + ")"}
