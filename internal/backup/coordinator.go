@@ -203,7 +203,11 @@ func (c *coordinator) prepare(ctx context.Context) (*metadata.Image, error) {
 	if err := c.loadCatalog(ctx, img.Backup()); err != nil {
 		return nil, err
 	}
-	if lost := c.references.takeLost(); len(lost) > 0 {
+	lost := c.references.takeLost()
+	if lost != nil { // a sweep does not list the marker, which may be lost too
+		c.catalog.marked = false
+	}
+	if len(lost) > 0 {
 		c.o.Logger.Warn("objects of the backup are missing from the object store; uploading their partitions again", "objects", len(lost))
 		c.catalog.forget(lost)
 	}

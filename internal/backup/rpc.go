@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -51,7 +52,7 @@ func (s server) Create(ctx context.Context, _ *backupv1.CreateRequest) (*cluster
 // Status implements backupv1.BackupServer.
 func (s server) Status(context.Context, *backupv1.StatusRequest) (*backupv1.StatusResponse, error) {
 	backlog, failure := s.m.status.get()
-	return &backupv1.StatusResponse{BacklogBytes: backlog, Error: failure}, nil
+	return &backupv1.StatusResponse{BacklogBytes: backlog, Error: cmp.Or(failure, s.m.references.damage())}, nil
 }
 
 func (m *Manager) client(broker int32) backupv1.BackupClient {

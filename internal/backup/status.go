@@ -140,6 +140,8 @@ func (m *Manager) Problems() []problem.Problem {
 		}
 		backlog, failure := m.status.get()
 		message += ": " + cmp.Or(failure, fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20))
+	case coordinatorOf(img) == m.o.NodeID:
+		message = m.references.damage()
 	}
 	if message == "" {
 		return nil

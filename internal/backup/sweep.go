@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -21,7 +22,7 @@ import (
 const parallelManifests = 16
 
 // references records which objects the indexes refer to, so that a sweep reads only the new indexes. It belongs to the
-// sweeper's goroutine, except for lost.
+// sweeper's goroutine, except for lost and lostTiered.
 //
 // An object never returns after an index has dropped it. So the range of the sequence numbers that refer to it is
 // all that must be kept, however many points share it.
@@ -34,6 +35,8 @@ type references struct {
 
 	swept int64 // the sequence number of the backup state at the previous sweep
 	lost  atomic.Pointer[map[point.Name]bool]
+	// lostTiered describes the missing tiered objects of the newest index. Later points do not recover from that.
+	lostTiered atomic.Pointer[string]
 }
 
 type span struct{ first, last int64 }
@@ -85,6 +88,7 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	}
 	err = r.update(ctx, archive.New(m.store, cluster), cluster, indexes)
 	if err == nil || archive.IsFault(err) { // an unreadable point must not keep later ones from recovering
+		r.findLostTiered(cluster, keys, state.Sequence)
 		r.findLost(cluster, stored, state.Sequence, err)
 	}
 	if err != nil {
@@ -212,7 +216,32 @@ func (r *references) findLost(cluster string, stored map[point.Name]string, sequ
 	r.lost.Store(&lost)
 }
 
-// takeLost returns the result of findLost once.
+// findLostTiered is findLost for tiered objects, and precedes it.
+func (r *references) findLostTiered(cluster string, keys []string, sequence int64) {
+	var lost []string
+	keys, own := slices.Sorted(slices.Values(keys)), manifest.ClusterPrefix(cluster)
+	for key, s := range r.tiered {
+		if _, found := slices.BinarySearch(keys, key); !found && s.last == sequence && s.first <= r.swept && strings.HasPrefix(key, own) {
+			lost = append(lost, key)
+		}
+	}
+	var message string
+	if len(lost) > 0 {
+		message = fmt.Sprintf("restore points need tiered objects that are missing from the store (%d, such as %s); "+
+			"replace the objects or delete their topics, which 'chronik-server backup verify' lists", len(lost), slices.Min(lost))
+	}
+	r.lostTiered.Store(&message)
+}
+
+// damage returns the result of the last findLostTiered, which is empty if nothing is missing.
+func (r *references) damage() string {
+	if message := r.lostTiered.Load(); message != nil {
+		return *message
+	}
+	return ""
+}
+
+// takeLost returns the result of findLost once, and nil until the next sweep.
 func (r *references) takeLost() map[point.Name]bool {
 	if lost := r.lost.Swap(nil); lost != nil {
 		return *lost

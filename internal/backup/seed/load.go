@@ -76,12 +76,19 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 
 func selectCluster(ctx context.Context, o Options) (string, error) {
 	clusters, err := archive.Clusters(ctx, o.Store)
+	if err == nil && o.Cluster != "" && !slices.Contains(clusters, o.Cluster) { // a copy of its directory lacks the marker
+		var points []metadata.BackupPoint
+		if points, err = archive.New(o.Store, o.Cluster).Points(ctx); len(points) > 0 {
+			clusters = append(clusters, o.Cluster)
+		}
+	}
 	list := strings.Join(clusters, ", ")
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("list the backups in %s: %w", o.Source, err)
 	case len(clusters) == 0:
-		return "", fmt.Errorf("%s has no restore points; set restore.from to the remote.storage.url of the cluster that was backed up", o.Source)
+		return "", fmt.Errorf("%s has no restore points; set restore.from to the remote.storage.url of the cluster that was backed up; "+
+			"if the store lacks %s, also set restore.cluster.id", o.Source, point.ClustersPrefix)
 	case slices.Contains(clusters, o.NewClusterID):
 		return "", fmt.Errorf("cluster.id=%s is the ID of a cluster that has backups in %s, and a restored cluster needs a new ID; "+
 			"remove or change cluster.id", o.NewClusterID, o.Source)

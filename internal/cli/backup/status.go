@@ -85,6 +85,8 @@ func (s *status) table(t *command.Table) {
 		t.Line("backups of cluster %s: disabled; 'chronik-server config set backup.enable=true' enables them", s.ClusterID)
 	case s.Overdue:
 		t.Line("backups of cluster %s: overdue", s.ClusterID)
+	case s.Error != "":
+		t.Line("backups of cluster %s: degraded", s.ClusterID)
 	default:
 		t.Line("backups of cluster %s: up to date", s.ClusterID)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -96,7 +97,8 @@ func findPoints(ctx context.Context, store objectstore.Store, location, cluster 
 			return s, err
 		}
 		if len(clusters) == 0 {
-			return s, command.NotFoundf("%s has no restore points; the URL must equal the cluster's %s", location, config.StoreURL)
+			return s, command.NotFoundf("%s has no restore points; the URL must equal the cluster's %s; if the store lacks %s, also specify --from",
+				location, config.StoreURL, point.ClustersPrefix)
 		}
 		if len(clusters) > 1 {
 			return s, command.Usagef("%s has the restore points of several clusters; choose one with --from: %s", location, strings.Join(clusters, ", "))
