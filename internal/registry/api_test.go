@@ -92,6 +92,16 @@ func TestNormalization(t *testing.T) {
 		`PUT /config/c {"normalize":true}`, `{"normalize":true}`,
 		"POST /subjects/c/versions "+one, `{"version":1}`,
 		"POST /subjects/c "+other, `{"version":1}`,
+		// A normalizing lookup finds a version that was stored as sent, but prefers one in normal form.
+		"POST /subjects/d/versions "+one, `{"id":1}`,
+		"POST /subjects/d "+other, 40403,
+		"POST /subjects/d?normalize=true "+one, `{"id":1}`,
+		"POST /subjects/d?normalize=true "+other, `{"id":1}`,
+		"POST /subjects/d?normalize=true "+body(`{"type":"object","title":"U"}`, `"schemaType":"JSON"`), 40403,
+		"POST /subjects/c/versions "+other, `{"id":2}`,
+		`PUT /config/c {"normalize":false}`, `{"normalize":false}`,
+		"POST /subjects/c/versions "+one, `{"id":1,"version":2}`,
+		"POST /subjects/c?normalize=true "+one, `{"id":2,"version":1}`,
 	)
 }
 

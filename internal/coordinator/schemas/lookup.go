@@ -34,6 +34,10 @@ type Submission struct {
 type candidate struct {
 	Content
 	parsed *schema.Schema
+	// normalized means that Text is in normal form, and that References are sorted.
+	normalized bool
+	// loose makes the candidate match every schema with its normal form. That requires parsing each of them.
+	loose bool
 }
 
 // compile parses a submission. The filter selects the versions that it may reference.
@@ -79,13 +83,17 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	}
 	// An import ignores the setting, which may have been enabled after the source registered the schema.
 	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {
-		slices.SortStableFunc(c.References, func(a, b Reference) int { return strings.Compare(a.Name, b.Name) })
+		c.normalized, c.References = true, sortedByName(c.References)
 		if c.parsed, err = schema.Parse(c.Type, c.parsed.Normalized(), dependencies); err != nil {
 			return err
 		}
 	}
 	c.Text = c.parsed.Text()
 	return nil
+}
+
+func sortedByName(references []Reference) []Reference {
+	return slices.SortedStableFunc(slices.Values(references), func(a, b Reference) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // completed returns the candidate with the metadata and rules that a new version would get.
@@ -109,7 +117,16 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), c, s.completed(c, sub))
+	candidates := []*candidate{c, s.completed(c, sub)}
+	if c.normalized { // the version may have been registered without normalization, or normalized by another registry
+		loose := *c
+		loose.loose = true
+		candidates = append(candidates, &loose)
+		if completed := s.completed(&loose, sub); !reflect.DeepEqual(completed.Content, loose.Content) {
+			candidates = append(candidates, completed)
+		}
+	}
+	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), candidates...)
 	if v == nil && err == nil {
 		err = ErrNotFound
 	}
@@ -145,6 +162,10 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 		// Java's generated classes carry their schema with all references inlined.
 		parsed, err := s.Parse(stored, nil)
 		return err == nil && parsed.Format("resolved") == c.Text
+	}
+	if c.loose && c.Type == stored.Type && slices.Equal(c.References, sortedByName(stored.References)) {
+		parsed, err := s.Parse(stored, nil)
+		return err == nil && parsed.Normalized() == c.parsed.Normalized()
 	}
 	return c.Type == stored.Type && c.Text == stored.Text && slices.Equal(c.References, stored.References)
 }
