@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 )
@@ -68,6 +69,9 @@ func (c *client) partitionElect() *cobra.Command {
 			if unclean {
 				c.findLosses(ctx, m, list)
 				failed = c.reportFailedLogs(ctx, m, partitions)
+			}
+			if unclean && slices.ContainsFunc(list, func(e election) bool { return e.Topic == metadata.SchemaRegistryTopic }) {
+				c.Warn(health.RegistryLossWarning)
 			}
 			if question := givenUp(list); question != "" && !dryRun && !yes {
 				if err := c.Confirm(whole, question); err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 )
 
@@ -47,8 +48,15 @@ func Advice(list []Leaderless) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s: start node %s, which may have records that the others lack. Only if it is permanently lost, abandon those records: "+
 			"'chronik-server partition elect --unclean %s'", scope, nodes, scope))
 	}
+	if slices.ContainsFunc(list, func(l Leaderless) bool { return l.Topic == metadata.SchemaRegistryTopic && len(l.WaitsFor) > 0 }) {
+		lines = append(lines, RegistryLossWarning)
+	}
 	return lines
 }
+
+// RegistryLossWarning states what an unclean election costs the schema registry.
+const RegistryLossWarning = "if " + metadata.SchemaRegistryTopic + " loses records, other schemas get the lost IDs, and consumers decode old records wrongly; " +
+	`before an unclean election, follow "Recover lost schemas" in docs/SCHEMAS.md`
 
 // ScopeOf writes partitions as commands take them. Where there are many, it names their topics alone.
 func ScopeOf(list []Leaderless) string {

@@ -22,3 +22,12 @@ func TestAdviceForPartitionsWithoutALeader(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestAdviceWarnsOfLosingSchemas(t *testing.T) {
+	for _, replicas := range [][]int32{{3}, {1, 3}} {
+		got := Advice([]Leaderless{NewLeaderless("__schema_registry", 0, replicas, []int32{3}, []int32{3}, Eligible{})})
+		if len(got) != 2 || got[1] != RegistryLossWarning {
+			t.Errorf("replicas %v: %q", replicas, got)
+		}
+	}
+}
