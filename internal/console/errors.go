@@ -57,7 +57,7 @@ func explain(err error) *statusError {
 	case code == kerr.SaslAuthenticationFailed:
 		return &statusError{http.StatusForbidden, "the cluster no longer accepts these credentials; sign in again, or restart the console with new ones"}
 	case code == kerr.InvalidRecord:
-		return &statusError{http.StatusBadRequest, message + "; a compacted topic requires a key"}
+		return &statusError{http.StatusBadRequest, message + "; " + ops.InvalidRecordCauses}
 	case code != nil && !code.Retriable:
 		return &statusError{http.StatusBadRequest, message + ops.Remedy(code)}
 	case errors.Is(err, context.DeadlineExceeded):

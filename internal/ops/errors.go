@@ -39,14 +39,17 @@ func Cause(err error) error {
 	return err
 }
 
+// InvalidRecordCauses lists the usual causes of INVALID_RECORD, because the client library drops the broker's message.
+const InvalidRecordCauses = "a compacted topic requires a key, and a topic with schema validation requires a schema of its subject (the broker logs the mismatch)"
+
 // remedies say how to mend errors of the broker whose texts do not say that.
 var remedies = map[*kerr.Error]string{
 	kerr.CoordinatorNotAvailable:   "; the coordinator is down; check 'chronik-server cluster status'",
 	kerr.CoordinatorLoadInProgress: "; the coordinator is still loading; try again",
 	kerr.KafkaStorageError:         "; the leader's disk is failing or full; check its log and 'chronik-server cluster disk'",
-	kerr.InvalidRecord:             "; a compacted topic requires a key; set one with -k or -K",
+	kerr.InvalidRecord:             "; " + InvalidRecordCauses + "; set -k, -K, --key-subject or --value-subject",
 	kerr.InvalidTimestamp:          "; the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms limit how far a timestamp may be from now",
-	kerr.NotEnoughReplicas:         "; the ISR is smaller than the topic's min.insync.replicas; check 'chronik-server topic describe'",
+	kerr.NotEnoughReplicas:         "; the ISR is smaller than the topic's min.insync.replicas, or the topic validates schemas and the registry is unavailable; check 'chronik-server cluster status'",
 	kerr.LeaderNotAvailable:        "; 'chronik-server cluster status' shows which node is down",
 	kerr.NotController:             "; the cluster has no active controller; check 'chronik-server cluster status'",
 }

@@ -50,6 +50,9 @@ func (c client) config() *cobra.Command {
 		if err := command.Filled(cmd, "compatibility", "mode", "alias"); err != nil {
 			return err
 		}
+		if err := change.check(); err != nil {
+			return err
+		}
 		if err := change.apply(ctx, registry, subject, flags.Changed("normalize")); err != nil {
 			return err
 		}
@@ -57,11 +60,30 @@ func (c client) config() *cobra.Command {
 	})
 }
 
+// check rejects a misspelled value before the first request, because a change may take several.
+func (c configChange) check() error {
+	levels := []string{"NONE", "BACKWARD", "FORWARD", "FULL", "BACKWARD_TRANSITIVE", "FORWARD_TRANSITIVE", "FULL_TRANSITIVE"}
+	modes := []string{"READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"}
+	return cmp.Or(checkChoice("--compatibility", c.compatibility, levels), checkChoice("--mode", c.mode, modes))
+}
+
+func checkChoice(flag, value string, choices []string) error {
+	if value == "" || slices.Contains(choices, strings.ToUpper(value)) {
+		return nil
+	}
+	return command.Usagef("%s %s: must be one of %s", flag, value, strings.Join(choices, ", "))
+}
+
 func (c configChange) apply(ctx context.Context, registry *subjects.Client, subject string, setsNormalize bool) error {
 	config := subjects.Config{"compatibility": strings.ToUpper(c.compatibility), "alias": c.alias}
 	maps.DeleteFunc(config, func(_ string, value any) bool { return value == "" })
 	if setsNormalize {
 		config["normalize"] = c.normalize
+	}
+	if strings.EqualFold(c.mode, subjects.Import) && !c.force {
+		if err := checkNoSchemas(ctx, registry, subject); err != nil {
+			return err
+		}
 	}
 	var steps []func() error
 	if c.reset {
@@ -71,7 +93,8 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 	}
 	var changes []func() error
 	if mode := strings.ToUpper(c.mode); mode != "" {
-		changes = append(changes, func() error { return setMode(ctx, registry, subject, mode, c.force) })
+		// IMPORT is always forced, because otherwise the registry permanently deletes all soft-deleted versions.
+		changes = append(changes, func() error { return registry.SetMode(ctx, subject, mode, mode == subjects.Import) })
 	}
 	if len(config) > 0 {
 		changes = append(changes, func() error { return registry.UpdateConfig(ctx, subject, config) })
@@ -87,18 +110,13 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 	return nil
 }
 
-// setMode always sends force with IMPORT, because without it the registry permanently deletes all soft-deleted versions.
-func setMode(ctx context.Context, registry *subjects.Client, subject, mode string, force bool) error {
-	if mode == subjects.Import && !force {
-		names, err := registry.Subjects(ctx, true)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(names, subject) || subject == subjects.Global && len(names) > 0 {
-			return command.Usagef("schemas exist, and imports skip the compatibility check; confirm the mode IMPORT with --force")
-		}
+// checkNoSchemas returns an error if a subject has versions, including soft-deleted ones. Global stands for all subjects.
+func checkNoSchemas(ctx context.Context, registry *subjects.Client, subject string) error {
+	names, err := registry.Subjects(ctx, true)
+	if slices.Contains(names, subject) || subject == subjects.Global && len(names) > 0 {
+		return command.Usagef("schemas exist, and imports skip the compatibility check; confirm the mode IMPORT with --force")
 	}
-	return registry.SetMode(ctx, subject, mode, mode == subjects.Import)
+	return err
 }
 
 type setting struct {

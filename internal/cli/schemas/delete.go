@@ -77,10 +77,16 @@ func (d *deletion) apply(ctx context.Context, registry *subjects.Client, wholeSu
 		}
 		return err
 	}
-	if err := step(false); !d.Permanent || err != nil && !subjects.IsNotFound(err) {
-		return err
+	errSoft := step(false)
+	if !d.Permanent || errSoft != nil && !subjects.IsNotFound(errSoft) {
+		return errSoft
 	}
-	return step(true)
+	soft := d.String()
+	err := step(true)
+	if err != nil && errSoft == nil {
+		return fmt.Errorf("soft-deleted %s, but the permanent deletion failed: %w", soft, err)
+	}
+	return err
 }
 
 func (d *deletion) String() string {

@@ -54,6 +54,9 @@ func (f *schemaFile) read(ctx context.Context, env *command.Env, registry *subje
 	if err != nil {
 		return s, command.Usagef("cannot read the schema from %s: %v", command.InputName(path), err)
 	}
+	if strings.TrimSpace(s.Text) == "" { // a registry would substitute the subject's latest schema, and report success
+		return s, command.Usagef("cannot read the schema from %s: it is empty", command.InputName(path))
+	}
 	kind := f.kind
 	if kind == "auto" {
 		kind = typesByExtension[strings.ToLower(filepath.Ext(path))]

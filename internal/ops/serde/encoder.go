@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -93,6 +94,9 @@ func (e *Encoder) Encode(r *kgo.Record) error {
 func (e *partEncoder) replace(part *[]byte, r *kgo.Record, header string) (err error) {
 	if e == nil || *part == nil {
 		return nil
+	}
+	if len(bytes.TrimSpace(*part)) == 0 {
+		return errors.New("it is empty instead of JSON; remove empty lines from the input")
 	}
 	if !utf8.Valid(*part) {
 		return errors.New("the JSON is not valid UTF-8")
