@@ -73,7 +73,7 @@ race: ## 10 min | C compiler | run the short tests of RACED (./...) with the rac
 	cd test/embedded && CGO_ENABLED=1 $(GO) test -vet=off -race -tags $(TAGS) ./...
 
 # In the folder of the package, so that its summary is shown while it passes too.
-sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry
+sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1
 	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 .PHONY: corruption

@@ -5,6 +5,7 @@
 // meanwhile. When all is well again, every partition takes writes, every replica is in sync, what was acknowledged or read is there once and in order,
 // and the replicas have the same logs. That holds too when all nodes lose power and any two are started.
 // Tiered topics use an S3 endpoint in the test process, which fails, hangs, loses responses and completes requests late.
+// Backups use it too. Finally, a complete point from a random moment is restored into a new cluster and checked.
 //
 //	make chaos                     one schedule of three minutes
 //	make chaos TEST_SEEDS=20

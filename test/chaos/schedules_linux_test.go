@@ -71,7 +71,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		"transaction.state.log.num.partitions": "4",
 	}
 	store := serveStore(t, settings)
-	m := newMachines(t, fmt.Sprintf("seed-%d", seed), history.WithGroupProperties(settings))
+	m := newMachines(t, fmt.Sprintf("seed-%d", seed), history.WithGroupProperties(history.WithBackupProperties(settings)))
 	events := &timeline{t: t, began: time.Now()}
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
@@ -83,7 +83,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		},
 		FlushWithin: flushWithin,
 		Registry:    m.registry(),
-		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Clients: m.client,
+		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Table: true, Clients: m.client,
 	}
 	registryOnly := os.Getenv("TEST_LOAD") == "registry"
 	if registryOnly {
@@ -101,6 +101,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	disturbed, calm := context.WithTimeout(loading, duration)
 	defer calm()
 	load.Go(func() { disturbStore(disturbed, store, rand.New(rand.NewPCG(uint64(seed), 2)), events) })
+	drill := startRestoreDrill(loading, t, store, seed, duration)
 	for disturbed.Err() == nil {
 		m.round(t, rng, events)
 		if rng.IntN(3) > 0 {
@@ -147,6 +148,7 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		}
 	}
 	m.sameLogs(t, w.DataTopics()[:2]) // tiered replicas start at different offsets
+	drill.restore(t, m, w, events)
 }
 
 // client makes one of the cluster, or of the nodes at addrs.

@@ -40,6 +40,7 @@ type Store struct {
 type recordingStore struct {
 	objectstore.Store
 	topics sync.Map
+	frozen sync.RWMutex // changes share it, and CopyBackup holds it
 }
 
 // Put implements objectstore.Store.
@@ -47,7 +48,21 @@ func (s *recordingStore) Put(ctx context.Context, key string, src io.ReaderAt, s
 	if topic, ok := topicOfKey(key); ok {
 		s.topics.Store(topic, nil)
 	}
-	return s.Store.Put(ctx, key, src, size)
+	// src may wait for a slow disk, and fake time stops while a goroutine waits for a mutex.
+	content := make([]byte, size)
+	if _, err := io.ReadFull(io.NewSectionReader(src, 0, size), content); err != nil {
+		return err
+	}
+	s.frozen.RLock()
+	defer s.frozen.RUnlock()
+	return objectstore.PutBytes(ctx, s.Store, key, content)
+}
+
+// Delete implements objectstore.Store.
+func (s *recordingStore) Delete(ctx context.Context, key string) error {
+	s.frozen.RLock()
+	defer s.frozen.RUnlock()
+	return s.Store.Delete(ctx, key)
 }
 
 func topicOfKey(key string) (metadata.ID, bool) {

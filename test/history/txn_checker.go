@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // anomaly is a kind of violation of the guarantees of transactions or groups.
@@ -39,6 +40,7 @@ type transaction struct {
 	version int // of the transaction protocol
 	records int // on topics that lose nothing
 	outcome outcome
+	since   time.Time // when the producer learned the outcome
 }
 
 // output is the value of a record that a transaction writes.
@@ -87,7 +89,7 @@ func (h *txnHistory) begin(version, records int) int {
 func (h *txnHistory) set(txn int, o outcome) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.txns[txn].outcome = o
+	h.txns[txn].outcome, h.txns[txn].since = o, time.Now()
 }
 
 // observe records a read while transactions are running.

@@ -56,6 +56,8 @@ type Workload struct {
 	// Registry adds clients of the schema registry, and a topic that validates its records. It needs three nodes with
 	// RegistryListener.
 	Registry *Registry
+	// Table adds a writer that overwrites and deletes the keys of a compacted topic, for CheckRestored.
+	Table bool
 
 	serial atomic.Int64
 
@@ -72,6 +74,9 @@ type Workload struct {
 	twice   [][2]ack // records that were acknowledged at the same place
 	cut     bool     // see Cut
 	coldErr error    // see readCold
+
+	commitAcks []commitAck // guarded by mu
+	table      table
 
 	observed *observed
 	offsets  *offsetHistory
@@ -159,6 +164,9 @@ func (w *Workload) Load(ctx context.Context) {
 	if w.Registry != nil {
 		w.schemas.Store(newRegistryWorkload(w))
 		wg.Go(func() { w.schemas.Load().run(ctx) })
+	}
+	if w.Table {
+		wg.Go(func() { w.writeTable(ctx) })
 	}
 	wg.Go(func() { w.create(ctx, k) })
 	if w.tiered() {
@@ -296,6 +304,7 @@ func (w *Workload) commit(ctx context.Context, adm *kadm.Client) {
 					w.commits[topic] = map[int32]int64{}
 				}
 				w.commits[topic][partition] = at
+				w.commitAcks = append(w.commitAcks, commitAck{place{topic, partition, at}, time.Now()})
 			})
 		}
 		w.pause(ctx, w.Pace)

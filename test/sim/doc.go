@@ -10,7 +10,7 @@
 // abort, time out and fence each other, and some of their requests arrive during the next transaction.
 // Share consumers accept, release and reject records, stall, and die.
 // Some topics are tiered. Their store fails, hangs, loses responses and completes requests late. It must keep
-// every referenced object, and no object of a deleted topic.
+// every referenced object, and no object of a deleted topic once the restore points that need it have expired.
 //
 // At every step, the images of all nodes are compared with each other and with earlier ones, and so are the
 // logs and the high watermarks of all replicas. At the end all faults are healed. Then every broker must be back in service,
@@ -18,6 +18,11 @@
 // and may not be lost, and the replicas of each partition must be equal, byte for byte. A read_committed consumer
 // must find each copied record once, no record of an aborted transaction, and no transaction that stays open.
 // Every record of the share group must be accepted or dead-lettered, and its lag must be 0.
+//
+// Two in five seeds write restore points, and all do with TEST_BACKUP=1.
+// Finally, a complete point from a random moment of the faults is restored into a new cluster. That cluster must have every
+// record and commit that was acknowledged before the point, atomic transactions of which none hangs, no group ahead of its data,
+// and the keys that a compacted topic had.
 //
 // A schedule follows from its seed; the interleaving of goroutines does not, so a
 // red seed is run again several times:

@@ -108,6 +108,7 @@ var situations = []string{
 	"a corrupt range is repaired",
 	"a follower restarts with the state of remote records",
 	"the objects of a deleted topic are swept",
+	"a point with transactions, groups and compacted keys is restored",
 }
 
 // enoughSeeds is how many seeds must have reached every situation.
@@ -179,6 +180,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	events := &timeline{t: t, began: time.Now()}
 	defer events.log()
 
+	drill := newRestoreDrill(seed, c, store.Store)
 	c.Start()
 	awaitAll(t, c, "formation")
 	cutOneLink(t, c, seed, events)
@@ -193,7 +195,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	}
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: store.tier(kinds), Partitions: 3, FlushWithin: flushWithin,
-		PollOffsets: true, Transactions: true, Groups: true, Queue: true, Registry: registryOf(c),
+		PollOffsets: true, Transactions: true, Groups: true, Queue: true, Table: drill.enabled, Registry: registryOf(c),
 		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
 			if addrs != nil {
 				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
@@ -220,12 +222,14 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	faults.corrupted = reps.corrupted
 	epochs := newAsker(c, seed)
 	defer epochs.close()
+	drill.plan(duration)
 	look := func() bool {
 		inv.check(t)
 		reps.check(t)
 		epochs.check(t)
 		deleted.check(t)
 		store.check(t, c)
+		drill.step(t, events)
 		inv.supervise()
 		return !t.Failed()
 	}
@@ -275,6 +279,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	if w.Transactions && !awaitCommit(t, w, healed, look) || w.Groups && !awaitStableGroups(t, w, look) || w.Queue && !awaitEmptyQueue(t, w, look) {
 		return
 	}
+	drill.await(t, events)
 	load.end()
 	deleted.end()
 	mover.end()
@@ -300,6 +305,8 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	deleted.checkNow(t)
 	store.awaitSweep(t, c)
 	events.add(fmt.Sprintf("%d batches compared, and answers: %v", reps.checked, epochs.judged))
+	c.Kill() // an idle cluster would cost CPU time
+	drill.restore(t, w, events)
 }
 
 const (
