@@ -109,6 +109,17 @@ func (s *Store) Keys(ctx context.Context) (map[string]bool, error) {
 	return keys, nil
 }
 
+// Disputed reports whether a copy of the cluster has written the dispute object.
+func (s *Store) Disputed(ctx context.Context) (bool, error) {
+	keys, err := s.Keys(ctx)
+	for key := range keys {
+		if strings.HasSuffix(key, "dispute") {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
 // Swept returns the number of deleted topics that have had objects. It fails while one still has an object.
 func (s *Store) Swept(ctx context.Context, exists func(metadata.ID) bool) (topics int, err error) {
 	keys, err := s.Keys(ctx)

@@ -97,9 +97,12 @@ func (s *storeSchedule) check(t *testing.T, c *testcluster.Cluster) {
 	}
 }
 
-// awaitSweep waits until deleted topics have no objects.
+// awaitSweep waits until deleted topics have no objects, unless a clone of the cluster has stopped all deletions.
 func (s *storeSchedule) awaitSweep(t *testing.T, c *testcluster.Cluster) {
 	wait.For(t, "the sweep of deleted topics", func() error {
+		if disputed, err := s.Disputed(t.Context()); disputed || err != nil {
+			return err
+		}
 		img := s.image(c)
 		swept, err := s.Swept(t.Context(), func(id metadata.ID) bool { return img.TopicByID(id) != nil })
 		invariant.Sometimes(swept > 0, "the objects of a deleted topic are swept")
