@@ -11,9 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // The coordinator of the backups reaches one broker late. Meanwhile, a client could commit many transactions and
@@ -26,61 +29,71 @@ func TestAPointIsOneInstant(t *testing.T) {
 			"transaction.state.log.num.partitions": "3", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 		}}})
 		c.createTopic("orders", 3, 1)
+		c.createTopic("events", 3, 1)
 		c.backUp()
 		status, err := health.BackupStatus(c.ctx, c.kafka)
 		must(t, err)
 		coordinator := c.Node(status.GetCoordinator())
 		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *testcluster.Node) bool { return n == coordinator })
 		early, late := others[0].ID, others[1].ID
-		partitionOn := map[int32]int32{}
-		for _, p := range c.image().TopicByName("orders").Partitions {
-			partitionOn[p.Leader] = p.Index
+		partitionOn := func(topic string, node int32) int32 {
+			return int32(slices.IndexFunc(c.image().TopicByName(topic).Partitions, func(p *metadata.Partition) bool { return p.Leader == node }))
 		}
+		first, second, events := partitionOn("orders", early), partitionOn("orders", late), partitionOn("events", early)
 		group := c.nameOn(late, c.admin.FindGroupCoordinators)
 		k := c.newClient(kgo.TransactionalID(c.nameOn(late, c.admin.FindTxnCoordinators)))
 		transact := func() error {
-			first, second := &kgo.Record{Topic: "orders", Partition: partitionOn[early]}, &kgo.Record{Topic: "orders", Partition: partitionOn[late]}
 			if err := k.BeginTransaction(); err != nil {
 				return err
 			}
-			if err := k.ProduceSync(c.ctx, first, second).FirstErr(); err != nil {
+			err := k.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Partition: first}, &kgo.Record{Topic: "orders", Partition: second}).FirstErr()
+			if err != nil {
 				return err
 			}
-			if err := k.EndTransaction(c.ctx, kgo.TryCommit); err != nil {
+			return k.EndTransaction(c.ctx, kgo.TryCommit)
+		}
+		produceAndCommit := func() error {
+			r, err := c.kafka.ProduceSync(c.ctx, &kgo.Record{Topic: "events", Partition: events}).First()
+			if err != nil {
 				return err
 			}
 			var offsets kadm.Offsets
-			offsets.AddOffset("orders", first.Partition, first.Offset+1, -1)
+			offsets.AddOffset("events", events, r.Offset+1, -1)
 			return c.admin.CommitAllOffsets(c.ctx, group, offsets)
 		}
 		must(t, transact())
+		must(t, produceAndCommit())
 
 		c.Slow(coordinator.Name, others[1].Name, 30*time.Millisecond)
 		loading, stop := context.WithCancel(c.ctx)
 		var load sync.WaitGroup
-		load.Go(func() {
-			for loading.Err() == nil {
-				if err := transact(); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
 		defer load.Wait()
 		defer stop()
-		c.backUp()
+		for _, step := range []func() error{transact, produceAndCommit} {
+			load.Go(func() {
+				for loading.Err() == nil {
+					if err := step(); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		// A separate client, because the request blocks its connection.
+		_, err = backups.Create(c.ctx, c.newClient(), func(*adminv1.BackupStatusResponse) {})
+		must(t, err)
 		stop()
 		load.Wait()
 
 		r := start(t, setup{from: s})
 		r.awaitRestored()
-		if a, b := len(r.read("orders", partitionOn[early])), len(r.read("orders", partitionOn[late])); a != b || a == 0 {
+		if a, b := len(r.read("orders", first)), len(r.read("orders", second)); a != b || a == 0 {
 			t.Errorf("one partition has the records of %d transactions, and the other has those of %d", a, b)
 		}
 		offsets, err := r.admin.FetchOffsets(r.ctx, group)
 		must(t, err)
-		_, end := r.offsets("orders", partitionOn[early])
-		if o, _ := offsets.Lookup("orders", partitionOn[early]); o.At <= 0 || o.At > end {
+		_, end := r.offsets("events", events)
+		if o, _ := offsets.Lookup("events", events); o.At <= 0 || o.At > end {
 			t.Errorf("the group is at offset %d of a partition that ends at %d", o.At, end)
 		}
 	})

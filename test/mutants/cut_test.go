@@ -7,8 +7,8 @@ var cutMutants = []mutant{
 		Tests: tests{"test/backup": "TestAPointIsOneInstant"},
 		Edits: []edit{{
 			File: "internal/replica/hold.go",
-			Old:  `return h.cut.Load() != 0`,
-			New:  `return h.cut.Load() != 0 && !MUTATED`,
+			Old:  `return h.cut.Load() != nil`,
+			New:  `return h.cut.Load() != nil && !MUTATED`,
 		}},
 	},
 }
