@@ -56,7 +56,7 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 	if n.PartitionEpoch == p.PartitionEpoch {
 		return n, metadata.CodeNone
 	}
-	r := changeRecord(id, p, *n)
+	r := d.changeRecord(id, p, *n)
 	if n.Recovering && p.Recovering { // a member that joins and takes over is not elected uncleanly
 		r.GetPartitionChange().Recovery = nil
 	}

@@ -158,7 +158,7 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 		n, _ = d.election(t, &n).next(&n) // the replica may be the last one that had all records
 	}
 	n.PartitionEpoch = p.PartitionEpoch + 1
-	return changeRecord(topic, p, n), nil
+	return d.changeRecord(topic, p, n), nil
 }
 
 func replaced(p *metadata.Partition, broker int32, dir metadata.ID) []metadata.ID {

@@ -62,6 +62,6 @@ func (d *decision) electLeader(t *metadata.Topic, p *metadata.Partition, unclean
 	if !changed || n.Leader == metadata.NoLeader {
 		return metadata.CodeEligibleLeadersNotAvailable
 	}
-	d.emitAndApply(changeRecord(t.ID, p, n))
+	d.emitAndApply(d.changeRecord(t.ID, p, n))
 	return metadata.CodeNone
 }

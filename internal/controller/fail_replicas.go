@@ -51,7 +51,7 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 	if !ok {
 		return metadata.CodeEligibleLeadersNotAvailable
 	}
-	r := changeRecord(id, p, n)
+	r := d.changeRecord(id, p, n)
 	if !d.fits(r) {
 		return metadata.CodeRequestTimedOut
 	}
@@ -76,7 +76,7 @@ func (d *decision) awaitLeader(topic metadata.ID, p *metadata.Partition, broker 
 		return metadata.CodeEligibleLeadersNotAvailable
 	}
 	if n, changed := e.next(p); changed {
-		if r := changeRecord(topic, p, n); d.fits(r) {
+		if r := d.changeRecord(topic, p, n); d.fits(r) {
 			d.emitAndApply(r)
 		}
 	}

@@ -319,7 +319,7 @@ func (d *decision) elect(t *metadata.Topic, p *metadata.Partition) bool {
 
 // change adds the record that makes n of p. It returns false if the entry is full.
 func (d *decision) change(t *metadata.Topic, p, n *metadata.Partition) bool {
-	r := changeRecord(t.ID, p, *n)
+	r := d.changeRecord(t.ID, p, *n)
 	if !d.fits(r) {
 		return false
 	}
@@ -328,7 +328,11 @@ func (d *decision) change(t *metadata.Topic, p, n *metadata.Partition) bool {
 }
 
 // changeRecord returns the record with the fields in which n differs from p.
-func changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadatav1.Record {
+func (d *decision) changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadatav1.Record {
+	unclean := n.Recovering && (!p.Recovering || n.Leader != metadata.NoLeader && !slices.Contains(p.ISR, n.Leader) && !slices.Contains(p.ELR, n.Leader))
+	if unclean && d.img.HasRegistry() && d.img.TopicByID(topic).Name == metadata.SchemaRegistryTopic {
+		n.LeaderEpoch = metadata.NextRegistryEpoch(n.LeaderEpoch)
+	}
 	c := &metadatav1.PartitionChange{TopicId: topic[:], Index: p.Index, PartitionEpoch: &n.PartitionEpoch}
 	if n.Leader != p.Leader {
 		c.Leader = &n.Leader
@@ -351,7 +355,6 @@ func changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition
 	if !slices.Equal(n.LastKnownELR, p.LastKnownELR) {
 		c.LastKnownElr = &metadatav1.PartitionChange_Nodes{Ids: n.LastKnownELR}
 	}
-	unclean := n.Recovering && n.Leader != metadata.NoLeader && !slices.Contains(p.ISR, n.Leader) && !slices.Contains(p.ELR, n.Leader)
 	if n.Recovering != p.Recovering || unclean { // each unclean election can be told by its record, also one after another
 		state := metadatav1.Recovery_RECOVERY_NONE
 		if n.Recovering {

@@ -101,7 +101,7 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 	}
 	d.endReassignment(t, n)
 	if n = d.settled(t, p, n); n.PartitionEpoch != p.PartitionEpoch {
-		d.emitAndApply(changeRecord(t.ID, p, *n))
+		d.emitAndApply(d.changeRecord(t.ID, p, *n))
 	}
 	return nil
 }

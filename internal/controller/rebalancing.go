@@ -96,7 +96,7 @@ func (d *decision) unpin(topics []string) *metadata.Error {
 			if d.more = d.bytes > d.env.Limits.EntryBytes/2; d.more {
 				return nil
 			}
-			d.emit(changeRecord(t.ID, p, n))
+			d.emit(d.changeRecord(t.ID, p, n))
 		}
 	}
 	return nil

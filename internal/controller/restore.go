@@ -44,7 +44,7 @@ func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *
 	for _, p := range t.Partitions {
 		n := *p
 		n.Restoring, n.LeaderEpoch, n.PartitionEpoch = true, c.GetLeaderEpoch()+restoreLeap, p.PartitionEpoch+1
-		d.emit(changeRecord(t.ID, p, n))
+		d.emit(d.changeRecord(t.ID, p, n))
 	}
 	answer := &clusterv1.CreateTopicsAnswer{Topics: []*clusterv1.CreateTopicsAnswer_Topic{result}}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
@@ -72,15 +72,15 @@ func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Ans
 		n.Barrier = metadata.ProducerBarrier{Offset: c.GetEnd(), LeaderEpoch: p.LeaderEpoch + 1}
 	}
 	if last || t.Restore.WholeCluster {
-		d.emit(openRecord(id, p, n))
+		d.emit(d.openRecord(id, p, n))
 	} else {
 		n.PartitionEpoch++
-		d.emit(changeRecord(id, p, n))
+		d.emit(d.changeRecord(id, p, n))
 	}
 	if last {
 		for _, other := range t.Partitions {
 			if other != p && other.Restoring {
-				d.emit(openRecord(id, other, *other))
+				d.emit(d.openRecord(id, other, *other))
 			}
 		}
 		finished := *t.Restore
@@ -95,7 +95,7 @@ func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Ans
 func filled(p *metadata.Partition) bool { return p.Barrier.LeaderEpoch == p.LeaderEpoch+1 }
 
 // openRecord changes p to n, and opens it in a new leader epoch, which separates its own batches from the restored ones.
-func openRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadata.Record {
+func (d *decision) openRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadata.Record {
 	n.Restoring, n.LeaderEpoch, n.PartitionEpoch = false, p.LeaderEpoch+1, p.PartitionEpoch+1
-	return changeRecord(topic, p, n)
+	return d.changeRecord(topic, p, n)
 }

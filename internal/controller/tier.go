@@ -88,7 +88,7 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 		n.ISR, n.ELR, n.LastKnownELR, n.Recovering, n.Durable = []int32{n.Leader}, nil, nil, true, false
 		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + adoptionLeap
 		n.PartitionEpoch++
-		d.emit(changeRecord(topic, p, n))
+		d.emit(d.changeRecord(topic, p, n))
 	}
 	return d.ok(), nil
 }

@@ -13,3 +13,23 @@ func (i *Image) HasRegistry() bool { return i.FeatureLevel(RegistryVersion) >= 1
 func (i *Image) ServesRegistry() bool {
 	return slices.ContainsFunc(i.Brokers(), func(b *Broker) bool { return b.Registry })
 }
+
+// The registry's log may lose the counter of schema IDs, in an unclean election or a cluster restore, while clients and
+// records still have the IDs. Both events therefore move the partition's leader epoch to a later range, and each range
+// has its own IDs.
+const (
+	// RegistryEpochRange is the number of leader epochs in a range.
+	RegistryEpochRange = 100_000
+	registryIDRange    = 1_000_000
+	lastRegistryRange  = 2000
+)
+
+// SchemaIDFloor returns the ID above which a leader of SchemaRegistryTopic assigns schema IDs.
+func SchemaIDFloor(leaderEpoch int32) int32 {
+	return min(leaderEpoch/RegistryEpochRange, lastRegistryRange) * registryIDRange
+}
+
+// NextRegistryEpoch returns the first leader epoch with a higher SchemaIDFloor, if there is one.
+func NextRegistryEpoch(leaderEpoch int32) int32 {
+	return max(leaderEpoch, min(leaderEpoch/RegistryEpochRange+1, lastRegistryRange)*RegistryEpochRange)
+}

@@ -196,7 +196,7 @@ func (lost *lostCluster) checkRestore(t *testing.T, s setup) {
 	lost.checkMetadata(c)
 	checkGroups(c)
 	c.wantSchemaID("second", 2)
-	c.wantSchemaID("third", 3)
+	c.wantSchemaID("third", 1_000_001) // the source may have assigned 3
 
 	for partition := range int32(orderPartitions) {
 		records := c.read("orders", partition)

@@ -203,6 +203,33 @@ func TestSchemaIDsSurviveCompactionAndFailover(t *testing.T) {
 	})
 }
 
+func TestAnUncleanElectionReusesNoSchemaID(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
+		r.recover()
+		leader, behind := r.roles()
+		third := r.Node(behind.ID%3 + 1)
+		behind.Kill()
+		r.want(leader, registerFixed("b", "2"), `"id":2,`)
+		leader.Kill()
+		third.Kill()
+		third.LoseLog(metadata.SchemaRegistryTopic, 0)
+		behind.Start()
+		third.Start()
+
+		k := r.Client("client", kgo.SeedBrokers(behind.Addr()))
+		defer k.Close()
+		wait.For(r.t, "the unclean election", func() error {
+			_, err := kadm.NewClient(k).ElectLeaders(r.t.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{metadata.SchemaRegistryTopic: {0: {}}})
+			if got := r.send(behind, "GET /schemas/ids/2"); !strings.Contains(got, "40403") {
+				return fmt.Errorf("the lost schema is %s: %v", got, err)
+			}
+			return nil
+		})
+		r.want(behind, registerFixed("c", "3"), `"id":1000001,`)
+	})
+}
+
 func TestRegistryTopicIsProtected(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
 		const name = metadata.SchemaRegistryTopic

@@ -15,7 +15,7 @@ import (
 // The source kept issuing leader epochs and producer ids after the point. Clients ignore a leader whose epoch is below
 // one that they have seen, and a log takes the batches of a new producer for duplicates if an old one had its id.
 const (
-	leapLeaderEpochs = 100_000
+	leapLeaderEpochs = metadata.RegistryEpochRange // which also gives the schema registry new IDs
 	leapProducerIDs  = 1 << 40
 )
 

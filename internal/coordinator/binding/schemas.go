@@ -37,7 +37,8 @@ type Schemas struct {
 
 	term        atomic.Pointer[schemaTerm]
 	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
-	unannounced chan struct{}                    // has a token if the node's registration may lack the registry
+	idFloor     atomic.Int32
+	unannounced chan struct{} // has a token if the node's registration may lack the registry
 }
 
 type publishedSchemas struct {
@@ -51,7 +52,7 @@ func NewSchemas(o Options, settings SchemaOptions) *Schemas {
 	s.term.Store(newSchemaTerm(o.NodeID, -1))
 	s.Coordinator = New(o, schemas.Topic, func(int32) *schemas.Machine {
 		var own *publishedSchemas // a machine may be dropped after its successor has loaded
-		return schemas.New(schemas.Options{MaxBytes: settings.MaxBytes, Publish: func(state *schemas.State, corrupt error) {
+		return schemas.New(schemas.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Publish: func(state *schemas.State, corrupt error) {
 			if state == nil {
 				s.published.CompareAndSwap(own, nil)
 				return
@@ -91,6 +92,9 @@ func (s *Schemas) Run(ctx context.Context) error {
 func (s *Schemas) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if !img.HasRegistry() {
 		return // a topic with the registry's name belongs to a user
+	}
+	if t := img.TopicByName(metadata.SchemaRegistryTopic); t != nil && len(t.Partitions) > 0 {
+		s.idFloor.Store(metadata.SchemaIDFloor(t.Partitions[0].LeaderEpoch)) // before a machine starts in that epoch
 	}
 	s.Coordinator.OnImage(img, d)
 	s.follow(img)

@@ -14,6 +14,8 @@ type Change func(s *State, nowMillis int64) ([]coordinator.Record, error)
 type Options struct {
 	// MaxBytes bounds Usage.Bytes. Existing state always loads, and accepts changes that do not grow it.
 	MaxBytes int64
+	// IDFloor is the ID above which new schemas get theirs. See metadata.SchemaIDFloor.
+	IDFloor int32
 	// Publish receives each committed state, or why it is unusable, and nil when the machine is dropped. It must not block.
 	Publish func(s *State, corrupt error)
 }
@@ -36,7 +38,7 @@ type pendingState struct {
 
 // New returns an empty machine.
 func New(o Options) *Machine {
-	empty := new(State)
+	empty := &State{idFloor: o.IDFloor}
 	return &Machine{o: o, newest: empty, committed: empty}
 }
 

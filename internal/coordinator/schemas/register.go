@@ -149,7 +149,7 @@ func (s *State) identify(wanted Schema) (*Schema, []coordinator.Record, error) {
 		if s.lastID == math.MaxInt32 {
 			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", s.lastID)
 		}
-		wanted.ID, wanted.GUID = s.lastID+1, s.unambiguousGUID(&wanted)
+		wanted.ID, wanted.GUID = max(s.lastID, s.idFloor)+1, s.unambiguousGUID(&wanted)
 	}
 	if s.guidTaken(wanted.GUID, wanted.digest) {
 		return nil, nil, Errorf(CodeNotPermitted, "GUID %s belongs to another schema.", wanted.GUID)

@@ -13,6 +13,7 @@ import (
 type State struct {
 	// One record each.
 	lastID   int32
+	idFloor  int32            // see Options.IDFloor
 	schemas  tree[*Schema]    // by ID
 	versions tree[*Version]   // by subject and number
 	configs  tree[*Config]    // by subject
