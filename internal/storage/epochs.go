@@ -8,6 +8,8 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // Epoch is a leader epoch and the offset of its first record.
@@ -144,9 +146,31 @@ type epochRebuild struct {
 	epochs    []Epoch
 	confirmed bool    // a second batch has the last epoch
 	lower     []Epoch // the batches that contradict it
+	leading   corruptEpochs
+}
+
+// corruptEpochs are batches with impossible epochs at the start of a log. They are presumed to belong to the first
+// valid epoch, because a repair needs the epoch of the offsets that it replaces.
+type corruptEpochs struct {
+	found bool
+	start int64
+}
+
+// adjust takes each batch up to the first valid epoch, and returns it with the start of its epoch.
+func (c *corruptEpochs) adjust(batch Epoch) Epoch {
+	if batch.Epoch < record.NoLeaderEpoch && !c.found {
+		c.found, c.start = true, batch.Start
+	}
+	if c.found {
+		batch.Start = min(batch.Start, c.start)
+	}
+	return batch
 }
 
 func (r *epochRebuild) add(batch Epoch) {
+	if len(r.epochs) == 0 {
+		batch = r.leading.adjust(batch)
+	}
 	switch last := len(r.epochs) - 1; {
 	case batch.Epoch < 0:
 	case last < 0 || batch.Epoch > r.epochs[last].Epoch:

@@ -45,6 +45,7 @@ type recovery struct {
 	scanned   int64
 	state     *producers.State
 	epochs    []Epoch
+	leading   corruptEpochs
 	aborts    recoveredAborts
 }
 
@@ -416,8 +417,12 @@ func (r *recovery) savedEpochs() ([]Epoch, error) {
 }
 
 func (r *recovery) noteEpoch(b record.Batch) {
-	if e := b.LeaderEpoch(); e >= 0 && (len(r.epochs) == 0 || e > r.epochs[len(r.epochs)-1].Epoch) {
-		r.epochs = addEpoch(r.epochs, e, b.BaseOffset())
+	e := Epoch{Epoch: b.LeaderEpoch(), Start: b.BaseOffset()}
+	if len(r.epochs) == 0 {
+		e = r.leading.adjust(e)
+	}
+	if e.Epoch >= 0 && (len(r.epochs) == 0 || e.Epoch > r.epochs[len(r.epochs)-1].Epoch) {
+		r.epochs = addEpoch(r.epochs, e.Epoch, e.Start)
 	}
 }
 
