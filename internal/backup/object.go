@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"sort"
@@ -21,8 +20,8 @@ const (
 
 // run is the content of an extent. Its batches are read from their segment files during the upload.
 type run struct {
-	parts []*io.SectionReader
-	info  object.Info
+	content *io.SectionReader
+	info    object.Info
 }
 
 // rangeReader verifies the batches of a job's snapshot, and divides them into runs.
@@ -36,7 +35,7 @@ func newRangeReader(j *job) *rangeReader { return &rangeReader{job: j, segments:
 
 // next returns the run that starts at an offset, or nil after the last batch.
 func (r *rangeReader) next(start int64) (*run, error) {
-	b, result := object.NewBuilder(start), &run{}
+	b, batches := object.NewBuilder(start), &concatenation{}
 	for len(r.segments) > 0 && b.Size() < objectBytes {
 		if r.batches == nil {
 			r.batches = r.job.snapshot.Verify(r.segments[0])
@@ -50,7 +49,7 @@ func (r *rangeReader) next(start int64) (*run, error) {
 			return nil, err
 		}
 		if size := b.Size() - before; size > 0 {
-			result.parts = append(result.parts, io.NewSectionReader(r.segments[0].File, r.batches.Pos()-size, size))
+			batches.append(io.NewSectionReader(r.segments[0].File, r.batches.Pos()-size, size))
 		}
 		if done {
 			r.close()
@@ -62,8 +61,7 @@ func (r *rangeReader) next(start int64) (*run, error) {
 	}
 	// A restore rebuilds the transaction index from the markers, so the footer lists no aborted transactions.
 	footer, info := b.Finish(nil)
-	result.parts, result.info = append(result.parts, io.NewSectionReader(bytes.NewReader(footer), 0, int64(len(footer)))), info
-	return result, nil
+	return &run{b.Content(batches, footer), info}, nil
 }
 
 // fill adds batches until the run is full or the segment is done.
@@ -96,28 +94,35 @@ func (r *rangeReader) close() {
 
 // dataObject is a sequence of runs.
 type dataObject struct {
-	name  point.Name
+	name point.Name
+	concatenation
+}
+
+func (o *dataObject) add(r *run) point.Extent {
+	e := point.Extent{Object: o.name, Pos: o.size, Size: r.info.Size, FooterSize: int32(r.info.FooterSize), Start: r.info.Base, End: r.info.End}
+	o.append(r.content)
+	return e
+}
+
+// concatenation reads a sequence of parts as one.
+type concatenation struct {
 	parts []*io.SectionReader
 	ends  []int64 // the position after each part
 	size  int64
 }
 
-func (o *dataObject) add(r *run) point.Extent {
-	e := point.Extent{Object: o.name, Pos: o.size, Size: r.info.Size, FooterSize: int32(r.info.FooterSize), Start: r.info.Base, End: r.info.End}
-	for _, part := range r.parts {
-		o.size += part.Size()
-		o.parts, o.ends = append(o.parts, part), append(o.ends, o.size)
-	}
-	return e
+func (c *concatenation) append(part *io.SectionReader) {
+	c.size += part.Size()
+	c.parts, c.ends = append(c.parts, part), append(c.ends, c.size)
 }
 
 // ReadAt implements io.ReaderAt.
-func (o *dataObject) ReadAt(p []byte, pos int64) (n int, err error) {
-	for i := sort.Search(len(o.ends), func(i int) bool { return o.ends[i] > pos }); n < len(p); i++ {
-		if i == len(o.parts) {
+func (c *concatenation) ReadAt(p []byte, pos int64) (n int, err error) {
+	for i := sort.Search(len(c.ends), func(i int) bool { return c.ends[i] > pos }); n < len(p); i++ {
+		if i == len(c.parts) {
 			return n, io.EOF
 		}
-		part, rest := o.parts[i], o.ends[i]-pos-int64(n)
+		part, rest := c.parts[i], c.ends[i]-pos-int64(n)
 		want := int(min(rest, int64(len(p)-n)))
 		got, err := part.ReadAt(p[n:n+want], part.Size()-rest)
 		if n += got; got < want {

@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -117,7 +116,7 @@ func (v *view) uploadSegment(ctx context.Context, snap *storage.Snapshot, s stor
 			Name: v.newName(), Size: info.Size, IndexSize: info.FooterSize, RetainFrom: retainFrom,
 			Extent: manifest.Extent{Start: start, End: info.End, Bytes: b.Size(), MaxTimestamp: info.MaxTimestamp},
 		}
-		content := withFooter{io.NewSectionReader(s.File, batches.Pos()-o.Bytes, o.Bytes), bytes.NewReader(footer)}
+		content := b.Content(io.NewSectionReader(s.File, batches.Pos()-o.Bytes, o.Bytes), footer)
 		err = v.m.putData(ctx, o.Size, func(ctx context.Context) error {
 			return v.m.o.Store.Put(ctx, v.id.Key(o.Name, manifest.KindData), content, o.Size)
 		})
@@ -160,20 +159,4 @@ func abortedFrom(snap *storage.Snapshot, offset int64) (aborted []record.Aborted
 		}
 	}
 	return aborted
-}
-
-// withFooter is a data object that is read straight from its segment file.
-type withFooter struct {
-	batches *io.SectionReader
-	footer  io.ReaderAt
-}
-
-// ReadAt implements io.ReaderAt.
-func (w withFooter) ReadAt(p []byte, off int64) (int, error) {
-	n, err := w.batches.ReadAt(p, off)
-	if off += int64(n) - w.batches.Size(); off < 0 || n == len(p) {
-		return n, err
-	}
-	more, err := w.footer.ReadAt(p[n:], off)
-	return n + more, err
 }
