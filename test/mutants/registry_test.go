@@ -7,8 +7,8 @@ var registryMutants = []mutant{
 		Tests: tests{"internal/registry": "TestIDsAreNeverReused"},
 		Edits: []edit{{
 			File: "internal/coordinator/schemas/register.go",
-			Old:  `wanted.ID, wanted.GUID = s.lastID+1, s.unambiguousGUID(&wanted)`,
-			New:  `wanted.ID, wanted.GUID = s.lastID+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
+			Old:  `wanted.ID, wanted.GUID = max(s.lastID, s.idFloor)+1, s.unambiguousGUID(&wanted)`,
+			New:  `wanted.ID, wanted.GUID = max(s.lastID, s.idFloor)+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
 		}},
 	},
 	{

@@ -41,10 +41,16 @@ type cost struct {
 
 // compare runs interleaved rounds of a number of intervals on two new clusters.
 func (b *bench) compare(ctx context.Context, intervals int, x, y setup) (xs, ys []cost, err error) {
+	// A real store does not share the brokers' disk, where its writes would delay their flushes.
+	stores, err := os.MkdirTemp("/dev/shm", "chronik-stores-")
+	if err != nil {
+		return nil, nil, err
+	}
+	defer os.RemoveAll(stores)
 	var measurements []func() (cost, error)
 	for _, s := range []setup{x, y} {
 		c := &cluster{setup: s, rig: b.rig}
-		if c.store, err = rig.StartGateway(filepath.Join(b.rig.Dir, fmt.Sprintf("s3-%d-%v", s.partitions, s.backup))); err != nil {
+		if c.store, err = rig.StartGateway(filepath.Join(stores, fmt.Sprintf("s3-%d-%v", s.partitions, s.backup))); err != nil {
 			return nil, nil, err
 		}
 		defer c.store.Close()
