@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -15,12 +16,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // healthFaults has a fault for each kind of problem. Each starts with a cluster of node 1 alone, and returns a node
@@ -86,6 +92,59 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		defer admin.Close()
 		_, err := admin.CreateTopic(q.ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "history")
 		q.must(err)
+		return n
+	},
+	problem.Backup: func(q *jobQueue) *testcluster.Node { // a topic restore lacks its objects
+		n := q.c.Node(1)
+		q.must(n.Stop())
+		q.must(n.Files().MkdirAll("/store"))
+		n.Properties = map[string]string{"remote.storage.url": "file:///store"}
+		n.Start()
+		q.must(q.c.AwaitReady(q.ctx))
+		wait.For(q.t, "a restore point", func() error {
+			_, err := envelope.Call(q.ctx, q.k, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
+				CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
+			}})
+			return err
+		})
+		store := objectstore.NewDir(n.Files(), "/store")
+		for info, err := range store.List(q.ctx, "") {
+			if q.must(err); strings.HasSuffix(info.Key, ".data") {
+				q.must(store.Delete(q.ctx, info.Key))
+			}
+		}
+		_, err := envelope.Call(q.ctx, q.k, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
+			RestoreTopic: &adminv1.RestoreTopicRequest{Topic: jobs, NewName: "restored"},
+		}})
+		q.must(err)
+		return n
+	},
+	problem.Registry: func(q *jobQueue) *testcluster.Node { // a version lacks its schema
+		n := q.c.Node(1)
+		q.must(n.Stop())
+		n.Properties = map[string]string{"registry.listeners": testcluster.RegistryListener, "registry.topic.replication.factor": "1"}
+		n.Start()
+		q.must(q.c.AwaitReady(q.ctx))
+		registryNodes{q.c, q.t}.want(n, registerFixed("a", "1"), `"id":1,`)
+		q.must(n.Stop())
+		const segment = "/data/" + metadata.SchemaRegistryTopic + "-0/00000000000000000000.log"
+		log, err := vfs.ReadFile(n.Files(), segment)
+		q.must(err)
+		b := record.NewBuilder()
+		for rest := log; len(rest) > 0; {
+			var last record.Batch
+			last, rest, err = record.Next(rest)
+			q.must(err)
+			b.BaseOffset, b.LeaderEpoch = last.LastOffset()+1, last.LeaderEpoch()
+		}
+		b.Add(time.Now().UnixMilli(), []byte("version/1/lost"), []byte(`{"id":9,"ts":1}`))
+		batch, err := b.Build()
+		q.must(err)
+		f, err := n.Files().OpenReadWrite(segment)
+		q.must(err)
+		_, err = f.WriteAt(batch, int64(len(log)))
+		q.must(errors.Join(err, f.Close()))
+		n.Start()
 		return n
 	},
 	problem.Queues: func(q *jobQueue) *testcluster.Node {
