@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -43,6 +45,23 @@ func (c *clientCluster) medianLatency(operation func() error) time.Duration {
 	return all[len(all)/2]
 }
 
+// produceTimes measures Produce requests on the wire, so that the clients' own linger does not blur the brokers'.
+type produceTimes struct{ sum, count atomic.Int64 }
+
+func (p *produceTimes) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
+	if kmsg.Key(key) == kmsg.Produce {
+		p.sum.Add(int64(e.DurationE2E()))
+		p.count.Add(1)
+	}
+}
+
+// mean returns the mean duration of the requests in the next half second.
+func (p *produceTimes) mean() time.Duration {
+	sum, count := p.sum.Load(), p.count.Load()
+	time.Sleep(500 * time.Millisecond)
+	return time.Duration((p.sum.Load() - sum) / max(p.count.Load()-count, 1))
+}
+
 func TestOnlyBatchingProducersLinger(t *testing.T) {
 	o := testcluster.Options{Latency: 100 * time.Microsecond, Properties: map[string]string{"log.flush.linger.ms": "15"}}
 	onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
@@ -72,20 +91,14 @@ func TestOnlyBatchingProducersLinger(t *testing.T) {
 			c.must(operation())
 		}
 
-		var batching *kgo.Client
+		batched := &produceTimes{}
 		for seed := range uint64(4) {
-			k := client(10 * time.Millisecond)
+			k := client(10*time.Millisecond, kgo.WithHooks(batched))
 			defer k.Close()
 			load.Go(func() { scatter(ctx, k, seed) })
-			batching = k
 		}
 		time.Sleep(300 * time.Millisecond) // the brokers learn the producers' cadence
-		batched := func() error {          // ProduceSync would skip the client's linger
-			acks := kgo.AbortingFirstErrPromise(batching)
-			batching.Produce(ctx, &kgo.Record{}, acks.Promise())
-			return acks.Err()
-		}
-		lingering, enabled := c.medianLatency(batched), map[string]time.Duration{}
+		lingering, enabled := batched.mean(), map[string]time.Duration{}
 		for name, operation := range waiting {
 			enabled[name] = c.medianLatency(operation)
 		}
@@ -97,7 +110,7 @@ func TestOnlyBatchingProducersLinger(t *testing.T) {
 				t.Errorf("%s: %v with the linger, and %v with log.flush.linger.ms=0", name, enabled[name], disabled)
 			}
 		}
-		disabled := c.medianLatency(batched)
+		disabled := batched.mean()
 		if added := lingering - disabled; added < time.Millisecond || added > flushLinger {
 			t.Errorf("a batching producer waits for %v, and for %v with log.flush.linger.ms=0", lingering, disabled)
 		}
