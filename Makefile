@@ -67,9 +67,8 @@ clean: ## 0 s | - | remove bin/ and dist/
 
 # With one processor for each test binary: on two, the timers of a synctest bubble can crash the race detector (https://go.dev/issue/78156).
 # Each would also sleep for a second at its end. lint runs vet.
-RACED ?= ./...
-race: ## 10 min | C compiler | run the short tests of RACED (./...) with the race detector
-	GORACE="atexit_sleep_ms=0 $$GORACE" CGO_ENABLED=1 $(GO) test -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) $(TESTFLAGS) $(RACED)
+race: ## 10 min | C compiler | run the short tests with the race detector
+	GORACE="atexit_sleep_ms=0 $$GORACE" CGO_ENABLED=1 $(GO) test -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./...
 	cd test/embedded && CGO_ENABLED=1 $(GO) test -vet=off -race -tags $(TAGS) ./...
 
 # In the folder of the package, so that its summary is shown while it passes too.
