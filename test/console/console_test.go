@@ -117,7 +117,7 @@ func (w world) topics(t *testing.T, u user) {
 	u.sees("older records will be deleted")
 	u.submit("confirm", "invoices")
 	hasRetention("86400000")
-	u.sees("Changed retention.ms", "24 h (86400000) Edit cleanup.policy")
+	u.sees("Changed retention.ms", "24 h (86400000) Edit backup.exclude")
 	u.clickIn("changed", "Edit")
 	u.click("Use the cluster's default instead")
 	u.click("Save")
