@@ -17,6 +17,9 @@ const (
 	// needs few requests, and a shared object does not outlive most of its content for long.
 	rewriteBytes = objectBytes
 	rewriteAge   = 24 * time.Hour
+	// Evenly loaded partitions become due together. One in rewriteShare of them starts after each point, which spreads
+	// their uploads over several intervals.
+	rewriteShare = 4
 	// maxPacked bounds the packed extents of all partitions together, and with them the size of the catalog. Each
 	// partition may have minPacked nevertheless.
 	maxPacked = 1 << 20
@@ -103,12 +106,16 @@ func (e *entry) advance(to *point.Log) {
 	e.Log = *to
 }
 
-// startRewrites starts the rewrites that are due, and reports whether any are unfinished.
+// startRewrites starts a share of the rewrites that are due, and reports whether any started ones are unfinished.
 func (c *catalog) startRewrites(now int64) (unfinished bool) {
 	limit := max(minPacked, maxPacked/max(len(c.logs), 1))
-	for _, e := range c.logs {
-		if e.Next == nil {
-			e.Next = e.dueRewrite(now, limit)
+	due := 0
+	for _, e := range c.logs { // in random order, so that no partition is always passed over
+		if next := e.dueRewrite(now, limit); next != nil {
+			if due%rewriteShare == 0 {
+				e.Next = next
+			}
+			due++
 		}
 		unfinished = unfinished || e.rewriting()
 	}
@@ -117,6 +124,9 @@ func (c *catalog) startRewrites(now int64) (unfinished bool) {
 
 // dueRewrite returns the part of the chain that a rewrite keeps, or nil if none is due.
 func (e *entry) dueRewrite(now int64, packedLimit int) *point.Chain {
+	if e.Next != nil {
+		return nil
+	}
 	extents := e.Chain.Extents
 	if e.compactedBytes > 0 && point.Size(extents) >= 2*e.compactedBytes+compactedSlack {
 		return &point.Chain{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
 
@@ -40,6 +41,25 @@ func TestWhenAChainIsRewritten(t *testing.T) {
 			t.Errorf("%s: the rewrite is %+v", c.name, next)
 		case next != nil && (len(next.Extents) != c.kept || next.End != int64(c.kept)):
 			t.Errorf("%s: the rewrite keeps %+v, want %d extents", c.name, next, c.kept)
+		}
+	}
+}
+
+func TestRewritesThatAreDueTogetherStartInTurns(t *testing.T) {
+	c := &catalog{logs: entries{}}
+	for i := range int32(8) {
+		chain := point.Chain{Position: point.Position{End: 1}, Extents: []point.Extent{{End: 1, Size: rewriteBytes, PackedAt: 1}}}
+		c.logs[manifest.Partition{Index: i}] = &entry{Log: point.Log{Chain: chain}}
+	}
+	for turn, want := range []int{2, 4, 5, 6, 7, 8, 8} {
+		unfinished, started := c.startRewrites(1), 0
+		for _, e := range c.logs {
+			if e.rewriting() {
+				started++
+			}
+		}
+		if !unfinished || started != want {
+			t.Fatalf("after turn %d, %d rewrites have started (unfinished: %v), want %d", turn, started, unfinished, want)
 		}
 	}
 }

@@ -11,5 +11,5 @@
 //  4. The coordinator writes the index, commits its name to the metadata, and then writes the root.
 //
 // Leaders keep no state between calls. They upload from snapshots of their logs, so retention and compaction neither
-// wait for the store nor change what is uploaded.
+// wait for the store nor change what is uploaded. Uploads are paced; see pacer.
 package backup

@@ -105,7 +105,7 @@ func (r *soleReplica) offsets(j *job) (offsets []int64) {
 	r.t.Helper()
 	r.must(j.err)
 	defer j.release()
-	reader := newRangeReader(j)
+	reader := newRangeReader(j, newPacer(context.Background(), j.pending, 0))
 	defer reader.close()
 	run, err := reader.next(j.position.End)
 	r.must(err)

@@ -27,11 +27,14 @@ type run struct {
 // rangeReader verifies the batches of a job's snapshot, and divides them into runs.
 type rangeReader struct {
 	job      *job
+	pacer    *pacer
 	segments []storage.SnapshotSegment // the first is being read
 	batches  *segment.Verifier
 }
 
-func newRangeReader(j *job) *rangeReader { return &rangeReader{job: j, segments: j.snapshot.Segments} }
+func newRangeReader(j *job, p *pacer) *rangeReader {
+	return &rangeReader{job: j, pacer: p, segments: j.snapshot.Segments}
+}
 
 // next returns the run that starts at an offset, or nil after the last batch.
 func (r *rangeReader) next(start int64) (*run, error) {
@@ -74,6 +77,7 @@ func (r *rangeReader) fill(b *object.Builder) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		before := b.Size()
 		batch, err := r.batches.Whole(&next)
 		if err == nil {
 			err = b.Add(batch)
@@ -81,6 +85,7 @@ func (r *rangeReader) fill(b *object.Builder) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		r.pacer.advance(b.Size() - before)
 	}
 	return false, nil
 }

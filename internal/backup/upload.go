@@ -34,8 +34,9 @@ type upload struct {
 	sequence int64
 	began    time.Time
 
-	puts *errgroup.Group
-	pack *dataObject // being filled; may be nil
+	pacer *pacer
+	puts  *errgroup.Group
+	pack  *dataObject // being filled; may be nil
 	// On a nearly full disk, a long call is abandoned with all its progress. A call without a cut then starts only one
 	// object, and leaves nothing to the cut.
 	diskFull, started bool
@@ -63,7 +64,9 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 		}
 		defer jobs[i].release()
 	}
-	for _, j := range u.schedule(jobs) {
+	due := u.schedule(jobs)
+	u.pacer = u.pace(due)
+	for _, j := range due {
 		if j.task.GetCut() == nil && !u.outOfTime(j) {
 			j.open()
 		}
@@ -97,13 +100,29 @@ func (u *upload) schedule(jobs []*job) (due []*job) {
 	return due
 }
 
+// pace returns the pacer for the jobs to run. New records get a quarter of the interval, because a point waits for
+// them. Rewrites run between two points, and get half of it.
+func (u *upload) pace(due []*job) *pacer {
+	interval := u.o.Settings().Interval
+	size, period := int64(0), interval/4
+	for _, j := range due {
+		if size += j.pending; j.task.GetRewrite() {
+			period = interval / 2
+		}
+	}
+	if u.diskFull { // the snapshots may keep deleted segments
+		period = 0
+	}
+	return newPacer(u.ctx, size, min(period, maxSpread, u.o.RequestTimeout/4))
+}
+
 func (u *upload) outOfTime(j *job) bool {
 	return u.ctx.Err() != nil || j.task.GetCut() == nil && (time.Since(u.began) >= roundTime || u.diskFull && u.started)
 }
 
 // copy uploads the batches of a job's snapshot, and extends the job's chain by them.
 func (u *upload) copy(j *job) error {
-	r := newRangeReader(j)
+	r := newRangeReader(j, u.pacer)
 	defer r.close()
 	packed := !j.task.GetRewrite() && j.pending < packBelow
 	for !u.outOfTime(j) {
@@ -151,7 +170,7 @@ func (u *upload) start(o *dataObject) {
 		if admitted != nil {
 			return admitted
 		}
-		return u.put(u.ctx, o.name.Key(u.cluster, point.KindData), o, o.size)
+		return u.put(u.ctx, o.name.Key(u.cluster, point.KindData), pacedReader{o, u.pacer}, o.size)
 	})
 }
 

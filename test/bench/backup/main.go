@@ -70,7 +70,7 @@ func (b *bench) run(ctx context.Context, bin, page string) (err error) {
 }
 
 // overhead compares clusters with and without backup. Each partition receives 150 MB, so its packed ranges are
-// rewritten twice.
+// rewritten at least once.
 func (b *bench) overhead(ctx context.Context) error {
 	with, without, err := b.compare(ctx, 3, setup{partitions: 3, backup: true}, setup{partitions: 3})
 	if err != nil {
