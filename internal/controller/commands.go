@@ -67,8 +67,18 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_SetNodeStates]():               {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_SetRebalancing]():              {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_AdoptStore]():                  {Class: ClassClient, Forwarded: true},
+	kind[clusterv1.Command_PutMirror]():                   {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_DeleteMirror]():                {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_ChangeMirror]():                {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_ReverseMirrorTopic]():          {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_SyncMirrorTopic]():             {Class: ClassClient, Forwarded: true},
 
 	// Requests of brokers.
+	kind[clusterv1.Command_FinishPromotion](): {Class: ClassBroker, Forwarded: true},
+	kind[clusterv1.Command_ReportMirror](): {
+		Class: ClassBroker, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetReportMirror().GetBrokerId() },
+	},
 	kind[clusterv1.Command_AllocateProducerIds](): {Class: ClassBroker, Forwarded: true, Once: true},
 	kind[clusterv1.Command_AssignDirectories](): {
 		Class: ClassBroker, Forwarded: true,

@@ -143,6 +143,20 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.restoreTopic(k.RestoreTopic)
 	case *clusterv1.Command_CompleteRestore:
 		return d.completeRestore(k.CompleteRestore)
+	case *clusterv1.Command_PutMirror:
+		return d.putMirror(k.PutMirror)
+	case *clusterv1.Command_DeleteMirror:
+		return d.deleteMirror(k.DeleteMirror)
+	case *clusterv1.Command_ChangeMirror:
+		return d.changeMirror(k.ChangeMirror)
+	case *clusterv1.Command_ReverseMirrorTopic:
+		return d.reverseMirrorTopic(k.ReverseMirrorTopic)
+	case *clusterv1.Command_SyncMirrorTopic:
+		return d.syncMirrorTopic(k.SyncMirrorTopic)
+	case *clusterv1.Command_FinishPromotion:
+		return d.finishPromotion(k.FinishPromotion)
+	case *clusterv1.Command_ReportMirror:
+		return d.reportMirror(k.ReportMirror)
 	case *clusterv1.Command_DeleteTopics:
 		return d.deleteTopics(k.DeleteTopics)
 	case *clusterv1.Command_CreatePartitions:

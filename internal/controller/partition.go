@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -384,7 +385,7 @@ func (d *decision) changeRecord(topic metadata.ID, p *metadata.Partition, n meta
 		c.Restoring = &n.Restoring
 	}
 	if n.Barrier != p.Barrier {
-		c.Barrier = n.Barrier.Message()
+		c.Barrier = cmp.Or(n.Barrier.Message(), &metadatav1.ProducerBarrier{})
 	}
 	return &metadatav1.Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: c}}
 }

@@ -147,12 +147,14 @@ func (d *decision) createPartitions(c *clusterv1.CreatePartitions) (*clusterv1.A
 	answer := &clusterv1.CreatePartitionsAnswer{}
 	for _, t := range c.GetTopics() {
 		var err *metadata.Error
-		switch times := names[t.GetName()]; {
+		switch topic, times := d.img.TopicByName(t.GetName()), names[t.GetName()]; {
 		case times < 0:
 			continue
 		case times > 1:
 			names[t.GetName()] = -1
 			err = metadata.Errorf(metadata.CodeInvalidRequest, "duplicate topic in the request")
+		case topic != nil && topic.ReadOnly():
+			err = metadata.Errorf(metadata.CodePolicyViolation, "topic %q is mirrored; add the partitions at its source", topic.Name)
 		default:
 			err = d.addPartitions(t, c.GetValidateOnly())
 		}

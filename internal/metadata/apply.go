@@ -126,6 +126,14 @@ func (d *Draft) apply(r *Record) {
 		d.setStoreOwner(k.StoreOwner)
 	case *metadatav1.Record_Backup:
 		d.setBackup(k.Backup)
+	case *metadatav1.Record_Mirror:
+		d.putMirror(k.Mirror)
+	case *metadatav1.Record_MirrorRemoved:
+		d.removeMirror(k.MirrorRemoved.GetName())
+	case *metadatav1.Record_MirrorTopic:
+		d.setMirrorTopic(k.MirrorTopic)
+	case *metadatav1.Record_MirrorPartition:
+		d.setMirrorPartition(k.MirrorPartition)
 	case *metadatav1.Record_Config:
 		d.changeConfig(k.Config)
 	case *metadatav1.Record_ClientQuota:

@@ -22,6 +22,8 @@ type Delta struct {
 	ACLs bool
 	// Backup: the backup state has changed.
 	Backup bool
+	// Mirrors: one was added, changed or removed.
+	Mirrors bool
 
 	brokers   map[int32]struct{}
 	topics    map[ID]*TopicDelta
@@ -35,7 +37,7 @@ type TopicDelta struct {
 	Name string
 	// Whole: the topic was created or removed, so all of its partitions count as touched.
 	Whole bool
-	// Configs: the settings of the topic, or its Restore, changed.
+	// Configs: the settings of the topic, its Restore, its Mirror or its ReadOnly changed.
 	Configs bool
 
 	partitions map[int32]struct{}
@@ -43,7 +45,8 @@ type TopicDelta struct {
 
 // Empty reports whether nothing was touched.
 func (d *Delta) Empty() bool {
-	return !d.Cluster && !d.Controller && !d.ProducerIDs && !d.ClientQuotas && !d.ACLs && !d.Backup && len(d.brokers) == 0 && len(d.topics) == 0 && len(d.resources) == 0 && len(d.users) == 0
+	return !d.Cluster && !d.Controller && !d.ProducerIDs && !d.ClientQuotas && !d.ACLs && !d.Backup && !d.Mirrors &&
+		len(d.brokers) == 0 && len(d.topics) == 0 && len(d.resources) == 0 && len(d.users) == 0
 }
 
 // HasResource reports whether settings of the resource, which is not a topic, were touched.
@@ -110,6 +113,7 @@ func (d *Delta) Merge(next *Delta) {
 	d.Controller = d.Controller || next.Controller
 	d.ProducerIDs = d.ProducerIDs || next.ProducerIDs
 	d.Backup = d.Backup || next.Backup
+	d.Mirrors = d.Mirrors || next.Mirrors
 	d.ClientQuotas = d.ClientQuotas || next.ClientQuotas
 	d.ACLs = d.ACLs || next.ACLs
 	for id := range next.brokers {
@@ -186,6 +190,7 @@ func Diff(from, to *Image) *Delta {
 		Controller:   from.controller != to.controller || from.term != to.term,
 		ProducerIDs:  from.nextProducerID != to.nextProducerID,
 		Backup:       from.backup != to.backup,
+		Mirrors:      !sameMirrors(from, to),
 		ClientQuotas: from.quotasDigest != to.quotasDigest,
 		ACLs:         from.aclsDigest != to.aclsDigest,
 	}
@@ -252,7 +257,7 @@ func diffTopic(d *Delta, from, to *Topic) {
 		d.touchTopic(to.ID, to.Name).touchWhole()
 		return
 	}
-	if from.hash != to.hash {
+	if from.hash != to.hash || from.ReadOnly() != to.ReadOnly() {
 		d.touchTopic(to.ID, to.Name).Configs = true
 	}
 	for n, p := range to.Partitions {

@@ -104,6 +104,7 @@ func hashPartition(topic ID, p *Partition) uint64 {
 	c.flag(73, p.Restoring)
 	c.num(74, p.Barrier.Offset)
 	c.num(75, int64(p.Barrier.LeaderEpoch))
+	c.message(93, p.mirror)
 	return c.sum()
 }
 
@@ -115,6 +116,7 @@ func hashTopic(t *Topic) uint64 {
 	c.str(2, t.Name)
 	c.configs(3, t.Configs)
 	c.restore(73, t.Restore)
+	c.message(92, t.Mirror)
 	return c.sum()
 }
 
@@ -215,6 +217,9 @@ func (i *Image) clusterDigest() uint64 {
 	c.storeOwner(52, i.storeOwner)
 	if i.backup != (BackupState{}) {
 		c.str(70, string(marshal(i.backup.Message())))
+	}
+	for _, m := range i.mirrors {
+		c.message(90, m)
 	}
 	return c.sum()
 }

@@ -69,6 +69,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: TieredVersion, Max: 1},
 		{Name: BackupVersion, Max: 1},
 		{Name: RegistryVersion, Max: 1},
+		{Name: MirrorVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

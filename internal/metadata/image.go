@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
@@ -31,6 +32,7 @@ type Image struct {
 	backup      BackupState
 
 	restoreOrigin *metadatav1.RestoreOrigin
+	mirrors       []*clusterv1.Mirror // sorted by name
 
 	controller int32
 	term       uint64

@@ -203,6 +203,12 @@ func checkShape(r *Record) error {
 		return checkPartitionKey(k.Tier.GetTopicId(), k.Tier.GetIndex(), nil)
 	case *metadatav1.Record_TierRemoved:
 		return checkID("topic id", k.TierRemoved.GetTopicId())
+	case *metadatav1.Record_Mirror:
+		return checkText("mirror name", k.Mirror.GetName())
+	case *metadatav1.Record_MirrorTopic:
+		return checkID("topic id", k.MirrorTopic.GetTopicId())
+	case *metadatav1.Record_MirrorPartition:
+		return checkPartitionKey(k.MirrorPartition.GetTopicId(), k.MirrorPartition.GetIndex(), nil)
 	case *metadatav1.Record_Config:
 		return checkConfigRecord(k.Config)
 	case *metadatav1.Record_ClientQuota:

@@ -55,7 +55,7 @@ func WriteSnapshot(w io.Writer, img *Image) error {
 // each kind are sorted by key.
 func (i *Image) records(yield func(*Record) bool) bool {
 	return i.clusterRecords(yield) && i.nodeStateRecords(yield) && i.topicRecords(yield) && i.tierRecords(yield) &&
-		i.backupRecords(yield) && i.credentialRecords(yield) && i.aclRecords(yield) && i.otherRecords(yield)
+		i.backupRecords(yield) && i.mirrorRecords(yield) && i.credentialRecords(yield) && i.aclRecords(yield) && i.otherRecords(yield)
 }
 
 func (i *Image) clusterRecords(yield func(*Record) bool) bool {

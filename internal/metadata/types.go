@@ -162,6 +162,8 @@ type Topic struct {
 	Configs map[string]string
 	// Restore is nil unless the topic comes from a backup.
 	Restore *Restore
+	// Mirror is nil unless the topic is or was mirrored from another cluster.
+	Mirror *clusterv1.MirrorTopic
 
 	hash uint64
 }
@@ -203,8 +205,9 @@ type Partition struct {
 	// Barrier is zero unless the log starts with batches that were written to another topic.
 	Barrier ProducerBarrier
 
-	tier *TierPointer // see Tier
-	hash uint64
+	tier   *TierPointer               // see Tier
+	mirror *clusterv1.MirrorPartition // see Mirror
+	hash   uint64
 }
 
 // Directory returns the data directory of broker's replica, which is zero if the replica has not reported it yet. It returns false if

@@ -2610,6 +2610,10 @@ type Command struct {
 	//	*Command_FinishImport
 	//	*Command_AdoptStore
 	//	*Command_RestoreTopic
+	//	*Command_PutMirror
+	//	*Command_DeleteMirror
+	//	*Command_ChangeMirror
+	//	*Command_ReverseMirrorTopic
 	//	*Command_RegisterBroker
 	//	*Command_FenceBroker
 	//	*Command_UnfenceBroker
@@ -2625,6 +2629,9 @@ type Command struct {
 	//	*Command_RenewStoreOwner
 	//	*Command_CommitBackup
 	//	*Command_AnnounceRegistry
+	//	*Command_SyncMirrorTopic
+	//	*Command_FinishPromotion
+	//	*Command_ReportMirror
 	//	*Command_FormCluster
 	//	*Command_ActivateController
 	//	*Command_RepairPartitions
@@ -2846,6 +2853,42 @@ func (x *Command) GetRestoreTopic() *RestoreTopic {
 	return nil
 }
 
+func (x *Command) GetPutMirror() *PutMirror {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_PutMirror); ok {
+			return x.PutMirror
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteMirror() *DeleteMirror {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_DeleteMirror); ok {
+			return x.DeleteMirror
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChangeMirror() *ChangeMirror {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeMirror); ok {
+			return x.ChangeMirror
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReverseMirrorTopic() *ReverseMirrorTopic {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReverseMirrorTopic); ok {
+			return x.ReverseMirrorTopic
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRegisterBroker() *RegisterBroker {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_RegisterBroker); ok {
@@ -2981,6 +3024,33 @@ func (x *Command) GetAnnounceRegistry() *AnnounceRegistry {
 	return nil
 }
 
+func (x *Command) GetSyncMirrorTopic() *SyncMirrorTopic {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SyncMirrorTopic); ok {
+			return x.SyncMirrorTopic
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFinishPromotion() *FinishPromotion {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_FinishPromotion); ok {
+			return x.FinishPromotion
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReportMirror() *ReportMirror {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReportMirror); ok {
+			return x.ReportMirror
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetFormCluster() *FormCluster {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_FormCluster); ok {
@@ -3099,6 +3169,22 @@ type Command_RestoreTopic struct {
 	RestoreTopic *RestoreTopic `protobuf:"bytes,73,opt,name=restore_topic,json=restoreTopic,proto3,oneof"`
 }
 
+type Command_PutMirror struct {
+	PutMirror *PutMirror `protobuf:"bytes,90,opt,name=put_mirror,json=putMirror,proto3,oneof"`
+}
+
+type Command_DeleteMirror struct {
+	DeleteMirror *DeleteMirror `protobuf:"bytes,91,opt,name=delete_mirror,json=deleteMirror,proto3,oneof"`
+}
+
+type Command_ChangeMirror struct {
+	ChangeMirror *ChangeMirror `protobuf:"bytes,92,opt,name=change_mirror,json=changeMirror,proto3,oneof"`
+}
+
+type Command_ReverseMirrorTopic struct {
+	ReverseMirrorTopic *ReverseMirrorTopic `protobuf:"bytes,93,opt,name=reverse_mirror_topic,json=reverseMirrorTopic,proto3,oneof"`
+}
+
 type Command_RegisterBroker struct {
 	// What brokers report.
 	RegisterBroker *RegisterBroker `protobuf:"bytes,30,opt,name=register_broker,json=registerBroker,proto3,oneof"`
@@ -3160,6 +3246,18 @@ type Command_AnnounceRegistry struct {
 	AnnounceRegistry *AnnounceRegistry `protobuf:"bytes,80,opt,name=announce_registry,json=announceRegistry,proto3,oneof"`
 }
 
+type Command_SyncMirrorTopic struct {
+	SyncMirrorTopic *SyncMirrorTopic `protobuf:"bytes,94,opt,name=sync_mirror_topic,json=syncMirrorTopic,proto3,oneof"`
+}
+
+type Command_FinishPromotion struct {
+	FinishPromotion *FinishPromotion `protobuf:"bytes,95,opt,name=finish_promotion,json=finishPromotion,proto3,oneof"`
+}
+
+type Command_ReportMirror struct {
+	ReportMirror *ReportMirror `protobuf:"bytes,96,opt,name=report_mirror,json=reportMirror,proto3,oneof"`
+}
+
 type Command_FormCluster struct {
 	// What the controller tells itself.
 	FormCluster *FormCluster `protobuf:"bytes,50,opt,name=form_cluster,json=formCluster,proto3,oneof"`
@@ -3215,6 +3313,14 @@ func (*Command_AdoptStore) isCommand_Kind() {}
 
 func (*Command_RestoreTopic) isCommand_Kind() {}
 
+func (*Command_PutMirror) isCommand_Kind() {}
+
+func (*Command_DeleteMirror) isCommand_Kind() {}
+
+func (*Command_ChangeMirror) isCommand_Kind() {}
+
+func (*Command_ReverseMirrorTopic) isCommand_Kind() {}
+
 func (*Command_RegisterBroker) isCommand_Kind() {}
 
 func (*Command_FenceBroker) isCommand_Kind() {}
@@ -3244,6 +3350,12 @@ func (*Command_RenewStoreOwner) isCommand_Kind() {}
 func (*Command_CommitBackup) isCommand_Kind() {}
 
 func (*Command_AnnounceRegistry) isCommand_Kind() {}
+
+func (*Command_SyncMirrorTopic) isCommand_Kind() {}
+
+func (*Command_FinishPromotion) isCommand_Kind() {}
+
+func (*Command_ReportMirror) isCommand_Kind() {}
 
 func (*Command_FormCluster) isCommand_Kind() {}
 
@@ -8351,7 +8463,7 @@ var File_chronik_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a chronik/cluster/v1/restore.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
+	" chronik/cluster/v1/cluster.proto\x12\x12chronik.cluster.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a chronik/cluster/v1/restore.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"\x12\n" +
 	"\x10IdentifyResponse\"\x0e\n" +
 	"\fProbeRequest\"\x0f\n" +
@@ -8556,7 +8668,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xfc\x17\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\x98\x1c\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8582,7 +8694,12 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\rfinish_import\x18< \x01(\v2 .chronik.cluster.v1.FinishImportH\x00R\ffinishImport\x12A\n" +
 	"\vadopt_store\x18\x1d \x01(\v2\x1e.chronik.cluster.v1.AdoptStoreH\x00R\n" +
 	"adoptStore\x12G\n" +
-	"\rrestore_topic\x18I \x01(\v2 .chronik.cluster.v1.RestoreTopicH\x00R\frestoreTopic\x12M\n" +
+	"\rrestore_topic\x18I \x01(\v2 .chronik.cluster.v1.RestoreTopicH\x00R\frestoreTopic\x12>\n" +
+	"\n" +
+	"put_mirror\x18Z \x01(\v2\x1d.chronik.cluster.v1.PutMirrorH\x00R\tputMirror\x12G\n" +
+	"\rdelete_mirror\x18[ \x01(\v2 .chronik.cluster.v1.DeleteMirrorH\x00R\fdeleteMirror\x12G\n" +
+	"\rchange_mirror\x18\\ \x01(\v2 .chronik.cluster.v1.ChangeMirrorH\x00R\fchangeMirror\x12Z\n" +
+	"\x14reverse_mirror_topic\x18] \x01(\v2&.chronik.cluster.v1.ReverseMirrorTopicH\x00R\x12reverseMirrorTopic\x12M\n" +
 	"\x0fregister_broker\x18\x1e \x01(\v2\".chronik.cluster.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12D\n" +
 	"\ffence_broker\x18\x1f \x01(\v2\x1f.chronik.cluster.v1.FenceBrokerH\x00R\vfenceBroker\x12J\n" +
 	"\x0eunfence_broker\x18  \x01(\v2!.chronik.cluster.v1.UnfenceBrokerH\x00R\runfenceBroker\x12M\n" +
@@ -8599,7 +8716,10 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0eregister_store\x18* \x01(\v2!.chronik.cluster.v1.RegisterStoreH\x00R\rregisterStore\x12Q\n" +
 	"\x11renew_store_owner\x18+ \x01(\v2#.chronik.cluster.v1.RenewStoreOwnerH\x00R\x0frenewStoreOwner\x12G\n" +
 	"\rcommit_backup\x18F \x01(\v2 .chronik.cluster.v1.CommitBackupH\x00R\fcommitBackup\x12S\n" +
-	"\x11announce_registry\x18P \x01(\v2$.chronik.cluster.v1.AnnounceRegistryH\x00R\x10announceRegistry\x12D\n" +
+	"\x11announce_registry\x18P \x01(\v2$.chronik.cluster.v1.AnnounceRegistryH\x00R\x10announceRegistry\x12Q\n" +
+	"\x11sync_mirror_topic\x18^ \x01(\v2#.chronik.cluster.v1.SyncMirrorTopicH\x00R\x0fsyncMirrorTopic\x12P\n" +
+	"\x10finish_promotion\x18_ \x01(\v2#.chronik.cluster.v1.FinishPromotionH\x00R\x0ffinishPromotion\x12G\n" +
+	"\rreport_mirror\x18` \x01(\v2 .chronik.cluster.v1.ReportMirrorH\x00R\freportMirror\x12D\n" +
 	"\fform_cluster\x182 \x01(\v2\x1f.chronik.cluster.v1.FormClusterH\x00R\vformCluster\x12Y\n" +
 	"\x13activate_controller\x183 \x01(\v2&.chronik.cluster.v1.ActivateControllerH\x00R\x12activateController\x12S\n" +
 	"\x11repair_partitions\x184 \x01(\v2$.chronik.cluster.v1.RepairPartitionsH\x00R\x10repairPartitions\x12>\n" +
@@ -9152,12 +9272,19 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*FinishImport)(nil),                                // 124: chronik.cluster.v1.FinishImport
 	(*AdoptStore)(nil),                                  // 125: chronik.cluster.v1.AdoptStore
 	(*RestoreTopic)(nil),                                // 126: chronik.cluster.v1.RestoreTopic
-	(*CompleteRestore)(nil),                             // 127: chronik.cluster.v1.CompleteRestore
-	(*CommitTier)(nil),                                  // 128: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 129: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 130: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 131: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 132: chronik.cluster.v1.CommitBackup
+	(*PutMirror)(nil),                                   // 127: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),                                // 128: chronik.cluster.v1.DeleteMirror
+	(*ChangeMirror)(nil),                                // 129: chronik.cluster.v1.ChangeMirror
+	(*ReverseMirrorTopic)(nil),                          // 130: chronik.cluster.v1.ReverseMirrorTopic
+	(*CompleteRestore)(nil),                             // 131: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 132: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 133: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 134: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 135: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 136: chronik.cluster.v1.CommitBackup
+	(*SyncMirrorTopic)(nil),                             // 137: chronik.cluster.v1.SyncMirrorTopic
+	(*FinishPromotion)(nil),                             // 138: chronik.cluster.v1.FinishPromotion
+	(*ReportMirror)(nil),                                // 139: chronik.cluster.v1.ReportMirror
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	84,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
@@ -9205,118 +9332,125 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	124, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
 	125, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
 	126, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
-	67,  // 45: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	69,  // 46: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	70,  // 47: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	71,  // 48: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	72,  // 49: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	74,  // 50: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	76,  // 51: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	78,  // 52: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	127, // 53: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
-	128, // 54: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	129, // 55: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	130, // 56: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	131, // 57: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	132, // 58: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
-	30,  // 59: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
-	79,  // 60: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	80,  // 61: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	81,  // 62: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	83,  // 63: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	82,  // 64: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	42,  // 65: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	44,  // 66: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	46,  // 67: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	48,  // 68: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	50,  // 69: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	54,  // 70: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	64,  // 71: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	66,  // 72: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	56,  // 73: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	59,  // 74: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	61,  // 75: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	68,  // 76: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	73,  // 77: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	75,  // 78: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	77,  // 79: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	90,  // 80: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	91,  // 81: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	92,  // 82: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	93,  // 83: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	94,  // 84: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	95,  // 85: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	97,  // 86: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	98,  // 87: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	99,  // 88: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	100, // 89: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	101, // 90: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	102, // 91: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	103, // 92: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	57,  // 93: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	104, // 94: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	105, // 95: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	106, // 96: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	107, // 97: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	108, // 98: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	110, // 99: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	112, // 100: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 101: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	114, // 102: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	29,  // 103: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 104: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	115, // 105: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	116, // 106: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	118, // 107: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	119, // 108: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	120, // 109: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 110: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 111: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	22,  // 112: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	40,  // 113: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	39,  // 114: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	40,  // 115: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 116: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	96,  // 117: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	51,  // 118: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	52,  // 119: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	57,  // 120: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 121: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	109, // 122: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	111, // 123: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	113, // 124: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	117, // 125: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 126: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 127: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	21,  // 128: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	25,  // 129: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	29,  // 130: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	32,  // 131: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	37,  // 132: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 133: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 134: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 135: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 136: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	22,  // 137: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	24,  // 138: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 139: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 140: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	21,  // 141: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	26,  // 142: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	31,  // 143: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	33,  // 144: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	38,  // 145: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 146: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 147: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 148: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 149: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	23,  // 150: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	38,  // 151: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	139, // [139:152] is the sub-list for method output_type
-	126, // [126:139] is the sub-list for method input_type
-	126, // [126:126] is the sub-list for extension type_name
-	126, // [126:126] is the sub-list for extension extendee
-	0,   // [0:126] is the sub-list for field type_name
+	127, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
+	128, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
+	129, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
+	130, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
+	67,  // 49: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	69,  // 50: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	70,  // 51: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	71,  // 52: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	72,  // 53: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	74,  // 54: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	76,  // 55: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	78,  // 56: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	131, // 57: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
+	132, // 58: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	133, // 59: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	134, // 60: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	135, // 61: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	136, // 62: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	30,  // 63: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
+	137, // 64: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
+	138, // 65: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
+	139, // 66: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
+	79,  // 67: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	80,  // 68: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	81,  // 69: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	83,  // 70: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	82,  // 71: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	42,  // 72: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	44,  // 73: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	46,  // 74: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	48,  // 75: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	50,  // 76: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	54,  // 77: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	64,  // 78: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	66,  // 79: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	56,  // 80: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	59,  // 81: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	61,  // 82: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	68,  // 83: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	73,  // 84: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	75,  // 85: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	77,  // 86: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	90,  // 87: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	91,  // 88: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	92,  // 89: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	93,  // 90: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	94,  // 91: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	95,  // 92: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	97,  // 93: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	98,  // 94: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	99,  // 95: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	100, // 96: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	101, // 97: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	102, // 98: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	103, // 99: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	57,  // 100: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	104, // 101: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	105, // 102: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	106, // 103: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	107, // 104: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	108, // 105: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	110, // 106: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	112, // 107: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 108: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	114, // 109: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	29,  // 110: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 111: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	115, // 112: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	116, // 113: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	118, // 114: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	119, // 115: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	120, // 116: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 117: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 118: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	22,  // 119: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	40,  // 120: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	39,  // 121: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	40,  // 122: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 123: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	96,  // 124: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	51,  // 125: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	52,  // 126: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	57,  // 127: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 128: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	109, // 129: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	111, // 130: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	113, // 131: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	117, // 132: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 133: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 134: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	21,  // 135: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	25,  // 136: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	29,  // 137: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	32,  // 138: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	37,  // 139: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 140: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 141: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 142: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 143: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	22,  // 144: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	24,  // 145: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 146: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 147: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	21,  // 148: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	26,  // 149: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	31,  // 150: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	33,  // 151: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	38,  // 152: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 153: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 154: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 155: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 156: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	23,  // 157: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	38,  // 158: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	146, // [146:159] is the sub-list for method output_type
+	133, // [133:146] is the sub-list for method input_type
+	133, // [133:133] is the sub-list for extension type_name
+	133, // [133:133] is the sub-list for extension extendee
+	0,   // [0:133] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9327,6 +9461,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	file_chronik_cluster_v1_backup_proto_init()
 	file_chronik_cluster_v1_balance_proto_init()
 	file_chronik_cluster_v1_import_proto_init()
+	file_chronik_cluster_v1_mirror_proto_init()
 	file_chronik_cluster_v1_restore_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
 	file_chronik_cluster_v1_cluster_proto_msgTypes[11].OneofWrappers = []any{}
@@ -9348,6 +9483,10 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_FinishImport)(nil),
 		(*Command_AdoptStore)(nil),
 		(*Command_RestoreTopic)(nil),
+		(*Command_PutMirror)(nil),
+		(*Command_DeleteMirror)(nil),
+		(*Command_ChangeMirror)(nil),
+		(*Command_ReverseMirrorTopic)(nil),
 		(*Command_RegisterBroker)(nil),
 		(*Command_FenceBroker)(nil),
 		(*Command_UnfenceBroker)(nil),
@@ -9363,6 +9502,9 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_RenewStoreOwner)(nil),
 		(*Command_CommitBackup)(nil),
 		(*Command_AnnounceRegistry)(nil),
+		(*Command_SyncMirrorTopic)(nil),
+		(*Command_FinishPromotion)(nil),
+		(*Command_ReportMirror)(nil),
 		(*Command_FormCluster)(nil),
 		(*Command_ActivateController)(nil),
 		(*Command_RepairPartitions)(nil),

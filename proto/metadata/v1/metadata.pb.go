@@ -294,6 +294,10 @@ type Record struct {
 	//	*Record_TierRemoved
 	//	*Record_StoreOwner
 	//	*Record_Backup
+	//	*Record_Mirror
+	//	*Record_MirrorRemoved
+	//	*Record_MirrorTopic
+	//	*Record_MirrorPartition
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -588,6 +592,42 @@ func (x *Record) GetBackup() *v1.BackupState {
 	return nil
 }
 
+func (x *Record) GetMirror() *v1.Mirror {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Mirror); ok {
+			return x.Mirror
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorRemoved() *MirrorRemoved {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorRemoved); ok {
+			return x.MirrorRemoved
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorTopic() *MirrorTopic {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorTopic); ok {
+			return x.MirrorTopic
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorPartition() *MirrorPartition {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorPartition); ok {
+			return x.MirrorPartition
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -718,6 +758,23 @@ type Record_Backup struct {
 	Backup *v1.BackupState `protobuf:"bytes,70,opt,name=backup,proto3,oneof"`
 }
 
+type Record_Mirror struct {
+	// 90 to 109: cluster mirroring. Written from chronik.mirror.version 1 on.
+	Mirror *v1.Mirror `protobuf:"bytes,90,opt,name=mirror,proto3,oneof"`
+}
+
+type Record_MirrorRemoved struct {
+	MirrorRemoved *MirrorRemoved `protobuf:"bytes,91,opt,name=mirror_removed,json=mirrorRemoved,proto3,oneof"`
+}
+
+type Record_MirrorTopic struct {
+	MirrorTopic *MirrorTopic `protobuf:"bytes,92,opt,name=mirror_topic,json=mirrorTopic,proto3,oneof"`
+}
+
+type Record_MirrorPartition struct {
+	MirrorPartition *MirrorPartition `protobuf:"bytes,93,opt,name=mirror_partition,json=mirrorPartition,proto3,oneof"`
+}
+
 func (*Record_ClusterFormed) isRecord_Kind() {}
 
 func (*Record_ControllerActive) isRecord_Kind() {}
@@ -773,6 +830,14 @@ func (*Record_TierRemoved) isRecord_Kind() {}
 func (*Record_StoreOwner) isRecord_Kind() {}
 
 func (*Record_Backup) isRecord_Kind() {}
+
+func (*Record_Mirror) isRecord_Kind() {}
+
+func (*Record_MirrorRemoved) isRecord_Kind() {}
+
+func (*Record_MirrorTopic) isRecord_Kind() {}
+
+func (*Record_MirrorPartition) isRecord_Kind() {}
 
 // ClusterFormed is the first record of a cluster.
 type ClusterFormed struct {
@@ -2198,6 +2263,165 @@ func (x *PartitionChange) GetBarrier() *ProducerBarrier {
 	return nil
 }
 
+// MirrorRemoved removes a mirror. Its topics keep their state.
+type MirrorRemoved struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorRemoved) Reset() {
+	*x = MirrorRemoved{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorRemoved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorRemoved) ProtoMessage() {}
+
+func (x *MirrorRemoved) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorRemoved.ProtoReflect.Descriptor instead.
+func (*MirrorRemoved) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *MirrorRemoved) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// MirrorTopic replaces the origin and the state of a mirrored topic.
+type MirrorTopic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	State         *v1.MirrorTopic        `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorTopic) Reset() {
+	*x = MirrorTopic{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorTopic) ProtoMessage() {}
+
+func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
+func (*MirrorTopic) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *MirrorTopic) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *MirrorTopic) GetState() *v1.MirrorTopic {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+// MirrorPartition replaces the state of a mirrored partition.
+type MirrorPartition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index         int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	State         *v1.MirrorPartition    `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorPartition) Reset() {
+	*x = MirrorPartition{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorPartition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorPartition) ProtoMessage() {}
+
+func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
+func (*MirrorPartition) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *MirrorPartition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *MirrorPartition) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *MirrorPartition) GetState() *v1.MirrorPartition {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
 // Tier replaces the tier pointer of a partition.
 type Tier struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2210,7 +2434,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2446,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2459,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Tier) GetTopicId() []byte {
@@ -2269,7 +2493,7 @@ type TierRemoved struct {
 
 func (x *TierRemoved) Reset() {
 	*x = TierRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +2505,7 @@ func (x *TierRemoved) String() string {
 func (*TierRemoved) ProtoMessage() {}
 
 func (x *TierRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +2518,7 @@ func (x *TierRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
 func (*TierRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TierRemoved) GetTopicId() []byte {
@@ -2318,7 +2542,7 @@ type StoreOwner struct {
 
 func (x *StoreOwner) Reset() {
 	*x = StoreOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2330,7 +2554,7 @@ func (x *StoreOwner) String() string {
 func (*StoreOwner) ProtoMessage() {}
 
 func (x *StoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2343,7 +2567,7 @@ func (x *StoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
 func (*StoreOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StoreOwner) GetSequence() int64 {
@@ -2393,7 +2617,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2629,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2642,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -2453,7 +2677,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2689,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2702,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -2510,7 +2734,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2746,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2759,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -2591,7 +2815,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2603,7 +2827,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2616,7 +2840,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -2636,7 +2860,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2872,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2885,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -2684,7 +2908,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2920,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2933,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -2743,7 +2967,7 @@ type KafkaOrigin_Broker struct {
 
 func (x *KafkaOrigin_Broker) Reset() {
 	*x = KafkaOrigin_Broker{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2979,7 @@ func (x *KafkaOrigin_Broker) String() string {
 func (*KafkaOrigin_Broker) ProtoMessage() {}
 
 func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +3021,7 @@ type RestoreOrigin_Lowered struct {
 
 func (x *RestoreOrigin_Lowered) Reset() {
 	*x = RestoreOrigin_Lowered{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2809,7 +3033,7 @@ func (x *RestoreOrigin_Lowered) String() string {
 func (*RestoreOrigin_Lowered) ProtoMessage() {}
 
 func (x *RestoreOrigin_Lowered) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2857,7 +3081,7 @@ type RestoreOrigin_Ends struct {
 
 func (x *RestoreOrigin_Ends) Reset() {
 	*x = RestoreOrigin_Ends{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +3093,7 @@ func (x *RestoreOrigin_Ends) String() string {
 func (*RestoreOrigin_Ends) ProtoMessage() {}
 
 func (x *RestoreOrigin_Ends) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +3132,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3144,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2952,7 +3176,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3188,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2997,7 +3221,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3233,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3246,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -3043,12 +3267,12 @@ var File_chronik_metadata_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
+	"\"chronik/metadata/v1/metadata.proto\x12\x13chronik.metadata.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a chronik/cluster/v1/balance.proto\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/import.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\x84\x01\n" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf4\x0e\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\x91\x11\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -3081,7 +3305,11 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\ftier_removed\x183 \x01(\v2 .chronik.metadata.v1.TierRemovedH\x00R\vtierRemoved\x12B\n" +
 	"\vstore_owner\x184 \x01(\v2\x1f.chronik.metadata.v1.StoreOwnerH\x00R\n" +
 	"storeOwner\x129\n" +
-	"\x06backup\x18F \x01(\v2\x1f.chronik.cluster.v1.BackupStateH\x00R\x06backupB\x06\n" +
+	"\x06backup\x18F \x01(\v2\x1f.chronik.cluster.v1.BackupStateH\x00R\x06backup\x124\n" +
+	"\x06mirror\x18Z \x01(\v2\x1a.chronik.cluster.v1.MirrorH\x00R\x06mirror\x12K\n" +
+	"\x0emirror_removed\x18[ \x01(\v2\".chronik.metadata.v1.MirrorRemovedH\x00R\rmirrorRemoved\x12E\n" +
+	"\fmirror_topic\x18\\ \x01(\v2 .chronik.metadata.v1.MirrorTopicH\x00R\vmirrorTopic\x12Q\n" +
+	"\x10mirror_partition\x18] \x01(\v2$.chronik.metadata.v1.MirrorPartitionH\x00R\x0fmirrorPartitionB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\rClusterFormed\x12\x1d\n" +
 	"\n" +
@@ -3232,7 +3460,16 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"_balancingB\f\n" +
 	"\n" +
-	"_restoring\"r\n" +
+	"_restoring\"#\n" +
+	"\rMirrorRemoved\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"_\n" +
+	"\vMirrorTopic\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x125\n" +
+	"\x05state\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.MirrorTopicR\x05state\"}\n" +
+	"\x0fMirrorPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\x129\n" +
+	"\x05state\x18\x03 \x01(\v2#.chronik.cluster.v1.MirrorPartitionR\x05state\"r\n" +
 	"\x04Tier\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x129\n" +
@@ -3305,7 +3542,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -3329,36 +3566,42 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*ProducerBarrier)(nil),             // 19: chronik.metadata.v1.ProducerBarrier
 	(*Restore)(nil),                     // 20: chronik.metadata.v1.Restore
 	(*PartitionChange)(nil),             // 21: chronik.metadata.v1.PartitionChange
-	(*Tier)(nil),                        // 22: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 23: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 24: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 25: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 26: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 27: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 28: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 29: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 30: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 31: chronik.metadata.v1.KafkaOrigin.Broker
-	(*RestoreOrigin_Lowered)(nil),       // 32: chronik.metadata.v1.RestoreOrigin.Lowered
-	(*RestoreOrigin_Ends)(nil),          // 33: chronik.metadata.v1.RestoreOrigin.Ends
-	(*PartitionChange_Nodes)(nil),       // 34: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 35: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 36: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 37: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 38: chronik.cluster.v1.BackupState
-	(*v1.Founder)(nil),                  // 39: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 40: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 41: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 42: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 43: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 44: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 45: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 46: chronik.cluster.v1.BackupPoint
-	(*v1.TierPointer)(nil),              // 47: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 48: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 49: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 50: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 51: chronik.cluster.v1.Answer
+	(*MirrorRemoved)(nil),               // 22: chronik.metadata.v1.MirrorRemoved
+	(*MirrorTopic)(nil),                 // 23: chronik.metadata.v1.MirrorTopic
+	(*MirrorPartition)(nil),             // 24: chronik.metadata.v1.MirrorPartition
+	(*Tier)(nil),                        // 25: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 26: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 27: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 28: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 29: chronik.metadata.v1.ClientQuota
+	(*ScramCredential)(nil),             // 30: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 31: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 32: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 33: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 34: chronik.metadata.v1.KafkaOrigin.Broker
+	(*RestoreOrigin_Lowered)(nil),       // 35: chronik.metadata.v1.RestoreOrigin.Lowered
+	(*RestoreOrigin_Ends)(nil),          // 36: chronik.metadata.v1.RestoreOrigin.Ends
+	(*PartitionChange_Nodes)(nil),       // 37: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 38: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 39: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 40: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 41: chronik.cluster.v1.BackupState
+	(*v1.Mirror)(nil),                   // 42: chronik.cluster.v1.Mirror
+	(*v1.Founder)(nil),                  // 43: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 44: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 45: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 46: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 47: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 48: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 49: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 50: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 51: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 52: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 53: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 54: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 55: chronik.cluster.v1.QuotaValue
+	(*v1.RequestId)(nil),                // 56: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 57: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3378,55 +3621,61 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	18, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
 	21, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
 	20, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
-	25, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	26, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	27, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	28, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	37, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	37, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	29, // 23: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	30, // 24: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	22, // 25: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	23, // 26: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	24, // 27: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	38, // 28: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	39, // 29: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	40, // 30: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	41, // 31: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	42, // 32: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	43, // 33: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	42, // 34: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	44, // 35: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	45, // 36: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	7,  // 37: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	31, // 38: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	32, // 39: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	33, // 40: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
-	0,  // 41: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	19, // 42: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	46, // 43: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	34, // 44: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	35, // 45: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	34, // 46: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	34, // 47: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 48: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	34, // 49: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	34, // 50: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	34, // 51: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	19, // 52: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	47, // 53: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 54: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	36, // 55: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	48, // 56: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	49, // 57: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 58: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	50, // 59: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	51, // 60: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	28, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	29, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	30, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	31, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	40, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	40, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	32, // 23: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	33, // 24: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	25, // 25: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	26, // 26: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	27, // 27: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	41, // 28: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	42, // 29: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
+	22, // 30: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
+	23, // 31: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
+	24, // 32: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
+	43, // 33: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	44, // 34: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	45, // 35: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	46, // 36: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	47, // 37: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	46, // 38: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	48, // 39: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	49, // 40: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	7,  // 41: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	34, // 42: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	35, // 43: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	36, // 44: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 45: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	19, // 46: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	50, // 47: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	37, // 48: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	38, // 49: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	37, // 50: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	37, // 51: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 52: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	37, // 53: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	37, // 54: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	37, // 55: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	19, // 56: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	51, // 57: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	52, // 58: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	53, // 59: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 60: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	39, // 61: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	54, // 62: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	55, // 63: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	2,  // 64: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	56, // 65: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	57, // 66: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -3463,17 +3712,21 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_TierRemoved)(nil),
 		(*Record_StoreOwner)(nil),
 		(*Record_Backup)(nil),
+		(*Record_Mirror)(nil),
+		(*Record_MirrorRemoved)(nil),
+		(*Record_MirrorTopic)(nil),
+		(*Record_MirrorPartition)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[18].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[33].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   34,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,111 @@
+package controller
+
+import (
+	"regexp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+const (
+	maxMirrors        = 100
+	maxMirrorPatterns = 1000
+	maxPatternBytes   = 1000
+)
+
+// mirrorName excludes dots and capitals, because the name is part of a property name and of an environment variable.
+var mirrorName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+
+func (d *decision) putMirror(c *clusterv1.PutMirror) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireMirroring(); err != nil {
+		return nil, err
+	}
+	in := c.GetMirror()
+	m := &clusterv1.Mirror{Name: in.GetName(), SourceClusterId: in.GetSourceClusterId()}
+	if c.GetCreate() {
+		if err := d.checkNewMirror(m); err != nil {
+			return nil, err
+		}
+	} else {
+		old, err := d.findMirror(in.GetName())
+		if err != nil {
+			return nil, err
+		}
+		m = proto.CloneOf(old)
+	}
+	m.Topics, m.ExcludeTopics, m.Groups, m.ExcludeGroups = in.GetTopics(), in.GetExcludeTopics(), in.GetGroups(), in.GetExcludeGroups()
+	m.Acls, m.Quotas, m.MaxBytesPerSecond = in.GetAcls(), in.GetQuotas(), in.GetMaxBytesPerSecond()
+	if m.GetMaxBytesPerSecond() < 0 {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the rate limit must not be negative; use 0 for none")
+	}
+	if err := checkPatterns(slices.Concat(m.GetTopics(), m.GetExcludeTopics(), m.GetGroups(), m.GetExcludeGroups())); err != nil {
+		return nil, err
+	}
+	d.emit(metadata.MirrorRecord(m))
+	return d.ok(), nil
+}
+
+func (d *decision) checkNewMirror(m *clusterv1.Mirror) *metadata.Error {
+	switch {
+	case !mirrorName.MatchString(m.GetName()):
+		return metadata.Errorf(metadata.CodeInvalidRequest,
+			"the mirror name %q is invalid; use up to 63 lowercase letters, digits, '-' and '_', and start with a letter or digit", m.GetName())
+	case d.img.Mirror(m.GetName()) != nil:
+		return metadata.Errorf(metadata.CodeDuplicateResource, "mirror %q already exists", m.GetName())
+	case m.GetSourceClusterId() == "":
+		return metadata.Errorf(metadata.CodeInvalidRequest, "the source reports no cluster ID")
+	case m.GetSourceClusterId() == d.img.ClusterID():
+		return metadata.Errorf(metadata.CodeInvalidRequest,
+			"the source has this cluster's ID %s, and a cluster cannot mirror itself; check its bootstrap.servers", d.img.ClusterID())
+	case len(d.img.Mirrors()) >= maxMirrors:
+		return metadata.Errorf(metadata.CodePolicyViolation, "the limit of %d mirrors is reached; delete one", maxMirrors)
+	}
+	return nil
+}
+
+func checkPatterns(patterns []string) *metadata.Error {
+	if len(patterns) > maxMirrorPatterns {
+		return metadata.Errorf(metadata.CodePolicyViolation, "the mirror has %d patterns, but the limit is %d; combine some", len(patterns), maxMirrorPatterns)
+	}
+	for _, p := range patterns {
+		if len(p) > maxPatternBytes {
+			return metadata.Errorf(metadata.CodePolicyViolation, "a pattern has %d bytes, but the limit is %d; split it", len(p), maxPatternBytes)
+		}
+		if _, err := regexp.Compile(p); err != nil {
+			return metadata.Errorf(metadata.CodeInvalidRequest, "the pattern %q is not a valid regular expression: %v", p, err)
+		}
+	}
+	return nil
+}
+
+func (d *decision) findMirror(name string) (*clusterv1.Mirror, *metadata.Error) {
+	if m := d.img.Mirror(name); m != nil {
+		return m, nil
+	}
+	return nil, metadata.Errorf(metadata.CodeResourceNotFound, "mirror %q does not exist", name)
+}
+
+func (d *decision) deleteMirror(c *clusterv1.DeleteMirror) (*clusterv1.Answer, *metadata.Error) {
+	if _, err := d.findMirror(c.GetName()); err != nil {
+		return nil, err
+	}
+	for t := range d.img.MirrorTopics(c.GetName()) {
+		if t.ReadOnly() {
+			return nil, metadata.Errorf(metadata.CodePolicyViolation,
+				"mirror %q still has the read-only topic %q; promote its topics or fail them over, or pause the mirror and delete them", c.GetName(), t.Name)
+		}
+	}
+	d.emit(metadata.MirrorRemovedRecord(c.GetName()))
+	return d.ok(), nil
+}
+
+// checkMirrorConfigs rejects tiering before the cutover: uploads assume that the leader starts its epoch in the log.
+func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *metadata.Error {
+	if t := d.img.TopicByName(topic); t != nil && t.ReadOnly() && metadata.Tiered(after) {
+		return metadata.Errorf(metadata.CodeInvalidConfig, "the mirrored topic %q cannot be tiered; set remote.storage.enable after its cutover", topic)
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package controller
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// maxAborted bounds the aborted transactions that a partition lists.
+const maxAborted = 100
+
+// reportMirror applies the reports that are current. The broker repeats a request until the metadata shows its effect.
+func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *metadata.Error) {
+	for _, r := range c.GetPartitions() {
+		id, _ := toID(r.GetTopicId())
+		t, p := d.img.TopicByID(id), d.img.Partition(id, r.GetIndex())
+		if p == nil || p.LeaderEpoch != r.GetLeaderEpoch() {
+			continue
+		}
+		switch phase := p.Mirror().GetPhase(); {
+		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING && r.GetTruncated():
+			d.confirmTruncation(id, p, c.GetBrokerId())
+		case p.Leader != c.GetBrokerId():
+		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING:
+			d.reportCopying(t, p, r, c.GetNowMs())
+		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_SEALING:
+			d.reportSealing(id, p, r)
+		}
+	}
+	return d.ok(), nil
+}
+
+// confirmTruncation starts the copying when all replicas have truncated. One that was added since has only the leader's
+// records, and one that was removed does not count.
+func (d *decision) confirmTruncation(topic metadata.ID, p *metadata.Partition, broker int32) {
+	state := proto.CloneOf(p.Mirror())
+	state.Unconfirmed = without(state.GetUnconfirmed(), func(b int32) bool { return b == broker || !slices.Contains(p.Replicas, b) })
+	switch {
+	case len(state.GetUnconfirmed()) == 0:
+		d.emitAndApply(d.phaseRecords(topic, p, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}, 0)...)
+	case !proto.Equal(state, p.Mirror()):
+		d.emitAndApply(metadata.MirrorPartitionRecord(topic, p.Index, state))
+	}
+}
+
+func (d *decision) reportCopying(t *metadata.Topic, p *metadata.Partition, r *clusterv1.ReportMirror_Partition, now int64) {
+	state := withProgress(p.Mirror(), r.GetProgress())
+	raise, raises := r.GetRequest().(*clusterv1.ReportMirror_Partition_RaiseEpoch)
+	switch {
+	case raises && raise.RaiseEpoch >= p.LeaderEpoch && raise.RaiseEpoch <= maxSourceEpoch:
+		d.emitAndApply(d.phaseRecords(t.ID, p, state, raise.RaiseEpoch+mirrorHeadroom)...)
+	case !proto.Equal(state, p.Mirror()):
+		d.emitAndApply(metadata.MirrorPartitionRecord(t.ID, p.Index, state))
+	}
+	if r.GetStop() != "" && t.Mirror.GetState() != stopped {
+		d.emitAndApply(d.stateRecord(t, stopped, r.GetStop(), now))
+	}
+}
+
+func (d *decision) reportSealing(topic metadata.ID, p *metadata.Partition, r *clusterv1.ReportMirror_Partition) {
+	state := withProgress(p.Mirror(), r.GetProgress())
+	if a := r.GetAborting(); a.GetCount() > state.GetAbortedCount() { // a later leader finds fewer, if some markers were written
+		state.Aborted, state.AbortedCount = nil, a.GetCount()
+		for _, txn := range a.GetTransactions()[:min(len(a.GetTransactions()), maxAborted)] {
+			state.Aborted = append(state.Aborted, &clusterv1.MirrorTransaction{
+				ProducerId: txn.GetProducerId(), ProducerEpoch: txn.GetProducerEpoch(), FirstOffset: txn.GetFirstOffset(),
+			})
+		}
+	}
+	switch {
+	case r.GetSealed() != nil:
+		state.Phase, state.Point = clusterv1.MirrorPhase_MIRROR_PHASE_OPEN, knownPoint(r.GetSealed())
+		d.emitAndApply(d.phaseRecords(topic, p, state, 0)...)
+	case !proto.Equal(state, p.Mirror()):
+		d.emitAndApply(metadata.MirrorPartitionRecord(topic, p.Index, state))
+	}
+}
+
+// withProgress returns a copy of a state, with the reported progress if there is any.
+func withProgress(state *clusterv1.MirrorPartition, p *clusterv1.MirrorProgress) *clusterv1.MirrorPartition {
+	state = proto.CloneOf(state)
+	if p != nil {
+		state.Progress = &clusterv1.MirrorProgress{
+			SourceEnd: p.GetSourceEnd(), SourceEpoch: min(p.GetSourceEpoch(), maxSourceEpoch),
+			SyncedOffset: p.GetSyncedOffset(), SyncedMs: p.GetSyncedMs(), BeganMs: p.GetBeganMs(), BeganOffset: p.GetBeganOffset(),
+		}
+	}
+	return state
+}

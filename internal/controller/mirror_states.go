@@ -1,0 +1,152 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// cutoverLeap skips the leader epochs that an unreachable source may have used. Its clients remember them, and ignore a
+// leader with a lower one.
+const cutoverLeap = 1000
+
+const (
+	mirroring  = clusterv1.MirrorState_MIRROR_STATE_MIRRORING
+	paused     = clusterv1.MirrorState_MIRROR_STATE_PAUSED
+	stopped    = clusterv1.MirrorState_MIRROR_STATE_STOPPED
+	promoting  = clusterv1.MirrorState_MIRROR_STATE_PROMOTING
+	promoted   = clusterv1.MirrorState_MIRROR_STATE_PROMOTED
+	failedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+)
+
+// transition is the effect of an action on a topic. A topic in a state of done needs no change.
+type transition struct {
+	to         clusterv1.MirrorState
+	from, done []clusterv1.MirrorState
+}
+
+var transitions = map[clusterv1.ChangeMirror_Action]transition{
+	clusterv1.ChangeMirror_ACTION_PAUSE:    {paused, states(mirroring), states(paused)},
+	clusterv1.ChangeMirror_ACTION_RESUME:   {mirroring, states(paused, stopped, promoting), states(mirroring)},
+	clusterv1.ChangeMirror_ACTION_PROMOTE:  {promoting, states(mirroring), states(promoting, promoted)},
+	clusterv1.ChangeMirror_ACTION_FAILOVER: {failedOver, states(mirroring, paused, stopped, promoting), states(failedOver, promoted)},
+}
+
+func states(list ...clusterv1.MirrorState) []clusterv1.MirrorState { return list }
+
+func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *metadata.Error) {
+	m, err := d.findMirror(c.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	change, known := transitions[c.GetAction()]
+	if !known {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the action %v is unknown", c.GetAction())
+	}
+	if m.GetPaused() && (change.to == promoting || change.to == mirroring && len(c.GetTopics()) > 0) {
+		return nil, metadata.Errorf(metadata.CodePolicyViolation, "mirror %q is paused; resume the whole mirror first", m.GetName())
+	}
+	var topics []*metadata.Topic
+	if len(c.GetTopics()) == 0 {
+		topics = d.changeWholeMirror(m, change)
+	} else if topics, err = d.namedMirrorTopics(m, c.GetTopics(), change); err != nil {
+		return nil, err
+	}
+	for _, t := range topics {
+		recs := []*metadata.Record{d.stateRecord(t, change.to, "", c.GetNowMs())}
+		if change.to == failedOver {
+			recs = append(recs, d.sealRecords(t, nil, 0)...)
+		}
+		if d.bytes > 0 && d.bytes+metadata.RecordsSize(recs) > d.env.Limits.EntryBytes {
+			d.more = true
+			break
+		}
+		d.emit(recs...)
+	}
+	return d.ok(), nil
+}
+
+// changeWholeMirror changes the mirror itself, and returns the topics that change with it.
+func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (topics []*metadata.Topic) {
+	for t := range d.img.MirrorTopics(m.GetName()) {
+		if slices.Contains(change.from, t.Mirror.GetState()) {
+			topics = append(topics, t)
+		}
+	}
+	n := proto.CloneOf(m)
+	switch change.to {
+	case paused:
+		n.Paused, topics = true, nil
+	case mirroring:
+		n.Paused = false
+		n.Closed = n.GetClosed() && !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return t.Mirror.GetState() == promoting })
+	default:
+		n.Closed = true
+	}
+	if !proto.Equal(n, m) {
+		d.emit(metadata.MirrorRecord(n))
+	}
+	return topics
+}
+
+func (d *decision) namedMirrorTopics(m *clusterv1.Mirror, names []string, change transition) (topics []*metadata.Topic, _ *metadata.Error) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		switch t := d.img.TopicByName(name); {
+		case t == nil || !mirroredBy(t, m):
+			return nil, metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "mirror %q has no topic %q", m.GetName(), name)
+		case slices.Contains(change.from, t.Mirror.GetState()):
+			topics = append(topics, t)
+		case !slices.Contains(change.done, t.Mirror.GetState()):
+			remedy := ""
+			if t.Mirroring() {
+				remedy = "; resume it first"
+			}
+			state := strings.TrimPrefix(t.Mirror.GetState().String(), "MIRROR_STATE_")
+			return nil, metadata.Errorf(metadata.CodePolicyViolation, "topic %q is %s%s", name, strings.ReplaceAll(strings.ToLower(state), "_", " "), remedy)
+		}
+	}
+	return topics, nil
+}
+
+// stateRecord sets the state of a topic. Each state has a later time, by which FinishPromotion identifies it.
+func (d *decision) stateRecord(t *metadata.Topic, state clusterv1.MirrorState, reason string, now int64) *metadata.Record {
+	n := proto.CloneOf(t.Mirror)
+	n.State, n.Reason, n.SinceMs = state, metadata.Clip(reason), max(now, d.img.NowMillis(), n.GetSinceMs()+1)
+	return metadata.MirrorTopicRecord(t.ID, n)
+}
+
+// sealRecords end the copying of a topic. A promotion passes the source's ends at a time. A partition that is still
+// truncating keeps its leader's log: replicas then differ only in their ends, because nothing was copied yet.
+func (d *decision) sealRecords(t *metadata.Topic, ends []*clusterv1.MirrorPoint, now int64) (recs []*metadata.Record) {
+	for i, p := range t.Partitions {
+		progress := p.Mirror().GetProgress()
+		if ends != nil {
+			end := ends[i].GetOffset()
+			progress = &clusterv1.MirrorProgress{SourceEnd: end, SourceEpoch: min(ends[i].GetLeaderEpoch(), maxSourceEpoch), SyncedOffset: end, SyncedMs: now}
+		}
+		state := &clusterv1.MirrorPartition{
+			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_SEALING, Progress: progress, OwnEpoch: max(p.LeaderEpoch, progress.GetSourceEpoch()) + cutoverLeap,
+		}
+		recs = append(recs, d.phaseRecords(t.ID, p, state, state.GetOwnEpoch())...)
+	}
+	return recs
+}
+
+func (d *decision) finishPromotion(c *clusterv1.FinishPromotion) (*clusterv1.Answer, *metadata.Error) {
+	id, _ := toID(c.GetTopicId())
+	switch t := d.img.TopicByID(id); {
+	case t == nil:
+		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "no topic has the ID %s", metadata.FormatID(id))
+	case t.Mirror.GetState() == promoted: // a retry
+	case t.Mirror.GetState() != promoting || t.Mirror.GetSinceMs() != c.GetSinceMs() || len(c.GetSourceEnds()) != len(t.Partitions):
+		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "topic %q has changed since its source was checked", t.Name)
+	default:
+		d.emit(d.stateRecord(t, promoted, "", c.GetNowMs()))
+		d.emit(d.sealRecords(t, c.GetSourceEnds(), c.GetNowMs())...)
+	}
+	return d.ok(), nil
+}

@@ -1,0 +1,212 @@
+package controller
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+const (
+	// mirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's, so that few of the
+	// source's elections interrupt the readers here.
+	mirrorHeadroom = 100
+	// maxSourceEpoch leaves room for cutovers and elections.
+	maxSourceEpoch = math.MaxInt32 - 1_000_000
+)
+
+func (d *decision) syncMirrorTopic(c *clusterv1.SyncMirrorTopic) (*clusterv1.Answer, *metadata.Error) {
+	m, err := d.findMirror(c.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	from := c.GetTopic()
+	if err := d.checkSourceTopic(from); err != nil {
+		return nil, err
+	}
+	switch t := d.img.TopicByName(from.GetName()); {
+	case len(c.GetReplaceTopicId()) > 0:
+		err = d.replaceMirrorTopic(m, t, c)
+	case t == nil && m.GetClosed():
+	case t == nil:
+		err = d.createMirrorTopic(m, from, &clusterv1.CreateTopics_Topic{ReplicationFactor: -1}, nil)
+	case !mirroredBy(t, m):
+		err = metadata.Errorf(metadata.CodeTopicAlreadyExists, "topic %q already exists, and is not mirrored by %q", t.Name, m.GetName())
+	case t.Mirroring() && t.Mirror.GetState() != stopped && sameSource(t, from):
+		err = d.updateMirrorTopic(t, from)
+	}
+	return d.ok(), err
+}
+
+func mirroredBy(t *metadata.Topic, m *clusterv1.Mirror) bool {
+	return t.Mirror.GetMirror() == m.GetName() && t.Mirror.GetSourceClusterId() == m.GetSourceClusterId()
+}
+
+func sameSource(t *metadata.Topic, from *clusterv1.MirrorSourceTopic) bool {
+	known := t.Mirror.GetSourceTopicId()
+	return len(known) == 0 || bytes.Equal(known, sourceTopicID(from.GetSourceTopicId()))
+}
+
+// sourceTopicID returns nil for the zero ID of a source without topic IDs.
+func sourceTopicID(b []byte) []byte {
+	if id, ok := toID(b); ok && id != (metadata.ID{}) {
+		return id[:]
+	}
+	return nil
+}
+
+func (d *decision) checkSourceTopic(from *clusterv1.MirrorSourceTopic) *metadata.Error {
+	epochs := from.GetLeaderEpochs()
+	if _, internal := metadata.ReservedBy(from.GetName()); internal {
+		return metadata.Errorf(metadata.CodeInvalidTopic, "the internal topic %s cannot be mirrored", from.GetName())
+	}
+	switch {
+	case len(epochs) == 0 || slices.Max(epochs) > maxSourceEpoch:
+		return metadata.Errorf(metadata.CodeInvalidRequest, "the source reports invalid partitions for topic %q", from.GetName())
+	case len(epochs) > d.env.Limits.Partitions:
+		return metadata.Errorf(metadata.CodePolicyViolation,
+			"topic %q has %d partitions, but a mirrored topic can have at most %d", from.GetName(), len(epochs), d.env.Limits.Partitions)
+	}
+	return nil
+}
+
+// createMirrorTopic completes request, and creates the topic with the source's properties on top of the local ones.
+func (d *decision) createMirrorTopic(
+	m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic, request *clusterv1.CreateTopics_Topic, local map[string]string,
+) *metadata.Error {
+	configs, err := AlteredConfigs(local, sourceConfigs(from))
+	if err != nil {
+		return err
+	}
+	request.Name, request.NumPartitions = from.GetName(), int32(len(from.GetLeaderEpochs()))
+	for name, value := range configs {
+		request.Configs = append(request.Configs, &clusterv1.ConfigEntry{Name: name, Value: value})
+	}
+	if err := d.createTopic(request, false, false, &clusterv1.CreateTopicsAnswer_Topic{}); err != nil {
+		return err
+	}
+	t := d.img.TopicByName(from.GetName())
+	d.emitAndApply(metadata.MirrorTopicRecord(t.ID, &clusterv1.MirrorTopic{
+		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(from.GetSourceTopicId()),
+		State: mirroring, SinceMs: d.img.NowMillis(),
+	}))
+	d.startCopying(t.ID, 0, from)
+	return d.checkMirrorConfigs(t.Name, configs)
+}
+
+// replaceMirrorTopic recreates a stopped topic. It keeps the replication factor and the local properties.
+func (d *decision) replaceMirrorTopic(m *clusterv1.Mirror, t *metadata.Topic, c *clusterv1.SyncMirrorTopic) *metadata.Error {
+	if t == nil || !bytes.Equal(t.ID[:], c.GetReplaceTopicId()) || !mirroredBy(t, m) || t.Mirror.GetState() != stopped {
+		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not a stopped topic of mirror %q", c.GetTopic().GetName(), m.GetName())
+	}
+	d.emitAndApply(&metadata.Record{Kind: &metadatav1.Record_TopicRemoved{TopicRemoved: &metadatav1.TopicRemoved{Id: t.ID[:]}}})
+	request := &clusterv1.CreateTopics_Topic{ReplicationFactor: int32(len(t.Partitions[0].Replicas) - len(t.Partitions[0].Removing))}
+	return d.createMirrorTopic(m, c.GetTopic(), request, t.Configs)
+}
+
+func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSourceTopic) *metadata.Error {
+	changed, err := d.alterResource(sourceConfigs(from))
+	if err != nil {
+		return err
+	}
+	if changed != nil {
+		d.emitAndApply(changed)
+	}
+	if id := sourceTopicID(from.GetSourceTopicId()); id != nil && len(t.Mirror.GetSourceTopicId()) == 0 { // the source was upgraded
+		origin := proto.CloneOf(t.Mirror)
+		origin.SourceTopicId = id
+		d.emitAndApply(metadata.MirrorTopicRecord(t.ID, origin))
+	}
+	have, count := len(t.Partitions), len(from.GetLeaderEpochs())
+	if count <= have {
+		return nil
+	}
+	before := len(d.records)
+	if err := d.addPartitions(&clusterv1.CreatePartitions_Topic{Name: t.Name, Count: int32(count)}, false); err != nil {
+		return err
+	}
+	d.apply(d.records[before:]...)
+	d.startCopying(t.ID, have, from)
+	return nil
+}
+
+func sourceConfigs(from *clusterv1.MirrorSourceTopic) *clusterv1.AlterConfigs_Resource {
+	r := &clusterv1.AlterConfigs_Resource{Type: int32(config.KindTopic), Name: from.GetName()}
+	for _, e := range from.GetConfigs() {
+		change := &clusterv1.AlterConfigs_Change{Name: e.GetName(), Op: clusterv1.ConfigOp_CONFIG_OP_SET, Value: e.GetValue()}
+		if e.Value == nil {
+			change.Op = clusterv1.ConfigOp_CONFIG_OP_DELETE
+		}
+		r.Changes = append(r.Changes, change)
+	}
+	return r
+}
+
+// startCopying begins to mirror the new partitions of a topic, from an index on.
+func (d *decision) startCopying(topic metadata.ID, first int, from *clusterv1.MirrorSourceTopic) {
+	for _, p := range slices.Clone(d.img.TopicByID(topic).Partitions[first:]) {
+		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}
+		d.emitAndApply(d.phaseRecords(topic, p, state, from.GetLeaderEpochs()[p.Index]+mirrorHeadroom)...)
+	}
+}
+
+// phaseRecords set the mirror state of a partition, in a new leader epoch of at least minEpoch. The new epoch fences
+// whatever a replica has begun in the previous phase.
+func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state *clusterv1.MirrorPartition, minEpoch int32) []*metadata.Record {
+	n := *p
+	n.LeaderEpoch, n.PartitionEpoch = max(p.LeaderEpoch+1, minEpoch), p.PartitionEpoch+1
+	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		n.Barrier = metadata.ProducerBarrier{} // it could end up above the source's open transactions
+	}
+	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}
+}
+
+func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*clusterv1.Answer, *metadata.Error) {
+	m, err := d.findMirror(c.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	id, _ := toID(c.GetTopicId())
+	t := d.img.TopicByID(id)
+	switch {
+	case t == nil:
+		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "no topic has the ID %s", metadata.FormatID(id))
+	case t.Mirroring() && mirroredBy(t, m): // a retry
+		return d.ok(), nil
+	case t.ReadOnly() || t.Restore.Active() || d.img.IsInternalTopic(t.Name):
+		return nil, metadata.Errorf(metadata.CodePolicyViolation, "topic %q is internal, mirrored or being restored, so it cannot be reversed", t.Name)
+	case t.Tiered():
+		return nil, metadata.Errorf(metadata.CodePolicyViolation, "the tiered topic %q cannot be reversed; delete it, and the mirror copies it again", t.Name)
+	case len(c.GetPoints()) > len(t.Partitions) || slices.ContainsFunc(c.GetPoints(), func(p *clusterv1.MirrorPoint) bool { return p.GetOffset() < 0 }):
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the cutover points do not fit topic %q", t.Name)
+	}
+	if m.GetClosed() { // the mirror of an earlier failback is used again
+		m = proto.CloneOf(m)
+		m.Closed = false
+		d.emit(metadata.MirrorRecord(m))
+	}
+	d.emit(metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{
+		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(c.GetSourceTopicId()),
+		State: mirroring, SinceMs: max(c.GetNowMs(), d.img.NowMillis()),
+	}))
+	for i, p := range t.Partitions {
+		point := &clusterv1.MirrorPoint{LeaderEpoch: -1}
+		if i < len(c.GetPoints()) {
+			point = knownPoint(c.GetPoints()[i])
+		}
+		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Point: point, Unconfirmed: p.Replicas}
+		d.emit(d.phaseRecords(id, p, state, 0)...)
+	}
+	return d.ok(), nil
+}
+
+// knownPoint copies a point without the fields of a newer version, which must not get into the log.
+func knownPoint(p *clusterv1.MirrorPoint) *clusterv1.MirrorPoint {
+	return &clusterv1.MirrorPoint{Offset: p.GetOffset(), LeaderEpoch: p.GetLeaderEpoch()}
+}
