@@ -208,6 +208,8 @@ var codes = []struct {
 	{replica.ErrUnknownLeaderEpoch, codeUnknownLeaderEpoch},
 	{replica.ErrNotEnoughReplicas, codeNotEnoughReplicas},
 	{replica.ErrNotEnoughReplicasAfter, codeNotEnoughReplicasAfter},
+	{replica.ErrMirrored, codePolicyViolation},
+	{replica.ErrCutover, codeNotEnoughReplicas}, // all producers retry it
 	{replica.ErrOpening, codeNotLeaderOrFollower},
 	{replica.ErrRemote, codeKafkaStorageError},
 	{replica.ErrTimedOut, codeRequestTimedOut},

@@ -261,7 +261,7 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 	if s.b.ctl.Image().IsInternalTopic(p.Topic) {
 		return nil, errInternal
 	}
-	if err := p.CheckLeader(-1); err != nil {
+	if err := p.CheckWritable(); err != nil {
 		invariant.Sometimes(p.Shared(), "a broker that does not lead any more refuses records")
 		return nil, err
 	}

@@ -129,14 +129,38 @@ func bridged(batches []record.Batch, next int64, epoch int32) []record.Batch {
 	return list
 }
 
-// AwaitReplicas waits until the ISR has its minimum size, and each member has flushed the whole log. The high watermark
+// AwaitReplicas waits until Replicated holds.
+func (c *Copy) AwaitReplicas(ctx context.Context) error { return c.poll(ctx, c.replicatedLocked) }
+
+// Replicated reports whether the ISR has its minimum size, and each member has flushed the whole log. The high watermark
 // does not prove that: it starts at the log start, which followers may not have reached.
-func (c *Copy) AwaitReplicas(ctx context.Context) error {
-	p, end := c.p, c.log.End()
-	return c.poll(ctx, func() bool {
-		l := p.lead
-		return l != nil && l.enough() && c.log.Flushed() >= end && !slices.ContainsFunc(l.followers, func(f follower) bool {
-			return end > 0 && f.synced < end && (slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id))
-		})
+func (c *Copy) Replicated() bool {
+	c.p.mu.Lock()
+	defer c.p.mu.Unlock()
+	return c.p.want.epoch == c.epoch && c.replicatedLocked()
+}
+
+func (c *Copy) replicatedLocked() bool {
+	l, end := c.p.lead, c.log.End()
+	return l != nil && l.enough() && c.log.Flushed() >= end && !slices.ContainsFunc(l.followers, func(f follower) bool {
+		return f.synced < end && (slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id))
 	})
+}
+
+// LastHeader returns the header of the log's last batch, or nil if there is none. It may wait for the disk.
+func (c *Copy) LastHeader() (record.Batch, error) {
+	end := c.log.End()
+	if end <= c.log.Start() {
+		return nil, nil
+	}
+	s, err := c.log.Read(end-1, end, record.HeaderSize, true)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Release()
+	if s.Len < record.HeaderSize {
+		return nil, nil
+	}
+	s.Len = record.HeaderSize
+	return s.ReadBytes(nil)
 }

@@ -65,7 +65,7 @@ func (m *Manager) prepareDeletions(ctx context.Context, list []DeleteRecords) (t
 	for i := range list {
 		d := &list[i]
 		v := d.Partition.view.Load()
-		if d.Err = v.check(-1); d.Err != nil {
+		if d.Err = d.Partition.writable(v, AnyEpoch); d.Err != nil {
 			continue
 		}
 		hw := d.Partition.hw.Load()

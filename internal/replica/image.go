@@ -48,7 +48,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 	c := m.o.Resolve(t.Configs)
 	c.IndexThrottled()
-	if t.Restore.Active() { // a partition opens only after its ISR has flushed the restored records
+	if t.Restore.Active() || t.ReadOnly() { // a partition opens only after its ISR has flushed the copied records
 		c.WriteCaching = false
 	}
 	return &c
@@ -138,8 +138,9 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		}
 		return
 	}
-	p.lead, p.copyBegun = nil, false
-	v.leader, v.epoch, v.restoring = w.leader, w.epoch, part.Restoring
+	p.lead, p.copyBegun, p.truncated = nil, false, false
+	v.leader, v.epoch, v.phase = w.leader, w.epoch, part.Mirror().GetPhase()
+	v.restoring = part.Restoring || v.phase == phaseTruncating
 	switch {
 	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.m.o.NodeID:
 		v.err, v.log = ErrNotLeader, nil // clients go on there

@@ -58,10 +58,11 @@ func (p *Partition) PurgeOffset() (int64, error) {
 }
 
 // EpochAt returns the leader epoch in which an offset was written, or the current epoch if the log has none for it.
+// A mirrored partition returns -1 instead, because its next records will have a lower epoch than the current one.
 func (p *Partition) EpochAt(offset int64) int32 {
 	v := p.view.Load()
 	if v.log != nil {
-		if epoch := v.log.EpochAt(offset); epoch >= 0 {
+		if epoch := v.log.EpochAt(offset); epoch >= 0 || v.phase == phaseCopying {
 			return epoch
 		}
 	}

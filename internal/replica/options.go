@@ -1,9 +1,9 @@
 package replica
 
 import (
+	"math"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
@@ -13,8 +13,9 @@ import (
 // broker that starts has soon read all partitions of such a topic, and large enough that compaction is worth it.
 const compactInternalFrom = 1 << 20
 
-// logOptions returns the options for the logs of a topic with these settings.
-func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
+// logOptions returns the options for the log of a topic's partition.
+func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
+	t := w.topic
 	o := storage.LogOptions{
 		SegmentBytes: t.SegmentBytes, SegmentMillis: t.SegmentMillis, SegmentJitter: t.SegmentJitterMillis,
 		SegmentIndexBytes: t.SegmentIndexBytes, IndexIntervalBytes: max(t.IndexIntervalBytes, 1),
@@ -34,6 +35,9 @@ func (m *Manager) logOptions(name string, t *config.Topic) storage.LogOptions {
 	img := m.img.Load()
 	if topic := img.TopicByName(name); topic != nil && topic.Restore != nil {
 		o.RetainUntil = topic.Restore.PausedUntil(m.o.RestorePause())
+	}
+	if w.state.ReadOnly() { // the log start follows the source's
+		o.RetainUntil = math.MaxInt64
 	}
 	if img.IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom

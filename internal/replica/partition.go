@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Partition is this broker's replica of one partition.
@@ -40,6 +41,7 @@ type Partition struct {
 	taking      bool         // an answer of the leader is changing the log
 	alignment   *alignment   // nil unless this leader has needed the object store
 	copyBegun   bool         // BeginCopy has prepared the log for the current leader epoch
+	truncated   bool         // see Truncated
 	copyEpoch   int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
 	failed      error        // why the log cannot be used; see failed.go
 	failedIn    int32        // the leader epoch by the image at that time: the log was used in no later one
@@ -70,7 +72,9 @@ type view struct {
 	moving  bool  // a reassignment is under way: who leads next has what is below the high watermark
 	topic   *config.Topic
 
-	restoring bool // only followers are served; it changes with the leader epoch
+	// Both change with the leader epoch.
+	restoring bool // only followers are served
+	phase     clusterv1.MirrorPhase
 }
 
 // settles reports whether acks=1 waits for the high watermark, because another replica is about to lead. It does not wait where that stands still, below the
@@ -249,9 +253,13 @@ func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) err
 // AppendInEpoch is AppendLeader for a caller that must append in this leader epoch or not at all.
 func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Notifications) error {
 	v := p.view.Load()
-	if err := v.check(epoch); err != nil {
+	if err := p.writable(v, epoch); err != nil {
 		return err
 	}
+	return p.append(v, epoch, batches, n)
+}
+
+func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *Notifications) error {
 	n.appends.linger = &p.m.linger
 	if err := v.log.AppendQueued(v.epoch, batches); err != nil {
 		return err

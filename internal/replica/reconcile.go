@@ -197,7 +197,7 @@ func (m *Manager) reconcile(p *Partition) {
 		p.restored = restored && !anew
 		m.enqueueNew(p, &w)
 	} else {
-		log.SetOptions(m.logOptions(p.Topic, w.topic))
+		log.SetOptions(m.logOptions(p.Topic, &w))
 		// The replica was removed and added while this broker was away, or a repair has overtaken the report of a failure.
 		if w.directory == (metadata.ID{}) || p.restored {
 			m.enqueueNew(p, &w)
@@ -205,11 +205,17 @@ func (m *Manager) reconcile(p *Partition) {
 	}
 	log.SetReplicated(len(w.state.Replicas) > 1)
 	log.SetProducerBarrier(storage.ProducerBarrier(w.state.Barrier))
-	if w.leader != m.o.NodeID || w.state.Restoring { // restored batches keep their epochs, like a follower's
+	log.SetOwnEpoch(w.state.Mirror().GetOwnEpoch())
+	if w.leader != m.o.NodeID || w.state.Copying() { // copied batches keep their epochs, like a follower's
 		log.Follow(w.epoch)
 	} else if err := beginEpoch(log, &w); err != nil {
 		m.o.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
 			"topic", p.Topic, "partition", p.Index, "epoch", w.epoch, "error", err)
+		p.fail(err)
+		return
+	}
+	if err := m.truncateForFailback(p, log, &w); err != nil {
+		m.o.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
 		p.fail(err)
 		return
 	}
@@ -255,7 +261,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End()))) // the last that happened to the log may have been a truncation below it
 		log.SetRetentionBound(p.hw.Load())
 		epochStart := log.End()
-		if epochs := log.Epochs(); !w.state.Restoring { // this leader's is the last
+		if epochs := log.Epochs(); !w.state.Copying() { // this leader's is the last
 			epochStart = epochs[len(epochs)-1].Start
 		}
 		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochStart, time.Now())
@@ -308,10 +314,10 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 		if there && !anew {
 			return nil, false, m.lost(p, w)
 		}
-		if log, err = m.dir.Create(id, m.logOptions(p.Topic, w.topic)); err != nil {
+		if log, err = m.dir.Create(id, m.logOptions(p.Topic, w)); err != nil {
 			return nil, true, err
 		}
-		if !anew {
+		if !anew && w.state.Mirror() == nil { // the source's producers have written to its log before
 			log.SetNewProducers(m.img.Load().NextProducerID())
 		}
 		m.m.created.Inc()
@@ -319,7 +325,7 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 		if err := log.Err(); err != nil {
 			return nil, false, err
 		}
-		log.SetOptions(m.logOptions(p.Topic, w.topic))
+		log.SetOptions(m.logOptions(p.Topic, w))
 	}
 	log.LimitPurges(p.purgeLimit)
 	m.table.Lock()

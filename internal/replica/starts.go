@@ -8,7 +8,7 @@ import (
 )
 
 // This file deletes the records of followers that their leaders have deleted. That waits for the disk, and what a leader sends meanwhile does not.
-// A leader follows the start of its tier pointer in the same way.
+// A leader follows the start of its tier pointer, or of its mirror's source, in the same way.
 
 // trimPause is the pause after starts that could not be made durable.
 const trimPause = time.Second
@@ -64,9 +64,12 @@ func (m *Manager) trim() (done bool) {
 	}
 	m.dir.TrimBefore(trims)
 	var failed error
+	var n Notifications
+	defer n.Send()
 	for i, t := range trims {
 		if t.Err == nil {
 			of[i].refreshLeader()
+			of[i].tellFollowers(&n)
 			continue
 		}
 		failed = t.Err

@@ -20,7 +20,7 @@ type Guard = producers.Guard
 // sequence is the batch's first, or record.NoSequence for a batch that a coordinator writes.
 func (p *Partition) Guard(producerID int64, epoch int16, sequence int32) (*Guard, error) {
 	v := p.view.Load()
-	if err := v.check(-1); err != nil {
+	if err := p.writable(v, AnyEpoch); err != nil {
 		return nil, err
 	}
 	g, err := v.log.Guard(producerID, epoch, sequence)

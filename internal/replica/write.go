@@ -16,7 +16,7 @@ const AnyEpoch int32 = -1
 // gets its own result in its Append. If the log rejects all of them, Write returns the error of the first.
 func (p *Partition) Write(epoch int32, batches []storage.Append) (PendingWrite, error) {
 	v := p.view.Load()
-	switch err := v.check(epoch); {
+	switch err := p.writable(v, epoch); {
 	case err != nil:
 		return PendingWrite{}, err
 	case epoch == AnyEpoch && p.deposed(v):

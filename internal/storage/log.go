@@ -118,7 +118,8 @@ type Log struct {
 		leaderEpoch int32       // the newest epoch in which this replica leads or follows; see Follow
 		producers   *producers.State
 		barrier     ProducerBarrier
-		counted     int // how many producers are in the directory's count
+		ownEpoch    int32 // see SetOwnEpoch
+		counted     int   // how many producers are in the directory's count
 		write       writeBuffers
 
 		// active describes the active segment.

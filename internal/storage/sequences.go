@@ -14,6 +14,9 @@ const maxGapSearch = 1000
 func (l *Log) checkProducerLocked(a *Append) (producers.Duplicate, bool, error) {
 	state := l.ownProducersLocked()
 	a.Rules.ImportedEnd = l.importedEnd
+	if own := l.mu.ownEpoch; own > 0 {
+		_, a.Rules.MirroredEnd = l.EpochEnd(own - 1)
+	}
 	earlier, duplicate, err := state.Check(a.Batch, a.Rules)
 	if err != nil && errors.Is(err, ErrOutOfOrderSequence) && l.cleaning.holes.Load() {
 		end := l.offsets.end.Load()
@@ -51,4 +54,12 @@ func (l *Log) LostTail() {
 	if epochs := l.Epochs(); len(epochs) > 0 {
 		l.mu.producers.LostTail(epochs[len(epochs)-1].Start)
 	}
+}
+
+// SetOwnEpoch reports that the batches of earlier leader epochs were mirrored from another cluster, which may have had
+// more. It must be called after each start, and does no I/O.
+func (l *Log) SetOwnEpoch(epoch int32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.ownEpoch = epoch
 }

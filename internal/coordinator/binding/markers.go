@@ -177,8 +177,9 @@ func (t *Transactions) serveMarkers(ctx context.Context, req *txnv1.Request, err
 		if errors.Is(w.Err, producers.ErrLostMarker) {
 			w.Err = t.abortOrphan(ctx, w.Partition, w.Marker)
 		}
-		// A partition that knows a later producer epoch has ended this transaction already.
-		if !errors.Is(w.Err, storage.ErrInvalidProducerEpoch) {
+		// A partition that knows a later producer epoch has ended this transaction already. In one that a failback
+		// has made a mirror, the source has ended it.
+		if !errors.Is(w.Err, storage.ErrInvalidProducerEpoch) && !errors.Is(w.Err, replica.ErrMirrored) {
 			errs[positions[i]] = w.Err
 		}
 	}

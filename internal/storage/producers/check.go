@@ -36,6 +36,8 @@ type Rules struct {
 	Overrides int32
 	// ImportedEnd is the offset below which Apache Kafka wrote the log. The log sets it.
 	ImportedEnd int64
+	// MirroredEnd is the offset below which another cluster wrote the log. The log sets it.
+	MirroredEnd int64
 }
 
 // CoordinatorFencedError is ErrCoordinatorFenced with the coordinator epoch of the producer's last marker.
@@ -135,6 +137,9 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 		err = s.checkUnknown(b, rules)
 	default:
 		err = p.checkSequence(b)
+		if err != nil && p.lastDataOffset() < rules.MirroredEnd && rules.MirroredEnd > 0 { // a failover may have lost its later batches
+			err = s.checkUnknown(b, rules)
+		}
 	}
 	return Duplicate{}, false, err
 }

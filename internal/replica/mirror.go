@@ -1,0 +1,164 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/storage"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// This file has the operations of mirrored partitions. Clients can read them, but only a Copy appends to them.
+
+var (
+	// ErrMirrored rejects a write to a mirrored partition.
+	ErrMirrored = errors.New("the topic is a read-only mirror; write to its source, or run 'chronik-server mirror promote' or 'mirror failover'")
+	// ErrCutover rejects a write to a mirrored partition that is about to accept writes.
+	ErrCutover = errors.New("the mirrored topic accepts writes when its cutover is complete")
+)
+
+const (
+	phaseOpen       = clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
+	phaseCopying    = clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+	phaseSealing    = clusterv1.MirrorPhase_MIRROR_PHASE_SEALING
+	phaseTruncating = clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
+)
+
+// writable is view.check for a request that changes the log.
+func (p *Partition) writable(v *view, epoch int32) error {
+	if err := v.check(epoch); err != nil || v.phase == phaseOpen {
+		return err
+	}
+	t := p.m.img.Load().TopicByID(p.TopicID)
+	if t != nil && t.Mirroring() && t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_PROMOTING {
+		return ErrMirrored
+	}
+	return ErrCutover
+}
+
+// CheckWritable returns nil if this broker leads the partition, and clients may write to it.
+func (p *Partition) CheckWritable() error { return p.writable(p.view.Load(), AnyEpoch) }
+
+// Mirror returns the Copy of a mirrored partition that this broker leads in an epoch. It does not wait.
+func (p *Partition) Mirror(epoch int32) (*Copy, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.view.Load()
+	if err := v.check(epoch); err != nil {
+		return nil, err
+	}
+	if v.phase == phaseOpen || p.lead == nil || p.taking {
+		return nil, ErrNotLeader
+	}
+	return &Copy{p: p, log: v.log, epoch: epoch}, nil
+}
+
+// CopyState describes the log of a Copy.
+type CopyState struct {
+	Start, End, HighWatermark, LastStable int64
+	// LastEpoch is the leader epoch of the last record, and CommittedEpoch that of the last committed one, or -1.
+	LastEpoch, CommittedEpoch int32
+}
+
+// State does no I/O. Unlike the other methods, any goroutine may call it.
+func (c *Copy) State() CopyState {
+	s := CopyState{Start: c.log.Start(), LastEpoch: lastEpoch(c.log), CommittedEpoch: -1}
+	s.HighWatermark, s.LastStable = c.p.watermarks(c.log)
+	if s.End = c.log.End(); s.HighWatermark > s.Start {
+		s.CommittedEpoch = c.log.EpochAt(s.HighWatermark - 1)
+	}
+	return s
+}
+
+// MoveTo makes an empty log start and end at an offset.
+func (c *Copy) MoveTo(offset int64) error {
+	p := c.p
+	cut := []storage.Truncation{{Log: c.log, Offset: offset, Anew: true, LeaderEpoch: c.epoch}}
+	if p.m.dir.TruncateTo(cut); cut[0].Err != nil {
+		return cut[0].Err
+	}
+	var n Notifications
+	p.mu.Lock()
+	if p.want.epoch == c.epoch {
+		p.hw.Store(offset)
+		c.log.SetRetentionBound(offset)
+		n.moved(p.tails, Everything)
+		n.moved(p.subs, Everything)
+	}
+	p.mu.Unlock()
+	n.Send()
+	return nil
+}
+
+// FollowStart deletes the committed records below an offset, in the background.
+func (c *Copy) FollowStart(offset int64) {
+	if offset = min(offset, c.p.hw.Load()); offset > c.log.DurableStart() {
+		c.p.m.followStart(c.p, leaderStart{c.p.m.o.NodeID, offset})
+	}
+}
+
+// WriteMarker appends a marker to a sealing partition. It does not wait for the flush.
+func (c *Copy) WriteMarker(m Marker, nowMillis int64) error {
+	v := c.p.view.Load()
+	if err := v.check(c.epoch); err != nil {
+		return err
+	}
+	if v.phase != phaseSealing {
+		return fmt.Errorf("%w: a marker needs a leader epoch of this cluster", ErrMirrored)
+	}
+	var n Notifications
+	defer n.Send()
+	marker := []storage.Append{m.Append(nowMillis)}
+	if err := c.p.append(v, c.epoch, marker, &n); err != nil {
+		return err
+	}
+	return marker[0].Err
+}
+
+// MirroredEnd returns the end of the records whose leader epochs are below ownEpoch, and the epoch of the last one.
+func (c *Copy) MirroredEnd(ownEpoch int32) *clusterv1.MirrorPoint {
+	_, end := c.log.EpochEnd(ownEpoch - 1)
+	point := &clusterv1.MirrorPoint{Offset: end, LeaderEpoch: -1}
+	if end > c.log.Start() {
+		point.LeaderEpoch = c.log.EpochAt(end - 1)
+	}
+	return point
+}
+
+// Truncated reports whether this replica has durably truncated its log for a failback, in a leader epoch.
+func (p *Partition) Truncated(epoch int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.truncated && p.want.epoch == epoch
+}
+
+// truncateForFailback removes the records that the new source lacks. Comparing leader epochs with the leader could miss
+// them later, because both clusters may have used the same epochs. It runs before the replica leads or follows.
+func (m *Manager) truncateForFailback(p *Partition, log *storage.Log, w *want) error {
+	if w.state.Mirror().GetPhase() != phaseTruncating || p.Truncated(w.epoch) {
+		return nil
+	}
+	cut := []storage.Truncation{failbackCut(log, w)}
+	if m.dir.TruncateTo(cut); cut[0].Err != nil {
+		return fmt.Errorf("cannot truncate %s-%d for a failback: %w", p.Topic, p.Index, cut[0].Err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hw.Store(min(p.hw.Load(), log.End()))
+	log.SetRetentionBound(p.hw.Load())
+	p.truncated = p.want.epoch == w.epoch
+	return nil
+}
+
+func failbackCut(log *storage.Log, w *want) storage.Truncation {
+	point := w.state.Mirror().GetPoint()
+	offset := min(point.GetOffset(), log.End())
+	if _, end := log.EpochEnd(point.GetLeaderEpoch()); end >= 0 { // an unclean election may have replaced mirrored records
+		offset = min(offset, end)
+	}
+	// Compaction may have removed a value in favor of a discarded one, and the source may have purged a tombstone.
+	if offset <= log.Start() || w.topic.Compacted() {
+		return storage.Truncation{Log: log, Anew: true, LeaderEpoch: w.epoch}
+	}
+	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}
+}
