@@ -1,0 +1,85 @@
+package mirror
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// Loss is a reason to stop a topic: the source's log no longer continues the copy. Its text includes the remedy.
+type Loss string
+
+func (l Loss) Error() string { return string(l) }
+
+const resync = "fail over to keep the copy, or run 'chronik-server mirror resync' to discard it"
+
+// Deleted is the loss of the topic.
+const Deleted Loss = "the source has deleted the topic or a partition; fail over to keep the copy, or delete the topic"
+
+// Recreated is the loss of a topic that has another ID now.
+const Recreated Loss = "the source has deleted and recreated the topic; " + resync
+
+// OtherCluster is the loss of the whole source.
+func OtherCluster(got, want string) Loss {
+	return Loss(fmt.Sprintf("the source has the cluster ID %q instead of %q; correct its bootstrap.servers and run 'chronik-server mirror resume'", got, want))
+}
+
+// OutOfRange explains why a source whose log starts at sourceStart lacks the offset at which the copy ends.
+func OutOfRange(end, sourceStart int64) Loss {
+	if sourceStart > end {
+		return Loss(fmt.Sprintf("the source has expired offsets %d to %d before they were copied; %s", end, sourceStart-1, resync))
+	}
+	return truncated(end)
+}
+
+func truncated(end int64) Loss {
+	return Loss(fmt.Sprintf("the source has truncated or replaced copied records below offset %d; %s", end, resync))
+}
+
+// Tail is the end of a copy that has records.
+type Tail struct {
+	End   int64
+	Epoch int32
+	// Last is the header of the last batch, or nil if compaction has removed it.
+	Last      record.Batch
+	Compacted bool
+}
+
+// History is what the source reports about a Tail.
+type History struct {
+	// Epoch and EpochEnd answer OffsetForLeaderEpoch for the tail's epoch. Both are -1 if it is unknown.
+	Epoch    int32
+	EpochEnd int64
+	// Batch is the header of the first batch that a fetch of the tail's last offset returns, or nil.
+	Batch record.Batch
+}
+
+// Continues returns a Loss unless the source's log continues the copy. Offsets alone do not show that, because a
+// truncated log grows back. Epochs alone do not either, because a restored disk reuses them.
+func (t Tail) Continues(h History) error {
+	if own, theirs := t.Last, h.Batch; own != nil && theirs != nil && theirs.BaseOffset() < t.End {
+		switch {
+		case !sameFrame(own, theirs) || theirs.LeaderEpoch() > own.LeaderEpoch():
+			return truncated(t.End)
+		case own.CRC() == theirs.CRC():
+			return nil // also if the copy has replaced the batch's epoch, which the source would not recognize
+		case !rewritten(own) && !rewritten(theirs):
+			return truncated(t.End)
+		}
+	}
+	// A replica that was built from a compacted log does not know the epochs whose batches are all gone.
+	if h.EpochEnd >= 0 && (h.EpochEnd < t.End || h.Epoch >= 0 && h.Epoch < t.Epoch && !t.Compacted) {
+		return truncated(t.End)
+	}
+	return nil
+}
+
+// sameFrame compares the fields that compaction preserves.
+func sameFrame(a, b record.Batch) bool {
+	return a.BaseOffset() == b.BaseOffset() && a.LastOffset() == b.LastOffset() &&
+		a.ProducerID() == b.ProducerID() && a.ProducerEpoch() == b.ProducerEpoch() && a.BaseSequence() == b.BaseSequence()
+}
+
+func rewritten(b record.Batch) bool { return b.HasDeleteHorizon() || lacksRecords(b) }
+
+func lacksRecords(b record.Batch) bool { return b.Count() <= b.LastOffsetDelta() }

@@ -1,0 +1,89 @@
+package mirror
+
+import (
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// idleMillis covers the wait of a fetch at an idle source, during which a complete copy hears nothing.
+const idleMillis = 2000
+
+// Lag returns the records that a partition is known to lack, and the age of the newest state of the source that it has
+// completely. The age grows while the source is unreachable. Each is -1 if it is unknown.
+func Lag(s *mirrorv1.PartitionStatus, nowMillis int64) (records, millis int64) {
+	records, millis = -1, -1
+	if s.GetSourceEnd() >= 0 {
+		records = max(s.GetSourceEnd()-s.GetHighWatermark(), 0)
+	}
+	if s.GetSyncedMs() > 0 {
+		millis = max(nowMillis-s.GetSyncedMs(), 0)
+	}
+	if records == 0 && millis > 0 && millis <= idleMillis && s.GetError() == "" {
+		millis = 0
+	}
+	return records, millis
+}
+
+// Progress tracks how far a copy is behind its source.
+type Progress struct {
+	// SourceEnd is -1 until the source has answered.
+	SourceEnd   int64
+	SourceEpoch int32
+	// Synced is the newest observation that the committed records have reached.
+	Synced Observation
+	// Began is when and where the log was last empty.
+	Began Observation
+
+	// Under steady load the copy never reaches the latest observation, so it also keeps the oldest unreached one.
+	oldest, latest Observation
+}
+
+// Observation is the end of a log at a time.
+type Observation struct{ Offset, Millis int64 }
+
+// ProgressOf restores the progress of an earlier leader. m may be nil.
+func ProgressOf(m *clusterv1.MirrorProgress, createdMillis int64) Progress {
+	if m == nil {
+		return Progress{SourceEnd: -1, SourceEpoch: -1, Began: Observation{Millis: createdMillis}}
+	}
+	return Progress{
+		SourceEnd: m.GetSourceEnd(), SourceEpoch: m.GetSourceEpoch(),
+		Synced: Observation{m.GetSyncedOffset(), m.GetSyncedMs()}, Began: Observation{m.GetBeganOffset(), m.GetBeganMs()},
+	}
+}
+
+// Message returns nil until the source has answered.
+func (p *Progress) Message() *clusterv1.MirrorProgress {
+	if p.SourceEnd < 0 {
+		return nil
+	}
+	return &clusterv1.MirrorProgress{
+		SourceEnd: p.SourceEnd, SourceEpoch: p.SourceEpoch, SyncedOffset: p.Synced.Offset, SyncedMs: p.Synced.Millis,
+		BeganOffset: p.Began.Offset, BeganMs: p.Began.Millis,
+	}
+}
+
+// Observe records the source's high watermark, with the time at which it was requested.
+func (p *Progress) Observe(o Observation, sourceEpoch int32) {
+	p.SourceEnd, p.SourceEpoch, p.latest = o.Offset, sourceEpoch, o
+	if p.oldest.Millis <= p.Synced.Millis {
+		p.oldest = o
+	}
+}
+
+// Commit records the local high watermark.
+func (p *Progress) Commit(highWatermark int64) {
+	for _, o := range [...]Observation{p.oldest, p.latest} {
+		if o.Offset <= highWatermark && o.Millis > p.Synced.Millis {
+			p.Synced = o
+		}
+	}
+}
+
+// CompleteMillis returns a time before which the source wrote no tombstone or marker that a log with this end needs.
+func (p *Progress) CompleteMillis(end int64) int64 {
+	if end < p.Synced.Offset { // an unclean election
+		return p.Began.Millis
+	}
+	return max(p.Synced.Millis, p.Began.Millis)
+}
