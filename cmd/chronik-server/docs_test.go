@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/properties"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 

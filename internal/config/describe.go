@@ -170,7 +170,7 @@ func (c *Config) defaultOf(p *Property) string {
 
 // follows lists a broker property and those that it takes its value from where it is not set.
 func follows(name string) []string {
-	if p := scoped(name); p != nil {
+	if p := scoped(name); p != nil && p.bare != "" {
 		return []string{p.Name, p.bare}
 	}
 	for _, p := range table().topics {

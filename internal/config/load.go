@@ -228,7 +228,7 @@ func (l *loader) environ(environ []string) {
 		}
 		p := table().env[name]
 		if p == nil {
-			p = mechanismVariable(name)
+			p = cmp.Or(mechanismVariable(name), mirrorSourceVariable(name))
 		}
 		value = Unquoted(value)
 		of := variableWithFile(name)
@@ -346,6 +346,9 @@ func replacement(name string) string {
 	}
 	if strings.HasPrefix(name, providerPrefix) {
 		hint = "remove it: the providers ${file:path:key}, ${directory:path:file} and ${env:name} are built in, and others are not supported"
+	}
+	if strings.HasPrefix(name, mirrorSourcePrefix) {
+		hint = "put the source's addresses and credentials in a client properties file, and set mirror.source.<name>.config or mirror.source.dir"
 	}
 	if hint == "" && TopicProperty(name) != nil {
 		if s := TopicProperty(name).Synonyms; len(s) > 0 {

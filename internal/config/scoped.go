@@ -25,8 +25,11 @@ func perListener(name string) bool {
 		name == "max.connections" || name == "max.connection.creation.rate"
 }
 
-// scoped returns the property that a name stands for if it is for one listener, one SASL mechanism, or both; else nil.
+// scoped returns the property that a name stands for if it is for one listener, one SASL mechanism, both, or one mirror; else nil.
 func scoped(name string) *Property {
+	if p := mirrorSourceProperty(name); p != nil {
+		return p
+	}
 	listener, rest := "", name
 	if len(name) > len(listenerPrefix) && strings.EqualFold(name[:len(listenerPrefix)], listenerPrefix) {
 		l, property, ok := strings.Cut(name[len(listenerPrefix):], ".")

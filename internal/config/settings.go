@@ -152,6 +152,8 @@ type Settings struct {
 	Tiering Tiering
 	Backup  Backup
 
+	MirrorSourceDir string // mirror.source.dir
+
 	ReplicaLagTimeMax            time.Duration // replica.lag.time.max.ms
 	ReplicaFetchMaxBytes         int32         // replica.fetch.max.bytes
 	ReplicaFetchResponseMaxBytes int32         // replica.fetch.response.max.bytes

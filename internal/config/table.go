@@ -41,6 +41,7 @@ var sections = []struct {
 	{"Tiered storage", concat(storeProperties, uploadProperties, remoteReadProperties)},
 	{"Backup", backupProperties},
 	{"Cluster restore", concat(restoreProperties, restoreAccessProperties)},
+	{"Cluster mirroring", mirrorProperties},
 	{"Records", recordProperties},
 	{"Clients", concat(memoryProperties, clientProperties)},
 	{"Consumer groups", concat(coordinatorProperties, consumerGroupProperties, streamsGroupProperties)},

@@ -82,7 +82,7 @@ var (
 		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, // addresses: Listeners, RaftListenAddr
 		"listeners": true, "advertised.listeners": true, "listener.security.protocol.map": true, "inter.broker.listener.name": true, "security.inter.broker.protocol": true, "raft.new.nodes": true,
 		"log.roll.hours": true, "log.roll.jitter.hours": true, "log.retention.minutes": true, "log.retention.hours": true,
-		"log.flush.scheduler.interval.ms": true, "process.roles": true,
+		"log.flush.scheduler.interval.ms": true, "process.roles": true, "mirror.source.dir": true,
 		"group.share.record.lock.duration.ms": true, "group.share.delivery.count.limit": true, "group.share.partition.max.record.locks": true,
 	}
 )

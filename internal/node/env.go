@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"log/slog"
+	"net"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -34,6 +36,9 @@ type Env struct {
 	ObjectStore objectstore.Store
 	// RestoreStore, if not nil, replaces the store that restore.from selects.
 	RestoreStore objectstore.Store
+	// DialSource, if not nil, connects to the source of a mirror. Network does not, because its timeouts are too short
+	// for a connection between regions.
+	DialSource func(ctx context.Context, network, address string) (net.Conn, error)
 
 	unwatchedFS vfs.FS // FS without the detection of disk stalls
 }
@@ -44,6 +49,9 @@ func (e *Env) setDefaults() {
 	}
 	if e.Network == nil {
 		e.Network = rpc.TCP{}
+	}
+	if e.DialSource == nil {
+		e.DialSource = new(net.Dialer).DialContext
 	}
 	if e.Clock == nil {
 		e.Clock = clock.Wall{}

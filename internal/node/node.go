@@ -44,6 +44,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	mirrorsource "github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
@@ -117,6 +118,8 @@ type Node struct {
 	archive       *source.Store    // store and the source of a cluster restore; nil on a dedicated controller
 	restores      *restore.Manager // likewise
 	releaseStores []func()
+
+	mirrorSources *mirrorsource.Sources
 
 	schemas   *binding.Schemas
 	validator *validation.Validator
@@ -241,6 +244,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	}
 	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
 	n.replicate()
+	n.mirrorSources = n.newMirrorSources()
 	if err := n.buildTier(); err != nil {
 		return err
 	}
@@ -404,6 +408,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	}
 	n.parts.start("replicas", n.replicas.Run)
 	n.parts.start("repair", n.repairer.Run)
+	n.parts.start("mirror sources", n.mirrorSources.Run)
 	n.parts.start("share state", n.shareState.Run)
 	n.parts.start("dead letters", n.deadLetters.Run)
 	n.parts.start("share delivery", n.shares.Run)

@@ -1,11 +1,10 @@
 package command
 
 import (
-	"net"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/cli/properties"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/properties"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -83,25 +82,9 @@ func (c *Client) instead(given string) string {
 
 // parseSeeds reads a list of addresses.
 func parseSeeds(from, text string) ([]string, error) {
-	var seeds []string
-	for seed := range strings.SplitSeq(config.Unquoted(text), ",") {
-		seed = strings.TrimSpace(seed)
-		if seed == "" {
-			continue
-		}
-		if _, address, ok := strings.Cut(seed, "://"); ok {
-			seed = address // Kafka's clients pass over a protocol in front
-		}
-		if _, _, err := net.SplitHostPort(seed); err != nil {
-			if strings.Count(seed, ":") != 0 {
-				return nil, Usagef("%s %s: %q is not host:port", from, text, seed)
-			}
-			seed += ":9092"
-		}
-		seeds = append(seeds, seed)
-	}
-	if len(seeds) == 0 {
-		return nil, Usagef("%s %q contains no address; expected host:port, such as %s", from, text, defaultBootstrap)
+	seeds, err := properties.ParseServers(from, text)
+	if err != nil {
+		return nil, WithCode(ExitUsage, err)
 	}
 	return seeds, nil
 }

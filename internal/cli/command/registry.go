@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/cli/properties"
+	"github.com/chronik-stream/chronik/internal/config/properties"
 	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
@@ -51,7 +51,10 @@ func (c *Client) Registry(cmd *cobra.Command, address RegistryAddress) (*subject
 // RegistryWith is Registry for other properties than those of the command.
 func (c *Client) RegistryWith(cmd *cobra.Command, address RegistryAddress, p *properties.Properties) (*subjects.Client, error) {
 	c.cmd = cmd
-	return c.registry(address, p, func() (subjects.Access, error) { return p.RegistryCredentials(c.askLogin) })
+	return c.registry(address, p, func() (subjects.Access, error) {
+		found, err := p.RegistryCredentials(c.askLogin)
+		return subjects.Access{User: found.User, Password: found.Password, Token: found.Token}, err
+	})
 }
 
 // RegistryInheritsSASL reports whether each user of the connector presents their Kafka credentials to the registry.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/cli/properties"
+	"github.com/chronik-stream/chronik/internal/config/properties"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/schemacopy"
 	"github.com/chronik-stream/chronik/internal/ops/subjects"

@@ -42,7 +42,7 @@ var levels = map[string]int{
 
 	"internal/cluster": 4, "internal/replication": 4, "internal/replication/repair": 4, "internal/coordinator/binding": 4,
 
-	"internal/admin": 5, "internal/admin/exporter": 5, "internal/broker": 5, "internal/cli/properties": 5,
+	"internal/admin": 5, "internal/admin/exporter": 5, "internal/broker": 5,
 
 	"internal/node": 6, "internal/cli/command": 6,
 
@@ -74,6 +74,8 @@ var levels = map[string]int{
 	"internal/backup/source": 4, "internal/backup/seed": 5, "internal/backup/restore": 5,
 
 	"internal/broker/validation": 4,
+
+	"internal/config/properties": 2, "internal/mirror/source": 3,
 
 	"chroniktest": 7,
 
@@ -107,11 +109,11 @@ var outside = []struct {
 	{"google.golang.org/grpc", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/mirror/", "internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/mirror/", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/mirror/", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/", "internal/config/properties"}},
 	{"github.com/jhump/", []string{"internal/schema/protobuf"}},
 	{"github.com/dlclark/", []string{"internal/schema/jsonschema"}},
 	{"github.com/santhosh-tekuri/", nil}, // its initialization delays every start, so only tests use it
@@ -119,7 +121,7 @@ var outside = []struct {
 	{"github.com/Azure/", []string{"internal/objectstore/azure"}},
 	{module + "internal/objectstore/s3", []string{"cmd/"}},
 	{module + "internal/objectstore/azure", []string{"cmd/"}},
-	{"golang.org/x/oauth2", []string{"internal/cli/properties"}},
+	{"golang.org/x/oauth2", []string{"internal/config/properties"}},
 	{"github.com/HdrHistogram/", []string{"internal/cli/bench"}},
 	{"github.com/spf13/", []string{"internal/cli", "internal/cli/", "cmd/"}},
 	{"go.yaml.in/yaml/", []string{"internal/config", "internal/cli/command"}},
@@ -142,7 +144,7 @@ var osFiles = []string{
 
 // osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
 var osAllowed = []string{
-	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/cli/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
+	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/config/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
 	"internal/testutil/mutanttest", "internal/cli/mangen", "chroniktest",
 }
 

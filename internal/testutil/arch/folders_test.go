@@ -16,7 +16,7 @@ var layers = [][]string{
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"kafkadata", "peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
-	{"backup", "cluster", "console", "share"},
+	{"backup", "cluster", "console", "mirror", "share"},
 	{"admin", "broker", "registry"},
 	{"node"},
 	{"cli", "testutil"},

@@ -8,6 +8,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,10 @@ type Options struct {
 	FromZero bool
 	// SharedPeers gives all nodes the same peers and replace.disk.auto, as one template would.
 	SharedPeers bool
+	// Beside is a cluster whose network and latency this one shares. It must be closed after this one.
+	Beside *Cluster
+	// Prefix starts the host names of the nodes; "" stands for "node". Clusters on one network need different ones.
+	Prefix string
 	// Latency of a packet between two hosts; 0 stands for 100 us.
 	Latency time.Duration
 	// Flush is how long it takes to make a file or a directory durable. Where it takes no time, as with
@@ -131,14 +136,19 @@ func New(t testing.TB, o Options) *Cluster {
 	if o.Latency == 0 {
 		o.Latency = 100 * time.Microsecond
 	}
-	trips := &trips{usual: o.Latency, slow: map[[2]string]time.Duration{}}
-	c := &Cluster{t: t, o: o, Net: vnet.New(trips.latency), trips: trips, logs: &ring{}}
+	c := &Cluster{t: t, o: o, logs: &ring{}}
+	if o.Beside != nil {
+		c.Net, c.trips = o.Beside.Net, o.Beside.trips
+	} else {
+		c.trips = &trips{usual: o.Latency, slow: map[[2]string]time.Duration{}}
+		c.Net = vnet.New(c.trips.latency)
+	}
 	for i := range int32(o.Nodes) {
 		id := i + 1
 		if o.FromZero {
 			id = i
 		}
-		name := fmt.Sprintf("node%d", id)
+		name := fmt.Sprintf("%s%d", cmp.Or(o.Prefix, "node"), id)
 		n := &Node{ID: id, Name: name, first: name, c: c, disk: vfs.NewMem(), raft: raftstore.NewMemory()}
 		c.Net.Host(n.Name).Down()
 		n.disk.SetCapacity(o.Capacity, 0)
@@ -158,7 +168,9 @@ func (c *Cluster) Close() {
 		n.Kill()
 		n.bound.Wait()
 	}
-	c.Net.Close()
+	if c.o.Beside == nil {
+		c.Net.Close()
+	}
 	if c.t.Failed() && c.o.Logger == nil {
 		c.t.Logf("the last lines of the nodes:\n%s", c.logs)
 	}
@@ -382,7 +394,7 @@ func (n *Node) Start() {
 		Logger:   logger.With("at", n.Name),
 		Ready:    func(ready *node.Node) { r.node.Store(ready) },
 
-		ObjectStore: n.c.o.Store, RestoreStore: n.c.o.Source,
+		ObjectStore: n.c.o.Store, RestoreStore: n.c.o.Source, DialSource: r.net.DialContext,
 	}
 	n.bound.Go(func() {
 		defer close(r.done)

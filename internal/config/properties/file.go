@@ -1,6 +1,8 @@
 package properties
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,13 +12,31 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
 // ReadText returns the text of a small file in UTF-8, however it was saved, without the ends of its last lines.
-func ReadText(name string) (string, error) { return read(name, text.ReadSmall) }
+func ReadText(name string) (string, error) { return new(Properties).readText(name) }
 
-func read(name string, as func(io.Reader) (string, error)) (string, error) {
-	f, err := os.Open(name)
+func (p *Properties) readText(name string) (string, error) { return p.read(name, text.ReadSmall) }
+
+func (p *Properties) readStore(name string) ([]byte, error) {
+	if p.ReadFile != nil {
+		return p.ReadFile(name)
+	}
+	return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore)
+}
+
+func (p *Properties) read(name string, as func(io.Reader) (string, error)) (string, error) {
+	if p.ReadFile != nil {
+		content, err := p.ReadFile(name)
+		if err != nil {
+			return "", err
+		}
+		return as(bytes.NewReader(content))
+	}
+	f, err := os.Open(name) // a command also accepts a pipe
 	if err != nil {
 		return "", err
 	}
@@ -34,8 +54,10 @@ func reason(err error) string {
 }
 
 // ReadFile returns all properties of a file. from is the flag or variable that names the file.
-func ReadFile(from, name string) ([]text.Property, error) {
-	content, err := read(name, text.ReadProperties)
+func ReadFile(from, name string) ([]text.Property, error) { return new(Properties).lines(from, name) }
+
+func (p *Properties) lines(from, name string) ([]text.Property, error) {
+	content, err := p.read(name, text.ReadProperties)
 	if err != nil {
 		return nil, &config.Error{Name: from, Value: config.Redacted(name), Why: "cannot be read: " + reason(err), Hint: "use a Kafka client properties file"}
 	}
@@ -50,7 +72,7 @@ func ReadFile(from, name string) ([]text.Property, error) {
 // left out. Values may lie elsewhere, as in the settings of a node.
 func (p *Properties) File(from, name string, environ []string) error {
 	p.next(strings.HasPrefix(from, "-"))
-	lines, err := ReadFile(from, name)
+	lines, err := p.lines(from, name)
 	if err != nil {
 		return err
 	}
@@ -74,4 +96,22 @@ func (p *Properties) File(from, name string, environ []string) error {
 		}
 	}
 	return nil
+}
+
+// Fingerprint changes whenever a value, a key store or a trust store changes. It leaves out tokens and the stores
+// for an identity provider, which are read at each authentication.
+func (p *Properties) Fingerprint() [sha256.Size]byte {
+	h := sha256.New()
+	for i := range known {
+		v, set := p.values[&known[i]]
+		if !set {
+			continue
+		}
+		fmt.Fprintf(h, "%s=%q\n", known[i].name, v.text)
+		if strings.HasSuffix(known[i].name, ".location") {
+			content, _ := p.readStore(v.text) // Security reports an unreadable store
+			fmt.Fprintf(h, "%x\n", sha256.Sum256(content))
+		}
+	}
+	return [sha256.Size]byte(h.Sum(nil))
 }

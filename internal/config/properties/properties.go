@@ -127,6 +127,9 @@ type value struct {
 
 // Properties are those of one client.
 type Properties struct {
+	// ReadFile, if not nil, reads the properties file and the stores and tokens that it names.
+	ReadFile func(name string) ([]byte, error)
+
 	values map[*property]value
 	source int
 	typed  bool
@@ -207,7 +210,7 @@ func (p *Properties) Environment(environ []string) error {
 			continue // a composed environment often has empty variables
 		}
 		if of, inFile := strings.CutSuffix(given, "_FILE"); inFile && name == "" && names[of] != "" {
-			content, err := ReadText(text)
+			content, err := p.readText(text)
 			if err != nil {
 				return &config.Error{Name: given, Value: config.Redacted(text), Why: "cannot be read: " + reason(err)}
 			}

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
@@ -51,8 +50,14 @@ func (p *Properties) RegistryTLS(host string) (*tls.Config, error) {
 	return c, nil
 }
 
+// Credentials are a user and a password, or a token. The zero value is anonymous.
+type Credentials struct {
+	User, Password string
+	Token          func(context.Context) (string, error)
+}
+
 // RegistryCredentials returns the user and password, or the token, for a registry. ask is called for a missing password.
-func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) (access subjects.Access, err error) {
+func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) (access Credentials, err error) {
 	switch source := strings.ToUpper(p.get(registrySource)); {
 	case p.RegistryInheritsSASL():
 		return p.inheritedCredentials(ask)
@@ -69,7 +74,7 @@ func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) 
 	return access, err
 }
 
-func (p *Properties) inheritedCredentials(ask func(user string) (string, error)) (access subjects.Access, _ error) {
+func (p *Properties) inheritedCredentials(ask func(user string) (string, error)) (access Credentials, _ error) {
 	a, err := p.account()
 	switch {
 	case err != nil:

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
@@ -207,8 +206,6 @@ func (p *Properties) ShowsCertificate() bool {
 	return p.get("ssl.keystore.location") != "" || p.get("ssl.keystore.certificate.chain") != "" || p.get("ssl.certificate.location") != ""
 }
 
-func readStore(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) }
-
 // TLS makes the configuration of connections. Bind it to the host of each one with certs.ForHost.
 func (p *Properties) TLS() (*tls.Config, error) {
 	s := certs.Read(p.get)
@@ -224,7 +221,7 @@ func (p *Properties) TLS() (*tls.Config, error) {
 		text     *string
 	}{{"ssl.certificate.location", &s.Chain}, {"ssl.key.location", &s.Key}} {
 		if name := p.get(one.property); name != "" {
-			content, err := ReadText(name)
+			content, err := p.readText(name)
 			if err != nil {
 				return nil, p.wrong(one.property, "cannot be read: "+reason(err), "use a PEM file")
 			}
@@ -234,7 +231,7 @@ func (p *Properties) TLS() (*tls.Config, error) {
 	if s.Chain != "" && s.Key == "" && s.KeyStore == "" {
 		s.Key = s.Chain // one file has both
 	}
-	c, err := certs.Client(s, readStore)
+	c, err := certs.Client(s, p.readStore)
 	var e *certs.Error
 	if errors.As(err, &e) {
 		return nil, p.wrong(e.Property, e.Why, e.Hint)

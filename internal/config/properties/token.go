@@ -50,7 +50,7 @@ func (p *Properties) tokenSource(a *credentials) (func(context.Context) (string,
 		return nil, p.wrong(endpoint, "is missing: OAUTHBEARER requires a token", "set it to the token endpoint of the identity provider or to a file:/// URL, or set sasl.password to a token")
 	case at.Scheme == "file":
 		return func(context.Context) (string, error) {
-			token, err := ReadText(at.Path)
+			token, err := p.readText(at.Path)
 			if err != nil {
 				return "", p.wrong(endpoint, "cannot be read: "+reason(err), "use a file that contains a token")
 			}
@@ -64,7 +64,7 @@ func (p *Properties) tokenSource(a *credentials) (func(context.Context) (string,
 		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing", "set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret")
 	}
 	c := clientcredentials.Config{ClientID: a.user, ClientSecret: secret, TokenURL: at.String(), Scopes: strings.Fields(a.scope)}
-	transport := certs.ProviderTransport{Options: a.options, ReadFile: readStore}
+	transport := certs.ProviderTransport{Options: a.options, ReadFile: p.readStore}
 	if err := transport.Check(); err != nil && at.Scheme == "https" {
 		return nil, p.wrong("sasl.jaas.config", "option "+err.Error(), "")
 	}

@@ -1,0 +1,149 @@
+package source
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config/properties"
+	"github.com/chronik-stream/chronik/internal/security/certs"
+)
+
+const (
+	// ClientID identifies a mirror in the logs and quotas of its source.
+	ClientID = "chronik-mirror"
+
+	connectTimeout = 10 * time.Second // including the TLS handshake
+	retryTimeout   = 5 * time.Second
+	// maxResponse is the library's maximum. A source returns the first batch of a fetch whatever its size.
+	maxResponse = 1 << 30
+)
+
+type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// Client sends requests to one source. It neither produces nor joins a group, and never creates a topic.
+type Client struct {
+	*kgo.Client
+	*observer
+}
+
+func newClient(p *properties.Properties, path string, dial dialer) (*Client, error) {
+	servers, property, _ := p.Servers()
+	if servers == "" {
+		return nil, fmt.Errorf("%s does not set bootstrap.servers; add the addresses of the source's brokers", path)
+	}
+	seeds, err := properties.ParseServers(path+": "+property, servers)
+	if err != nil {
+		return nil, err
+	}
+	security, err := p.Security(func(string) (string, error) {
+		return "", fmt.Errorf("%s sets a user but no password; set sasl.password, or password in sasl.jaas.config", path)
+	})
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{observer: &observer{connects: map[int32]uint64{}}}
+	c.Client, err = kgo.NewClient(
+		kgo.SeedBrokers(seeds...),
+		kgo.ClientID(ClientID),
+		kgo.Dialer(secured(dial, security.TLS)),
+		kgo.SASL(security.Logins...),
+		kgo.WithHooks(hooks{c.observer}),
+		kgo.BrokerMaxReadBytes(maxResponse),
+		kgo.RetryTimeout(retryTimeout),
+		kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.MetadataMaxAge(time.Hour), // callers request metadata themselves, and an unused client must fall idle
+		kgo.DisableClientMetrics(),
+	)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return c, nil
+}
+
+// secured adds a timeout to dial and, unless config is nil, TLS.
+func secured(dial dialer, config *tls.Config) dialer {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		conn, err := dial(ctx, network, address)
+		if err != nil || config == nil {
+			return conn, err
+		}
+		host, _, _ := net.SplitHostPort(address)
+		encrypted := tls.Client(conn, certs.ForHost(config, host))
+		if err := encrypted.HandshakeContext(ctx); err != nil {
+			conn.Close()
+			return nil, &handshakeError{address, err}
+		}
+		return encrypted, nil
+	}
+}
+
+// ClusterID requests the source's cluster ID. Its errors are explained.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
+	resp, err := req.RequestWith(ctx, c)
+	if failure := c.failure.Load(); errors.Is(err, context.DeadlineExceeded) && failure != nil {
+		err = *failure // the library was still retrying it
+	}
+	if err != nil {
+		return "", Explain(err)
+	}
+	if resp.ClusterID == nil || *resp.ClusterID == "" {
+		return "", errors.New("the source reports no cluster ID; mirroring requires Kafka 2.8 or later")
+	}
+	return *resp.ClusterID, nil
+}
+
+// observer records what the connections of a client do.
+type observer struct {
+	worked  atomic.Bool           // the source has returned metadata
+	active  atomic.Bool           // a response has arrived since Sources last looked
+	failure atomic.Pointer[error] // of the last connection attempt
+
+	mu       sync.Mutex
+	connects map[int32]uint64
+}
+
+// Connects returns how many connections have been opened to a broker of the source. It rises before a new connection
+// carries a request, so a caller that reads it before a request and after the response notices every reconnect.
+func (o *observer) Connects(broker int32) uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.connects[broker]
+}
+
+// hooks keeps the library's callbacks out of the methods of Client.
+type hooks struct{ *observer }
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (h hooks) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err != nil {
+		err = fmt.Errorf("broker %s: %w", net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port))), err)
+		h.failure.Store(&err)
+		return
+	}
+	h.failure.Store(nil)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.connects[broker.NodeID]++
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (h hooks) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	h.active.Store(true)
+	if err == nil && kmsg.Key(key) == kmsg.Metadata {
+		h.worked.Store(true)
+	}
+}

@@ -1,0 +1,83 @@
+package source
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// handshakeError is a failed TLS handshake.
+type handshakeError struct {
+	address string
+	err     error
+}
+
+func (e *handshakeError) Error() string {
+	return fmt.Sprintf("the TLS handshake with %s failed: %v", e.address, e.err)
+}
+
+func (e *handshakeError) Unwrap() error { return e.err }
+
+// explained is an error with its remedy.
+type explained struct {
+	err    error
+	remedy string
+}
+
+func (e *explained) Error() string { return strings.TrimSuffix(e.err.Error(), ".") + "; " + e.remedy }
+
+func (e *explained) Unwrap() error { return e.err }
+
+// Explain adds the remedy to an error of a connection, of TLS, of SASL or of authorization. It returns other errors,
+// and errors that are already explained, unchanged.
+func Explain(err error) error {
+	if err == nil || is[*explained](err) {
+		return err
+	}
+	if remedy := remedy(err); remedy != "" {
+		return &explained{err, remedy}
+	}
+	return err
+}
+
+func remedy(err error) string {
+	const file = " in the mirror's properties file"
+	op, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case is[x509.UnknownAuthorityError](err):
+		return "set ssl.truststore.location" + file + " to the CA that issued the source's certificates"
+	case is[x509.HostnameError](err):
+		return "use a name from that certificate in bootstrap.servers and in the source's advertised listeners, or reissue the certificate"
+	case is[*tls.CertificateVerificationError](err):
+		return "renew the source's certificate, or check this node's clock"
+	case op != nil && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate"):
+		return "set ssl.keystore.location" + file + " to an unexpired client certificate from a CA that the source trusts"
+	case is[*handshakeError](err), is[*kgo.ErrFirstReadEOF](err), errors.Is(err, kerr.IllegalSaslState):
+		return "check that security.protocol" + file + " matches the source's listener"
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return "set sasl.mechanism" + file + " to a mechanism that the source enables"
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return "check the credentials and sasl.mechanism" + file
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return "on the source, grant the mirror's user READ and DESCRIBE_CONFIGS on the topic"
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
+		return "on the source, grant the mirror's user DESCRIBE on the group"
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return "on the source, grant the mirror's user DESCRIBE and DESCRIBE_CONFIGS on the cluster"
+	case op != nil && op.Op == "dial", errors.Is(err, context.DeadlineExceeded):
+		return "check that the source is running, and that this node can reach its bootstrap servers and advertised addresses"
+	}
+	return ""
+}
+
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
