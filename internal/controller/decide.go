@@ -143,20 +143,6 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.restoreTopic(k.RestoreTopic)
 	case *clusterv1.Command_CompleteRestore:
 		return d.completeRestore(k.CompleteRestore)
-	case *clusterv1.Command_PutMirror:
-		return d.putMirror(k.PutMirror)
-	case *clusterv1.Command_DeleteMirror:
-		return d.deleteMirror(k.DeleteMirror)
-	case *clusterv1.Command_ChangeMirror:
-		return d.changeMirror(k.ChangeMirror)
-	case *clusterv1.Command_ReverseMirrorTopic:
-		return d.reverseMirrorTopic(k.ReverseMirrorTopic)
-	case *clusterv1.Command_SyncMirrorTopic:
-		return d.syncMirrorTopic(k.SyncMirrorTopic)
-	case *clusterv1.Command_FinishPromotion:
-		return d.finishPromotion(k.FinishPromotion)
-	case *clusterv1.Command_ReportMirror:
-		return d.reportMirror(k.ReportMirror)
 	case *clusterv1.Command_DeleteTopics:
 		return d.deleteTopics(k.DeleteTopics)
 	case *clusterv1.Command_CreatePartitions:
@@ -225,6 +211,26 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.admitNode(k.AdmitNode)
 	case *clusterv1.Command_UnregisterBroker:
 		return d.unregisterBroker(k.UnregisterBroker)
+	}
+	return d.decideMirroring(cmd)
+}
+
+func (d *decision) decideMirroring(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.Error) {
+	switch k := cmd.GetKind().(type) {
+	case *clusterv1.Command_PutMirror:
+		return d.putMirror(k.PutMirror)
+	case *clusterv1.Command_DeleteMirror:
+		return d.deleteMirror(k.DeleteMirror)
+	case *clusterv1.Command_ChangeMirror:
+		return d.changeMirror(k.ChangeMirror)
+	case *clusterv1.Command_ReverseMirrorTopic:
+		return d.reverseMirrorTopic(k.ReverseMirrorTopic)
+	case *clusterv1.Command_SyncMirrorTopic:
+		return d.syncMirrorTopic(k.SyncMirrorTopic)
+	case *clusterv1.Command_FinishPromotion:
+		return d.finishPromotion(k.FinishPromotion)
+	case *clusterv1.Command_ReportMirror:
+		return d.reportMirror(k.ReportMirror)
 	}
 	return nil, metadata.Errorf(metadata.CodeUnsupportedVersion,
 		"the controller does not support this command because it runs an older version than the broker that sent it; upgrade all nodes")

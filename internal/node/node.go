@@ -44,6 +44,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	mirrorfetch "github.com/chronik-stream/chronik/internal/mirror/fetch"
 	mirrorsource "github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -115,8 +116,9 @@ type Node struct {
 	tier   *tier.Manager     // likewise
 	remote *remote.Reader    // likewise
 
-	archive       *source.Store    // store and the source of a cluster restore; nil on a dedicated controller
-	restores      *restore.Manager // likewise
+	archive       *source.Store        // store and the source of a cluster restore; nil on a dedicated controller
+	mirrorFetch   *mirrorfetch.Manager // nil on a node that is only a controller
+	restores      *restore.Manager     // likewise
 	releaseStores []func()
 
 	mirrorSources *mirrorsource.Sources
@@ -250,6 +252,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	}
 	n.buildRestores()
 	n.buildBackup()
+	n.buildMirrorFetch()
 	if n.users, err = n.initialUsers(); err != nil {
 		return err
 	}
@@ -453,6 +456,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if n.restores != nil {
 		n.parts.start("restores", n.restores.Run)
 	}
+	n.parts.start("mirrored partitions", n.mirrorFetch.Run)
 	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
 	close(n.registry.ready)
 	n.setPhase("")

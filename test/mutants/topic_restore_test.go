@@ -37,8 +37,8 @@ var topicRestoreMutants = []mutant{
 		Tests: tests{"test/backup": "TestAPartitionOpensAfterItsISRHasTheRecords"},
 		Edits: []edit{{
 			File: "internal/replica/copy.go",
-			Old:  `return end > 0 && f.synced < end`,
-			New:  `return !MUTATED && end > 0 && f.synced < end`,
+			Old:  `return f.synced < end`,
+			New:  `return !MUTATED && f.synced < end`,
 		}},
 	},
 	{

@@ -1,0 +1,185 @@
+package fetch
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// earliest is the timestamp with which ListOffsets returns the log start offset.
+const earliest = -2
+
+// fetch requests the records after the ends of the copies, and appends them.
+func (w *worker) fetch(connects uint64) error {
+	req := newFetchRequest(idleWait)
+	w.size = min(w.size, w.sizeLimit())
+	req.MaxBytes = int32(w.size)
+	var asked []*partition
+	for _, p := range w.partitions {
+		if log := p.copy.State(); p.window.full(log.HighWatermark) {
+			req.MaxWaitMillis = int32(busyWait.Milliseconds())
+		} else {
+			req.add(p, log.End, max(w.size/min(len(w.partitions), 4), smallestFetch))
+			asked = append(asked, p)
+		}
+	}
+	if len(asked) == 0 {
+		return clock.Sleep(w.l.ctx, busyWait)
+	}
+	sent := w.l.m.o.Clock.NowMillis()
+	return w.send(req, func(resp *fetchResponse) (err error) {
+		w.size = min(max(4*resp.bytes, w.size/2, smallestFetch), largestFetch)
+		if resp.named && resp.bytes > 0 { // the topic may have been recreated, with the same leader epoch
+			if asked, err = w.identify(asked); err != nil {
+				return err
+			}
+		}
+		if w.client.Connects(w.broker) != connects {
+			return nil // the next pass compares the logs
+		}
+		return w.takeAll(asked, resp, sent)
+	})
+}
+
+func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) error {
+	var outOfRange []*partition
+	served := map[*partition]bool{}
+	w.keep(asked, func(p *partition) error {
+		switch r := resp.partitions[p.atSource()]; {
+		case r == nil:
+			return errOmitted
+		case r.ErrorCode == kerr.OffsetOutOfRange.Code:
+			outOfRange = append(outOfRange, p)
+		case r.ErrorCode != 0:
+			return kerr.ErrorForCode(r.ErrorCode)
+		case p.active():
+			served[p] = len(r.RecordBatches) > 0
+			return p.take(r, r == resp.first, sent)
+		}
+		return nil
+	})
+	// The source fills a response in the order of the request, and only its first batch may exceed the limits.
+	last := slices.DeleteFunc(slices.Clone(w.partitions), func(p *partition) bool { return !served[p] })
+	w.partitions = append(slices.DeleteFunc(w.partitions, func(p *partition) bool { return served[p] }), last...)
+	return w.relocate(outOfRange)
+}
+
+// take appends the batches of a response that was requested at a time, and follows the source's log start.
+func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent int64) error {
+	log := p.copy.State()
+	if r.HighWatermark < 0 {
+		return fmt.Errorf("%w: the high watermark is %d", mirror.ErrCorrupt, r.HighWatermark)
+	}
+	response := mirror.Response{Records: r.RecordBatches, HighWatermark: r.HighWatermark, LeaderEpoch: p.sourceEpoch, First: first}
+	batches, invalid := response.Batches(log.Start, log.End)
+
+	p.mu.Lock()
+	if log.Start == log.End {
+		p.progress.Began = mirror.Observation{Offset: log.End, Millis: sent}
+	}
+	p.progress.Commit(log.HighWatermark)
+	lag := p.m.o.Clock.NowMillis() - p.progress.CompleteMillis(log.End)
+	p.progress.Observe(mirror.Observation{Offset: r.HighWatermark, Millis: sent}, p.sourceEpoch)
+	p.mu.Unlock()
+
+	if c := p.replica.Config(); c.Compacted() && log.Start < log.End {
+		if err := mirror.CheckPurges(batches, log.End, lag, c.DeleteRetentionMillis); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(p.append(batches), invalid); err != nil {
+		return err
+	}
+	p.copy.FollowStart(r.LogStartOffset)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stored.GetProgress() == nil {
+		signal(p.m.reportWake)
+	}
+	p.fetched, p.trouble = sent, trouble{}
+	return nil
+}
+
+// append appends the batches whose leader epochs are below the partition's. For the others, it requests a higher epoch.
+func (p *partition) append(batches []record.Batch) error {
+	if i := slices.IndexFunc(batches, func(b record.Batch) bool { return b.LeaderEpoch() >= p.epoch }); i >= 0 {
+		p.mu.Lock()
+		p.raise = max(batches[i].LeaderEpoch(), p.sourceEpoch)
+		p.mu.Unlock()
+		signal(p.m.reportWake)
+		batches = batches[:i]
+	}
+	if len(batches) == 0 {
+		return nil
+	}
+	if _, err := p.copy.Append(batches); err != nil {
+		return fmt.Errorf("cannot append to the local log: %w", err)
+	}
+	size := 0
+	for _, b := range batches {
+		size += len(b)
+	}
+	p.window.add(p.copy.End(), size)
+	p.m.copied.WithLabelValues(p.mirror).Add(float64(size))
+	return nil
+}
+
+// relocate handles partitions whose end is outside the source's log.
+func (w *worker) relocate(partitions []*partition) error {
+	if len(partitions) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrListOffsetsRequest()
+	topics := map[string]int{}
+	for _, p := range partitions {
+		if _, listed := topics[p.name]; !listed {
+			topics[p.name] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.name})
+		}
+		t := &req.Topics[topics[p.name]]
+		t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+			Partition: p.index, CurrentLeaderEpoch: p.sourceEpoch, Timestamp: earliest, MaxNumOffsets: 1,
+		})
+	}
+	resp, err := request[*kmsg.ListOffsetsResponse](w, req)
+	if err != nil {
+		return err
+	}
+	starts := map[sourcePartition]kmsg.ListOffsetsResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			starts[sourcePartition{t.Topic, p.Partition}] = p
+		}
+	}
+	w.keep(partitions, func(p *partition) error {
+		switch start, found := starts[p.atSource()]; {
+		case !found:
+			return errOmitted
+		case start.ErrorCode != 0:
+			return kerr.ErrorForCode(start.ErrorCode)
+		default:
+			return p.startAt(start.Offset)
+		}
+	})
+	return nil
+}
+
+// startAt moves a copy that has not begun to the source's log start. For any other copy it returns the loss.
+func (p *partition) startAt(sourceStart int64) error {
+	log := p.copy.State()
+	p.mu.Lock()
+	begun := log.Start < log.End || p.progress.SourceEnd >= 0 && sourceStart > p.progress.Began.Offset
+	p.mu.Unlock()
+	if begun || sourceStart <= log.End {
+		return mirror.OutOfRange(log.End, sourceStart)
+	}
+	return p.copy.MoveTo(sourceStart)
+}

@@ -1,0 +1,187 @@
+// Package fetch copies the records of mirrored partitions, and performs a broker's part of cutovers and failbacks.
+//
+// The leader of a partition fetches from the source as an ordinary consumer, and appends the batches unchanged. It
+// stores nothing else: a later leader continues at its log end. Before the first fetch, and after every reconnect or
+// error, it checks that the source's log still continues the copy.
+//
+// # Goroutines
+//
+// Run follows the metadata, and a reporter sends the partitions' requests to the controller. Each mirror has a link,
+// which finds the source's leaders and runs a worker for each of them. A partition belongs to its link or to one worker
+// at a time. After any error it returns to the link, so that it delays no other partition.
+package fetch
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/replica"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// scanPause separates the scans of the image, which changes with every report.
+const scanPause = 20 * time.Millisecond
+
+// Cluster provides the metadata and the controller.
+type Cluster interface {
+	Image() *metadata.Image
+	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
+}
+
+// Options configure a Manager. All fields are required.
+type Options struct {
+	NodeID   int32
+	Cluster  Cluster
+	Replicas *replica.Manager
+	Sources  *source.Sources
+	// Memory is charged for the responses.
+	Memory *memory.Account
+
+	Registerer prometheus.Registerer
+	Clock      clock.Clock
+	Logger     *slog.Logger
+}
+
+// Manager mirrors the partitions of one broker.
+type Manager struct {
+	o      Options
+	copied *prometheus.CounterVec
+
+	partitions atomic.Pointer[map[partitionID]*partition] // replaced by Run
+	links      map[string]*link                           // Run's alone
+	announced  atomic.Uint64                              // the index of the last image that has woken Run
+	wake       chan struct{}                              // capacity 1
+	reportWake chan struct{}                              // capacity 1
+}
+
+// New returns a Manager. It sends no request before Run.
+func New(o Options) *Manager {
+	m := &Manager{o: o, links: map[string]*link{}, wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1)}
+	m.partitions.Store(&map[partitionID]*partition{})
+	m.copied = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "chronik_mirror_copied_bytes_total", Help: "Bytes of record batches that this broker has appended from a mirror's source.",
+	}, []string{"mirror"})
+	o.Registerer.MustRegister(m.copied)
+	return m
+}
+
+// signal wakes the receiver of a channel of capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// OnImage implements metadata.Subscriber.
+func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
+	changed := d.Mirrors
+	if len(img.Mirrors()) > 0 && !changed {
+		for _, td := range d.Topics() {
+			t := img.TopicByID(td.ID)
+			changed = changed || t == nil || t.Mirror != nil
+		}
+	}
+	if changed {
+		m.announced.Store(img.Index())
+		signal(m.wake)
+	}
+}
+
+// Run works until ctx is done. The broker must be registered.
+func (m *Manager) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { m.report(ctx) })
+	for {
+		img := m.o.Cluster.Image()
+		m.updateLinks(ctx, img, &wg)
+		m.updatePartitions(img)
+		if clock.Sleep(ctx, scanPause) != nil {
+			return nil
+		}
+		if img.Index() < m.announced.Load() { // the cluster publishes an image only after all subscribers have seen it
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.wake:
+		}
+	}
+}
+
+func (m *Manager) updateLinks(ctx context.Context, img *metadata.Image, wg *sync.WaitGroup) {
+	for name, l := range m.links {
+		if img.Mirror(name) == nil {
+			l.cancel()
+			delete(m.links, name)
+			m.copied.DeleteLabelValues(name)
+		}
+	}
+	for _, mirror := range img.Mirrors() {
+		l := m.links[mirror.GetName()]
+		if l == nil {
+			l = newLink(ctx, m, mirror.GetName())
+			m.links[mirror.GetName()] = l
+			wg.Go(l.run)
+		}
+		l.rate.Store(mirror.GetMaxBytesPerSecond())
+	}
+}
+
+// updatePartitions makes m.partitions match an image. Each leader epoch gets a new partition.
+func (m *Manager) updatePartitions(img *metadata.Image) {
+	old, next := *m.partitions.Load(), map[partitionID]*partition{}
+	if len(old)+len(m.links) == 0 {
+		return
+	}
+	added := map[*link][]*partition{}
+	for t, state := range img.BrokerPartitions(m.o.NodeID, metadata.RoleReplica) {
+		l, phase := m.links[t.Mirror.GetMirror()], state.Mirror().GetPhase()
+		if l == nil || !state.ReadOnly() || state.Restoring || state.Leader != m.o.NodeID && phase != truncating {
+			continue
+		}
+		id := partitionID{t.ID, state.Index}
+		p := old[id]
+		if p == nil || p.epoch != state.LeaderEpoch {
+			if p = newPartition(m, t, state, p); phase == copying {
+				added[l] = append(added[l], p)
+			}
+		}
+		p.update(t, state, img.Mirror(l.name).GetPaused())
+		next[id] = p
+	}
+	for id, p := range old {
+		if next[id] != p {
+			p.ended.Store(true)
+		}
+	}
+	m.partitions.Store(&next)
+	for _, l := range m.links {
+		l.add(added[l]...) // also wakes it for resumed partitions
+	}
+	signal(m.reportWake)
+}
+
+// Status describes the partitions of a mirror that this broker leads, before they are open.
+func (m *Manager) Status(mirror string) (list []*mirrorv1.PartitionStatus) {
+	for _, p := range *m.partitions.Load() {
+		if p.mirror == mirror {
+			if s := p.status(); s != nil {
+				list = append(list, s)
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,197 @@
+package fetch
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/replica"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const (
+	copying    = clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+	sealing    = clusterv1.MirrorPhase_MIRROR_PHASE_SEALING
+	truncating = clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
+)
+
+const (
+	// lossPatience is how long a loss must persist before it stops the topic. A broker that has just started, or has
+	// stale metadata, also reports missing topics.
+	lossPatience = 10 * time.Second
+	// errorPatience keeps the errors of an ordinary election out of the log.
+	errorPatience = 10 * time.Second
+	shortestRetry = 50 * time.Millisecond
+	longestRetry  = 5 * time.Second
+)
+
+type partitionID struct {
+	topic metadata.ID
+	index int32
+}
+
+// partition is a mirrored partition during one local leader epoch.
+type partition struct {
+	partitionID
+	m             *Manager
+	name, mirror  string
+	sourceCluster string
+	epoch         int32
+	phase         clusterv1.MirrorPhase
+	ended         atomic.Bool
+
+	// These belong to the link or the worker that has the partition.
+	sourceID    metadata.ID // the topic's current ID at the source
+	sourceEpoch int32
+	verified    bool
+	connects    uint64 // source.Client.Connects when the logs were compared
+	window      window
+
+	mu       sync.Mutex
+	origin   *clusterv1.MirrorTopic
+	stored   *clusterv1.MirrorPartition
+	paused   bool
+	leads    bool
+	replica  *replica.Partition // nil until open succeeds, like copy
+	copy     *replica.Copy
+	progress mirror.Progress
+	fetched  int64 // the time of the last successful fetch
+	trouble  trouble
+	stop     string // the reason to report
+	raise    int32  // the source's epoch to report, or -1
+}
+
+// trouble is a series of failures. It is zero after a success.
+type trouble struct {
+	err                   error
+	since, lossSince, due time.Time
+	logged                bool
+}
+
+// newPartition takes the progress from the previous leader epoch, if this broker had the partition then.
+func newPartition(m *Manager, t *metadata.Topic, state *metadata.Partition, previous *partition) *partition {
+	p := &partition{
+		partitionID: partitionID{t.ID, state.Index}, m: m, name: t.Name, mirror: t.Mirror.GetMirror(), sourceCluster: t.Mirror.GetSourceClusterId(),
+		epoch: state.LeaderEpoch, phase: state.Mirror().GetPhase(), leads: state.Leader == m.o.NodeID, raise: -1,
+		progress: mirror.ProgressOf(state.Mirror().GetProgress(), t.Mirror.GetSinceMs()),
+	}
+	if previous != nil && previous.phase == copying && p.phase != truncating && t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_PROMOTED {
+		previous.mu.Lock()
+		defer previous.mu.Unlock()
+		if previous.progress.Synced.Millis >= p.progress.Synced.Millis {
+			p.progress = previous.progress
+		}
+	}
+	return p
+}
+
+// update takes the newest metadata. A change of the topic's state forgets earlier failures.
+func (p *partition) update(t *metadata.Topic, state *metadata.Partition, mirrorPaused bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.Mirror.GetSinceMs() != p.origin.GetSinceMs() || mirrorPaused != p.paused {
+		p.stop, p.trouble = "", trouble{}
+	}
+	p.origin, p.stored, p.paused = t.Mirror, state.Mirror(), mirrorPaused
+}
+
+// active reports whether the partition should be fetched.
+func (p *partition) active() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.origin.GetState()
+	return !p.ended.Load() && !p.paused && p.stop == "" && p.raise < 0 &&
+		(state == clusterv1.MirrorState_MIRROR_STATE_MIRRORING || state == clusterv1.MirrorState_MIRROR_STATE_PROMOTING)
+}
+
+// open finds the log. It fails until the replica has prepared it for the leader epoch.
+func (p *partition) open() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.copy != nil {
+		return nil
+	}
+	r, err := p.m.o.Replicas.ByID(p.topic, p.index)
+	if err == nil {
+		p.replica = r
+		p.copy, err = r.Mirror(p.epoch)
+	}
+	if err != nil {
+		return fmt.Errorf("the local log is not ready: %w", err)
+	}
+	return nil
+}
+
+// fail schedules the next attempt, and requests a stop if a loss persists.
+func (p *partition) fail(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now, t := time.Now(), &p.trouble
+	if t.err == nil {
+		t.since = now
+	}
+	t.err, t.due = source.Explain(err), now.Add(clock.Backoff(now.Sub(t.since), shortestRetry, longestRetry))
+	var loss mirror.Loss
+	switch {
+	case !errors.As(err, &loss):
+		t.lossSince = time.Time{}
+	case t.lossSince.IsZero():
+		t.lossSince = now
+	case now.Sub(t.lossSince) >= lossPatience:
+		p.stop = fmt.Sprintf("partition %d: %s", p.index, loss)
+		p.m.o.Logger.Error("stopping mirrored topic", "mirror", p.mirror, "topic", p.name, "reason", p.stop)
+		signal(p.m.reportWake)
+	}
+}
+
+// overdue returns the error of a series of failures once, when it has lasted for errorPatience.
+func (p *partition) overdue() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t := &p.trouble; t.err != nil && !t.logged && time.Since(t.since) >= errorPatience {
+		t.logged = true
+		return t.err
+	}
+	return nil
+}
+
+// due returns the earliest time of the next attempt.
+func (p *partition) due() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.trouble.due
+}
+
+// status returns nil if this broker does not lead the partition.
+func (p *partition) status() *mirrorv1.PartitionStatus {
+	if !p.leads {
+		return nil
+	}
+	err := p.open()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil {
+		return nil
+	}
+	log := p.copy.State()
+	p.progress.Commit(log.HighWatermark)
+	s := &mirrorv1.PartitionStatus{
+		TopicId: p.topic[:], Index: p.index, LeaderEpoch: p.epoch,
+		LogStart: log.Start, HighWatermark: log.HighWatermark, LastEpoch: log.CommittedEpoch, LastStable: log.LastStable,
+		SourceEnd: p.progress.SourceEnd, SyncedMs: p.progress.Synced.Millis, FetchedMs: p.fetched,
+	}
+	switch {
+	case p.trouble.err != nil:
+		s.Error = metadata.Clip(p.trouble.err.Error())
+	case !p.replica.InSync():
+		s.Error = "the partition has fewer in-sync replicas than min.insync.replicas"
+	}
+	return s
+}

@@ -1,0 +1,160 @@
+package fetch
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+var errMoved = errors.New("the source has elected another leader")
+
+// comparison gathers the evidence for one partition that has records.
+type comparison struct {
+	p       *partition
+	tail    mirror.Tail
+	history mirror.History
+	err     error
+}
+
+// verify checks that the source's logs continue the copies.
+func (w *worker) verify(partitions []*partition) error {
+	partitions, err := w.identify(partitions)
+	if err != nil {
+		return err
+	}
+	var list []*comparison
+	comparisons := map[*partition]*comparison{}
+	for _, p := range partitions {
+		if log := p.copy.State(); log.End > log.Start {
+			c := &comparison{p: p, tail: mirror.Tail{End: log.End, Epoch: log.LastEpoch, Compacted: p.replica.Config().Compacted()}}
+			c.tail.Last, c.err = p.copy.LastHeader()
+			list, comparisons[p] = append(list, c), c
+		}
+	}
+	if err := w.requestEpochEnds(list); err != nil {
+		return err
+	}
+	for len(list) > 0 {
+		if list, err = w.requestLastBatches(list); err != nil {
+			return err
+		}
+	}
+	connects := w.client.Connects(w.broker)
+	w.keep(partitions, func(p *partition) (err error) {
+		if c := comparisons[p]; c != nil {
+			if err = c.err; err == nil {
+				err = c.tail.Continues(c.history)
+			}
+		}
+		p.verified, p.connects = err == nil, connects
+		return err
+	})
+	return nil
+}
+
+// identify returns the partitions that the worker's broker leads, in the mirrored cluster and topic.
+func (w *worker) identify(partitions []*partition) ([]*partition, error) {
+	leaders, err := requestLeaders(w.l.ctx, w.client.Broker(int(w.broker)), partitions)
+	if err != nil {
+		return nil, err
+	}
+	return w.keep(partitions, func(p *partition) error {
+		at, err := leaders.find(p)
+		switch {
+		case err != nil:
+			return err
+		case at.broker != w.broker, p.verified && (at.epoch != p.sourceEpoch || at.topicID != p.sourceID):
+			return errMoved
+		}
+		p.sourceID, p.sourceEpoch = at.topicID, at.epoch
+		return nil
+	}), nil
+}
+
+func (w *worker) requestEpochEnds(list []*comparison) error {
+	if len(list) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = -1
+	topics := map[string]int{}
+	for _, c := range list {
+		if _, listed := topics[c.p.name]; !listed {
+			topics[c.p.name] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: c.p.name})
+		}
+		t := &req.Topics[topics[c.p.name]]
+		t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			Partition: c.p.index, CurrentLeaderEpoch: c.p.sourceEpoch, LeaderEpoch: c.tail.Epoch,
+		})
+	}
+	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](w, req)
+	if err != nil {
+		return err
+	}
+	ends := map[sourcePartition]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			ends[sourcePartition{t.Topic, p.Partition}] = p
+		}
+	}
+	for _, c := range list {
+		switch end, found := ends[c.p.atSource()]; {
+		case !found:
+			c.err = errOmitted
+		case end.ErrorCode != 0:
+			c.err = kerr.ErrorForCode(end.ErrorCode)
+		default:
+			c.history.Epoch, c.history.EpochEnd = end.LeaderEpoch, end.EndOffset
+		}
+	}
+	return nil
+}
+
+// requestLastBatches fetches the last copied batches again, as many as fit into one response, and returns the rest of
+// the list. It needs only their headers, but Kafka returns nothing of a batch that exceeds the limit.
+func (w *worker) requestLastBatches(list []*comparison) (rest []*comparison, _ error) {
+	req := newFetchRequest(0)
+	var asked []*comparison
+	for rest = list; len(rest) > 0 && int(req.MaxBytes) < w.sizeLimit(); rest = rest[1:] {
+		if c := rest[0]; c.err == nil && c.tail.Last != nil {
+			size := min(c.tail.Last.Length(), w.sizeLimit())
+			req.add(c.p, c.tail.End-1, size)
+			req.MaxBytes, asked = req.MaxBytes+int32(size), append(asked, c)
+		}
+	}
+	if len(asked) == 0 {
+		return rest, nil
+	}
+	return rest, w.send(req, func(resp *fetchResponse) error {
+		for _, c := range asked {
+			switch r := resp.partitions[c.p.atSource()]; {
+			case r == nil:
+				c.err = errOmitted
+			case r.ErrorCode == kerr.OffsetOutOfRange.Code: // the next fetch tells whether that is a loss
+			case r.ErrorCode != 0:
+				c.err = kerr.ErrorForCode(r.ErrorCode)
+			default:
+				c.history.Batch, c.err = firstHeader(r.RecordBatches)
+			}
+		}
+		return nil
+	})
+}
+
+// firstHeader returns a copy of the header of the first batch, or nil unless there is a complete batch of format 2.
+func firstHeader(records []byte) (record.Batch, error) {
+	b, _, err := record.Next(records)
+	if err != nil {
+		return nil, nil
+	}
+	if err := b.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", mirror.ErrCorrupt, err)
+	}
+	return append(record.Batch(nil), b[:record.HeaderSize]...), nil
+}

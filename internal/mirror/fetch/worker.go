@@ -1,0 +1,123 @@
+package fetch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+)
+
+const (
+	// idleWait is how long a fetch waits for records. New partitions wait as long to join it.
+	idleWait = 500 * time.Millisecond
+	// busyWait replaces idleWait while a partition waits for its followers.
+	busyWait = 20 * time.Millisecond
+
+	// The size of a fetch follows that of the responses, so that an idle worker reserves little memory.
+	smallestFetch = 64 << 10
+	largestFetch  = 8 << 20
+)
+
+// worker fetches the partitions that one broker of the source leads.
+type worker struct {
+	queue
+	l      *link
+	broker int32
+
+	// These belong to run.
+	client     *source.Client
+	partitions []*partition // in the order of the next request
+	size       int
+}
+
+func newWorker(l *link, broker int32) *worker {
+	return &worker{queue: queue{wake: make(chan struct{}, 1)}, l: l, broker: broker, size: smallestFetch}
+}
+
+func (w *worker) run() {
+	for ctx := w.l.ctx; ctx.Err() == nil; {
+		w.partitions = slices.DeleteFunc(append(w.partitions, w.take()...), func(p *partition) bool {
+			idle := !p.active()
+			if idle {
+				w.l.add(p)
+			}
+			return idle
+		})
+		if len(w.partitions) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-w.wake:
+			}
+		} else if rest := w.l.throttle.Charge(0); rest > 0 {
+			_ = clock.Sleep(ctx, min(rest, idleWait))
+		} else if err := w.pass(); err != nil {
+			w.l.retry(err, w.partitions...)
+			w.partitions, w.size = nil, smallestFetch // a large response may have timed out
+		}
+	}
+}
+
+// pass compares the logs that need it, and fetches once. An error concerns all partitions that remain.
+func (w *worker) pass() error {
+	client, err := w.l.m.o.Sources.Client(w.l.name)
+	if err != nil {
+		return err
+	}
+	connects := client.Connects(w.broker)
+	var unverified []*partition
+	for _, p := range w.partitions {
+		if p.verified = p.verified && p.connects == connects && client == w.client; !p.verified {
+			unverified = append(unverified, p)
+		}
+	}
+	if w.client = client; len(unverified) > 0 {
+		return w.verify(unverified)
+	}
+	return w.fetch(connects)
+}
+
+// keep returns the partitions of a list that pass a check. The others go back to the link.
+func (w *worker) keep(list []*partition, check func(*partition) error) []*partition {
+	failed := map[*partition]bool{}
+	list = w.l.keep(slices.Clone(list), func(p *partition) error {
+		err := check(p)
+		if err != nil {
+			failed[p] = true
+		}
+		return err
+	})
+	if len(failed) > 0 {
+		w.partitions = slices.DeleteFunc(w.partitions, func(p *partition) bool { return failed[p] })
+	}
+	return list
+}
+
+// sizeLimit returns the size of the largest fetch that suits the memory account and the rate limit.
+func (w *worker) sizeLimit() int {
+	limit := min(largestFetch, w.l.m.o.Memory.Limit()/16)
+	if rate := w.l.rate.Load(); rate > 0 {
+		limit = min(limit, rate/4)
+	}
+	return int(max(limit, smallestFetch))
+}
+
+// window limits how far a leader's log gets ahead of its followers, which would otherwise leave the ISR.
+type window struct {
+	ends  []int64 // of the uncommitted appends
+	sizes []int
+	bytes int
+}
+
+const windowBytes = 16 << 20
+
+func (w *window) add(end int64, size int) {
+	w.ends, w.sizes, w.bytes = append(w.ends, end), append(w.sizes, size), w.bytes+size
+}
+
+func (w *window) full(highWatermark int64) bool {
+	for len(w.ends) > 0 && w.ends[0] <= highWatermark {
+		w.ends, w.sizes, w.bytes = w.ends[1:], w.sizes[1:], w.bytes-w.sizes[0]
+	}
+	return w.bytes >= windowBytes
+}
