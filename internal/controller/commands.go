@@ -132,6 +132,7 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_RepairPartitions]():   {Class: ClassUrgent},
 	kind[clusterv1.Command_AdmitNode]():          {Class: ClassClient},
 	kind[clusterv1.Command_UnregisterBroker]():   {Class: ClassClient},
+	kind[clusterv1.Command_SyncMirrorEntries]():  {Class: ClassClient},
 }
 
 func kind[T any]() reflect.Type { return reflect.TypeFor[*T]() }

@@ -221,6 +221,8 @@ func (d *decision) decideMirroring(cmd *clusterv1.Command) (*clusterv1.Answer, *
 		return d.putMirror(k.PutMirror)
 	case *clusterv1.Command_DeleteMirror:
 		return d.deleteMirror(k.DeleteMirror)
+	case *clusterv1.Command_SyncMirrorEntries:
+		return d.syncMirrorEntries(k.SyncMirrorEntries)
 	case *clusterv1.Command_ChangeMirror:
 		return d.changeMirror(k.ChangeMirror)
 	case *clusterv1.Command_ReverseMirrorTopic:

@@ -22,6 +22,7 @@ func (d *Draft) addACL(r *clusterv1.Acl) {
 func (d *Draft) removeACL(r *clusterv1.Acl) {
 	if b := ACLOf(r); d.ownACLs().Remove(b) {
 		d.aclChanged(b, ^uint64(0))
+		d.disown(MirrorEntry{ACL: b})
 	}
 }
 

@@ -51,6 +51,7 @@ type Draft struct {
 		quotas      bool
 		credentials bool
 		acls        bool
+		owners      bool
 		results     map[int32]struct{}
 		sorted      bool
 	}
@@ -130,6 +131,7 @@ func (d *Draft) apply(r *Record) {
 		d.putMirror(k.Mirror)
 	case *metadatav1.Record_MirrorRemoved:
 		d.removeMirror(k.MirrorRemoved.GetName())
+		d.disownAll(k.MirrorRemoved.GetName())
 	case *metadatav1.Record_MirrorTopic:
 		d.setMirrorTopic(k.MirrorTopic)
 	case *metadatav1.Record_MirrorPartition:
@@ -146,6 +148,8 @@ func (d *Draft) apply(r *Record) {
 		d.addACL(k.Acl)
 	case *metadatav1.Record_AclRemoved:
 		d.removeACL(k.AclRemoved)
+	case *metadatav1.Record_MirrorOwner:
+		d.setOwner(k.MirrorOwner)
 	case *metadatav1.Record_ProducerIds:
 		d.img.nextProducerID = k.ProducerIds.GetNext()
 		d.delta.ProducerIDs = true

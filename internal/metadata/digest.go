@@ -232,6 +232,7 @@ func (i *Image) restDigest() uint64 {
 	c.num(3, int64(i.term))
 	c.num(4, i.now)
 	c.num(5, i.nextProducerID)
+	c.num(100, int64(i.ownersDigest))
 	return c.sum()
 }
 

@@ -43,6 +43,7 @@ type Image struct {
 	credentials    []*ScramCredential // sorted by user and mechanism
 	loginSecret    []byte
 	acls           *acl.Set
+	owners         map[MirrorEntry]string // the mirror that has created an ACL or a quota
 	topics         [shards]*topicShard
 	names          [shards]map[string]ID
 	results        map[int32]*ring
@@ -57,6 +58,7 @@ type Image struct {
 	quotasDigest      uint64
 	credentialsDigest uint64
 	aclsDigest        uint64
+	ownersDigest      uint64
 	digest            uint64
 
 	// sorted is the sorted list of topic names, made at its first use. Images share it until a topic is

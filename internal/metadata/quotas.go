@@ -97,6 +97,7 @@ func (d *Draft) changeQuota(r *metadatav1.ClientQuota) {
 		d.img.quotas = slices.Delete(d.img.quotas, at, at+1)
 	}
 	for _, v := range r.GetValues() {
+		d.disown(MirrorEntry{Entity: changed.Entity, Quota: v.GetKey()})
 		if v.Value == nil {
 			delete(changed.Values, v.GetKey())
 		} else {

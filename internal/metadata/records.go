@@ -219,6 +219,8 @@ func checkShape(r *Record) error {
 		return checkACLRecord(k.Acl)
 	case *metadatav1.Record_AclRemoved:
 		return checkACLRecord(k.AclRemoved)
+	case *metadatav1.Record_MirrorOwner:
+		return checkOwnerRecord(k.MirrorOwner)
 	case *metadatav1.Record_ProducerIds:
 		if k.ProducerIds.GetNext() < 0 {
 			return fmt.Errorf("invalid next producer id %d", k.ProducerIds.GetNext())

@@ -117,6 +117,9 @@ func (i *Image) topicRecords(yield func(*Record) bool) bool {
 }
 
 func (i *Image) otherRecords(yield func(*Record) bool) bool {
+	if !i.ownerRecords(yield) {
+		return false
+	}
 	if i.nextProducerID != 0 {
 		if !yield(&Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: i.nextProducerID}}}) {
 			return false

@@ -206,6 +206,9 @@ func metadataRecord(rec *metadata.Record) item {
 		i.kind, i.fields = "acl", aclFields(k.Acl)
 	case *metadatav1.Record_AclRemoved:
 		i.kind, i.fields = "acl-removed", aclFields(k.AclRemoved)
+	case *metadatav1.Record_MirrorOwner:
+		r := k.MirrorOwner
+		i.kind, i.fields = "mirror-owner", []field{{"mirror", r.GetMirror()}, {"entry", metadata.MirrorEntryOf(r.GetEntry()).String()}}
 	case *metadatav1.Record_ProducerIds:
 		i.kind, i.fields = "producer-ids", []field{{"next", k.ProducerIds.GetNext()}}
 	case *metadatav1.Record_CommandResult:

@@ -3,6 +3,7 @@ package binding
 import (
 	"crypto/rand"
 	"fmt"
+	"math"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,9 @@ type Groups struct {
 	// assignable is the last image that changed what assignments depend on. Groups recheck their topics and patterns
 	// for each such image, and not for every change of a leader or an ISR.
 	assignable atomic.Pointer[metadata.Image]
+
+	mirrored atomic.Bool // an image had a mirror or a mirrored topic
+	copies   copyFence
 }
 
 // NewGroups returns a group coordinator without shards.
@@ -66,6 +70,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		Account:               group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer),
 		Deleted:               g.isDeleted,
 		PausedUntil:           g.pausedUntil,
+		Mirrored:              g.mirrored.Load,
 		NewID:                 NewMemberID,
 		View:                  g.view,
 		ChangeShareState:      g.changeShareState,
@@ -82,12 +87,22 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 // earlier leaders. So a topic that is missing from the image was deleted.
 func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(topicID) == nil }
 
-// pausedUntil keeps the offsets of a restored topic, which would otherwise expire before their consumers return.
-func (g *Groups) pausedUntil(topic string) int64 {
-	if t := g.Image().TopicByName(topic); t != nil && t.Restore != nil {
-		return t.Restore.PausedUntil(g.settings.Config().Backup.RestorePause)
+// pausedUntil keeps the offsets of a restored or mirrored topic, which would otherwise expire before their consumers
+// arrive. The retention of mirrored offsets starts with the cutover.
+func (g *Groups) pausedUntil(topic string) (until int64) {
+	t := g.Image().TopicByName(topic)
+	switch {
+	case t == nil:
+		return 0
+	case t.Mirroring():
+		return math.MaxInt64
+	case t.Mirror != nil:
+		until = t.Mirror.GetSinceMs() + g.settings.OffsetsRetention.Milliseconds()
 	}
-	return 0
+	if t.Restore != nil {
+		until = max(until, t.Restore.PausedUntil(g.settings.Config().Backup.RestorePause))
+	}
+	return until
 }
 
 func (g *Groups) view() group.View {
@@ -148,6 +163,9 @@ func (g *Groups) WriteMarker(partition int32, m replica.Marker, done func(error)
 func (g *Groups) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if affectsAssignments(g.assignable.Load(), img, d) {
 		g.assignable.Store(img)
+	}
+	if !g.mirrored.Load() && hasMirrors(img, d) {
+		g.mirrored.Store(true)
 	}
 	g.Coordinator.OnImage(img, d)
 	var deleted []group.DeletedTopic

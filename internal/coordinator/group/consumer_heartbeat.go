@@ -83,7 +83,7 @@ func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, an
 	}
 	g := m.groups[req.Group]
 	if req.Epoch != membership.JoinEpoch || g.modern() != nil {
-		return reject(req.Group, errNotOfType(g, Consumer), fail)
+		return reject(req.Group, m.errNoGroup(g, Consumer), fail)
 	}
 	draft := newConsumerGroup(m, req.Group)
 	h := draft.newHeartbeat(&req, answer)

@@ -39,6 +39,8 @@ type Options struct {
 	Deleted func(topicID [16]byte) bool
 	// PausedUntil returns the time before which the committed offsets of a topic do not expire. nil: there is none.
 	PausedUntil func(topic string) int64
+	// Mirrored reports whether the cluster has mirrored another one, whose group members may arrive. nil: it has not.
+	Mirrored func() bool
 	// View returns the current topics, ACLs and settings. Classic groups do not use it.
 	View func() View
 	// ChangeShareState reaches the coordinators of share state. Only share groups use it.

@@ -72,7 +72,7 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 	case g == nil && req.Generation < 0:
 		return nil
 	case g == nil:
-		return ErrGroupNotFound
+		return m.errNoGroup(g, Consumer)
 	case g.types[Share] != nil:
 		return g.types[Share].mayCommit(&req)
 	case req.Generation < 0 && g.empty():

@@ -141,7 +141,7 @@ func (m *Machine) ShareHeartbeat(now coordinator.Now, req ShareRequest, answer f
 		retry := func(now coordinator.Now) coordinator.Result { return m.ShareHeartbeat(now, req, answer) }
 		return draft.create(now, draft.shareHeartbeat(req, answer), retry)
 	case s == nil:
-		return reject(req.Group, errNotOfType(g, Share), fail)
+		return reject(req.Group, m.errNoGroup(g, Share), fail)
 	case s.ledger.DeletesGroup:
 		return reject(req.Group, ErrDeletingState, fail)
 	}

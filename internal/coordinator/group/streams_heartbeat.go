@@ -94,7 +94,7 @@ func (m *Machine) createStreamsGroup(now coordinator.Now, req StreamsRequest, an
 	case repaired != nil && !joins:
 		return reject(req.Group, ErrUnknownMember, h.fail)
 	case repaired == nil && (!joins || g.modern() != nil || g != nil && g.size() > 0):
-		return reject(req.Group, errNotOfType(g, Streams), h.fail)
+		return reject(req.Group, m.errNoGroup(g, Streams), h.fail)
 	}
 	if _, err := draft.plan(now, h); err != nil {
 		return reject(req.Group, err, h.fail)

@@ -288,6 +288,7 @@ type Record struct {
 	//	*Record_LoginSecret
 	//	*Record_Acl
 	//	*Record_AclRemoved
+	//	*Record_MirrorOwner
 	//	*Record_ProducerIds
 	//	*Record_CommandResult
 	//	*Record_Tier
@@ -538,6 +539,15 @@ func (x *Record) GetAclRemoved() *v1.Acl {
 	return nil
 }
 
+func (x *Record) GetMirrorOwner() *MirrorOwner {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorOwner); ok {
+			return x.MirrorOwner
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetProducerIds() *ProducerIds {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_ProducerIds); ok {
@@ -731,6 +741,11 @@ type Record_AclRemoved struct {
 	AclRemoved *v1.Acl `protobuf:"bytes,35,opt,name=acl_removed,json=aclRemoved,proto3,oneof"`
 }
 
+type Record_MirrorOwner struct {
+	// Written from chronik.mirror.version 1 on.
+	MirrorOwner *MirrorOwner `protobuf:"bytes,100,opt,name=mirror_owner,json=mirrorOwner,proto3,oneof"`
+}
+
 type Record_ProducerIds struct {
 	// 40 to 49: what is handed out once.
 	ProducerIds *ProducerIds `protobuf:"bytes,40,opt,name=producer_ids,json=producerIds,proto3,oneof"`
@@ -818,6 +833,8 @@ func (*Record_LoginSecret) isRecord_Kind() {}
 func (*Record_Acl) isRecord_Kind() {}
 
 func (*Record_AclRemoved) isRecord_Kind() {}
+
+func (*Record_MirrorOwner) isRecord_Kind() {}
 
 func (*Record_ProducerIds) isRecord_Kind() {}
 
@@ -2719,6 +2736,60 @@ func (x *ClientQuota) GetValues() []*v1.QuotaValue {
 	return nil
 }
 
+// MirrorOwner marks an existing ACL or quota as created by a mirror. The mark ends with the next record for that ACL
+// or quota, and with the mirror.
+type MirrorOwner struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Entry         *v1.MirrorEntry        `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorOwner) Reset() {
+	*x = MirrorOwner{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorOwner) ProtoMessage() {}
+
+func (x *MirrorOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorOwner.ProtoReflect.Descriptor instead.
+func (*MirrorOwner) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *MirrorOwner) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *MirrorOwner) GetEntry() *v1.MirrorEntry {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
 // ScramCredential sets what a user's password is checked with in one mechanism (RFC 5802). With a user and a mechanism alone, it takes that away.
 type ScramCredential struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2734,7 +2805,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2817,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2830,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -2815,7 +2886,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2898,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2911,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -2860,7 +2931,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +2943,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +2956,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -2908,7 +2979,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +2991,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3004,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -2967,7 +3038,7 @@ type KafkaOrigin_Broker struct {
 
 func (x *KafkaOrigin_Broker) Reset() {
 	*x = KafkaOrigin_Broker{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2979,7 +3050,7 @@ func (x *KafkaOrigin_Broker) String() string {
 func (*KafkaOrigin_Broker) ProtoMessage() {}
 
 func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3092,7 @@ type RestoreOrigin_Lowered struct {
 
 func (x *RestoreOrigin_Lowered) Reset() {
 	*x = RestoreOrigin_Lowered{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3104,7 @@ func (x *RestoreOrigin_Lowered) String() string {
 func (*RestoreOrigin_Lowered) ProtoMessage() {}
 
 func (x *RestoreOrigin_Lowered) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3081,7 +3152,7 @@ type RestoreOrigin_Ends struct {
 
 func (x *RestoreOrigin_Ends) Reset() {
 	*x = RestoreOrigin_Ends{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3164,7 @@ func (x *RestoreOrigin_Ends) String() string {
 func (*RestoreOrigin_Ends) ProtoMessage() {}
 
 func (x *RestoreOrigin_Ends) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3203,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3215,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3247,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3188,7 +3259,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3221,7 +3292,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3233,7 +3304,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3272,7 +3343,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\x91\x11\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xd8\x11\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -3299,6 +3370,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x03acl\x18\" \x01(\v2\x17.chronik.cluster.v1.AclH\x00R\x03acl\x12:\n" +
 	"\vacl_removed\x18# \x01(\v2\x17.chronik.cluster.v1.AclH\x00R\n" +
 	"aclRemoved\x12E\n" +
+	"\fmirror_owner\x18d \x01(\v2 .chronik.metadata.v1.MirrorOwnerH\x00R\vmirrorOwner\x12E\n" +
 	"\fproducer_ids\x18( \x01(\v2 .chronik.metadata.v1.ProducerIdsH\x00R\vproducerIds\x12K\n" +
 	"\x0ecommand_result\x18) \x01(\v2\".chronik.metadata.v1.CommandResultH\x00R\rcommandResult\x12/\n" +
 	"\x04tier\x182 \x01(\v2\x19.chronik.metadata.v1.TierH\x00R\x04tier\x12E\n" +
@@ -3493,7 +3565,10 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06_value\"~\n" +
 	"\vClientQuota\x127\n" +
 	"\x06entity\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.QuotaEntityR\x06entity\x126\n" +
-	"\x06values\x18\x02 \x03(\v2\x1e.chronik.cluster.v1.QuotaValueR\x06values\"\xda\x01\n" +
+	"\x06values\x18\x02 \x03(\v2\x1e.chronik.cluster.v1.QuotaValueR\x06values\"\\\n" +
+	"\vMirrorOwner\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x125\n" +
+	"\x05entry\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\"\xda\x01\n" +
 	"\x0fScramCredential\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12A\n" +
 	"\tmechanism\x18\x02 \x01(\x0e2#.chronik.metadata.v1.ScramMechanismR\tmechanism\x12\x12\n" +
@@ -3542,7 +3617,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -3574,34 +3649,36 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*StoreOwner)(nil),                  // 27: chronik.metadata.v1.StoreOwner
 	(*Config)(nil),                      // 28: chronik.metadata.v1.Config
 	(*ClientQuota)(nil),                 // 29: chronik.metadata.v1.ClientQuota
-	(*ScramCredential)(nil),             // 30: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 31: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 32: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 33: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 34: chronik.metadata.v1.KafkaOrigin.Broker
-	(*RestoreOrigin_Lowered)(nil),       // 35: chronik.metadata.v1.RestoreOrigin.Lowered
-	(*RestoreOrigin_Ends)(nil),          // 36: chronik.metadata.v1.RestoreOrigin.Ends
-	(*PartitionChange_Nodes)(nil),       // 37: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 38: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 39: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 40: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 41: chronik.cluster.v1.BackupState
-	(*v1.Mirror)(nil),                   // 42: chronik.cluster.v1.Mirror
-	(*v1.Founder)(nil),                  // 43: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 44: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 45: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 46: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 47: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 48: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 49: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 50: chronik.cluster.v1.BackupPoint
-	(*v1.MirrorTopic)(nil),              // 51: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),          // 52: chronik.cluster.v1.MirrorPartition
-	(*v1.TierPointer)(nil),              // 53: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 54: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 55: chronik.cluster.v1.QuotaValue
-	(*v1.RequestId)(nil),                // 56: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 57: chronik.cluster.v1.Answer
+	(*MirrorOwner)(nil),                 // 30: chronik.metadata.v1.MirrorOwner
+	(*ScramCredential)(nil),             // 31: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 32: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 33: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 34: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 35: chronik.metadata.v1.KafkaOrigin.Broker
+	(*RestoreOrigin_Lowered)(nil),       // 36: chronik.metadata.v1.RestoreOrigin.Lowered
+	(*RestoreOrigin_Ends)(nil),          // 37: chronik.metadata.v1.RestoreOrigin.Ends
+	(*PartitionChange_Nodes)(nil),       // 38: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 39: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 40: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 41: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 42: chronik.cluster.v1.BackupState
+	(*v1.Mirror)(nil),                   // 43: chronik.cluster.v1.Mirror
+	(*v1.Founder)(nil),                  // 44: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 45: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 46: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 47: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 48: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 49: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 50: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 51: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 52: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 53: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 54: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 55: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 56: chronik.cluster.v1.QuotaValue
+	(*v1.MirrorEntry)(nil),              // 57: chronik.cluster.v1.MirrorEntry
+	(*v1.RequestId)(nil),                // 58: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 59: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3623,59 +3700,61 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	20, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
 	28, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
 	29, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	30, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	31, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	40, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	40, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	32, // 23: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	33, // 24: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	25, // 25: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	26, // 26: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	27, // 27: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	41, // 28: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	42, // 29: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
-	22, // 30: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
-	23, // 31: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
-	24, // 32: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
-	43, // 33: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	44, // 34: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	45, // 35: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	46, // 36: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	47, // 37: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	46, // 38: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	48, // 39: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	49, // 40: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	7,  // 41: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	34, // 42: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	35, // 43: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	36, // 44: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
-	0,  // 45: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	19, // 46: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	50, // 47: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	37, // 48: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	38, // 49: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	37, // 50: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	37, // 51: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 52: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	37, // 53: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	37, // 54: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	37, // 55: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	19, // 56: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	51, // 57: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
-	52, // 58: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	53, // 59: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 60: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	39, // 61: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	54, // 62: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	55, // 63: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	2,  // 64: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	56, // 65: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	57, // 66: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	31, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	32, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	41, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	41, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	30, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
+	33, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	34, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	25, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	26, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	27, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	42, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	43, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
+	22, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
+	23, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
+	24, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
+	44, // 34: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	45, // 35: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	46, // 36: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	47, // 37: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	48, // 38: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	47, // 39: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	49, // 40: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	50, // 41: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	7,  // 42: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	35, // 43: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	36, // 44: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	37, // 45: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 46: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	19, // 47: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	51, // 48: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	38, // 49: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	39, // 50: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	38, // 51: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	38, // 52: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 53: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	38, // 54: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	38, // 55: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	38, // 56: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	19, // 57: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	52, // 58: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	53, // 59: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	54, // 60: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 61: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	40, // 62: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	55, // 63: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	56, // 64: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	57, // 65: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	2,  // 66: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	58, // 67: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	59, // 68: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -3706,6 +3785,7 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_LoginSecret)(nil),
 		(*Record_Acl)(nil),
 		(*Record_AclRemoved)(nil),
+		(*Record_MirrorOwner)(nil),
 		(*Record_ProducerIds)(nil),
 		(*Record_CommandResult)(nil),
 		(*Record_Tier)(nil),
@@ -3719,14 +3799,14 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[18].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[36].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

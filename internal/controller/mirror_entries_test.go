@@ -1,0 +1,74 @@
+package controller
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestAMirrorChangesOnlyItsOwnEntries(t *testing.T) {
+	img := metadata.Empty()
+	apply := func(records ...*metadata.Record) {
+		t.Helper()
+		var snapshot bytes.Buffer
+		img, _ = img.Apply(img.Index()+1, records)
+		err := metadata.WriteSnapshot(&snapshot, img)
+		if err == nil {
+			img, err = metadata.ReadSnapshot(&snapshot)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// sync sets an entry, or removes it with a negative value, and checks the outcome.
+	sync := func(mirror string, e metadata.MirrorEntry, value float64, want float64, wantOwner string) {
+		t.Helper()
+		records, answer := Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorEntries{SyncMirrorEntries: &clusterv1.SyncMirrorEntries{
+			Mirror: mirror, Changes: []*clusterv1.SyncMirrorEntries_Change{{Entry: e.Message(), Value: value, Remove: value < 0}},
+		}}}, Env{})
+		apply(records...)
+		got, exists := img.Entry(e)
+		if !exists {
+			got = -1
+		}
+		if got != want || img.EntryOwner(e) != wantOwner || answer.GetCode() != 0 {
+			t.Errorf("the %v is %v and belongs to %q, want %v and %q; answer: %v", e, got, img.EntryOwner(e), want, wantOwner, answer)
+		}
+	}
+	put := func(name string, closed bool) {
+		apply(metadata.MirrorRecord(&clusterv1.Mirror{Name: name, Acls: true, Quotas: true, Closed: closed}))
+	}
+	for _, f := range metadata.SupportedFeatures() {
+		apply(metadata.FeatureRecord(f.Name, f.Max))
+	}
+	put("a", false)
+	put("b", false)
+
+	quota := metadata.MirrorEntry{Entity: metadata.QuotaEntity{User: metadata.QuotaName{Set: true}}, Quota: "producer_byte_rate"}
+	sync("a", quota, 1, 1, "a")
+	sync("a", quota, 2, 2, "a")
+	sync("b", quota, 3, 2, "a")
+	sync("a", quota, -1, -1, "")
+	sync("a", quota, 4, 4, "a")
+	apply(metadata.ClientQuotaRecord(quota.Entity, map[string]*float64{quota.Quota: new(5.0)})) // by an operator
+	sync("a", quota, 6, 5, "")
+	sync("a", quota, -1, 5, "")
+
+	rule := metadata.MirrorEntry{ACL: acl.Binding{
+		Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	}}
+	sync("a", rule, 0, 0, "a")
+	sync("b", rule, -1, 0, "a")
+	apply(metadata.RemovedACLRecord(rule.ACL), metadata.ACLRecord(rule.ACL))
+	sync("a", rule, -1, 0, "")
+	apply(metadata.RemovedACLRecord(rule.ACL))
+	sync("a", rule, 0, 0, "a")
+	put("a", true) // all topics are cut over
+	sync("a", rule, -1, 0, "a")
+	apply(metadata.MirrorRemovedRecord("a"))
+	put("a", false)
+	sync("a", rule, -1, 0, "")
+}

@@ -1,0 +1,132 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+)
+
+var (
+	// ErrCopyInUse rejects mirrored offsets for a group that is in use in this cluster.
+	ErrCopyInUse = errors.New("the group has members or an open transaction in this cluster")
+	// ErrCopyType rejects mirrored offsets, because only one of the two groups is a share group.
+	ErrCopyType = errors.New("this cluster has a group of the same name and another type")
+)
+
+// CopiedOffset is an offset of a mirror's source.
+type CopiedOffset struct {
+	Offset
+	// Stored is set if the share state already starts at the offset.
+	Stored bool
+}
+
+// CopyAnswer is the outcome of a copy.
+type CopyAnswer struct {
+	Err error
+	// Missing has the topics whose offsets were not copied, except those that local members consume.
+	Missing []consumer.TopicID
+}
+
+// CopyOffsets stores the committed offsets of a mirror's source. It writes only those that differ.
+func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Result {
+	g := m.groups[id]
+	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool { return g.hasOffset(o.Offset) })
+	reply := copyReply(g, offsets, answer)
+	switch {
+	case len(offsets) == 0 || g == nil:
+	case g.types[Share] != nil:
+		return reject(id, ErrCopyType, reply)
+	case !g.empty() || len(g.pending) > 0:
+		return reject(id, ErrCopyInUse, reply)
+	}
+	res, size := coordinator.Result{Key: id, Replies: []coordinator.Reply{reply}}, 0
+	for _, o := range offsets {
+		c := Committed{
+			TopicPartition: TopicPartition{o.Topic, o.Partition}, TopicID: o.TopicID,
+			Offset: o.Offset.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitMillis: now.Millis, ExpireMillis: -1,
+		}
+		// The source has accepted the metadata, so only the limit of the record format applies.
+		if len(id) > math.MaxInt16 || len(c.Metadata) > math.MaxInt16 {
+			return reject(id, fmt.Errorf("the group id or the metadata of an offset exceeds %d bytes", math.MaxInt16), reply)
+		}
+		if !m.o.Account.allowsOffset(g, c, size, &CommitRequest{Generation: -1}) {
+			return reject(id, m.refuseOffset(now, id), reply)
+		}
+		size += c.bytes()
+		res.Records = append(res.Records, offsetRecord(id, c))
+	}
+	return res
+}
+
+// hasOffset reports whether an offset is committed as it is. g may be nil.
+func (g *group) hasOffset(o Offset) bool {
+	if g == nil {
+		return false
+	}
+	c, ok := g.offsets[TopicPartition{o.Topic, o.Partition}]
+	return ok && c.TopicID == o.TopicID && c.Offset == o.Offset && c.LeaderEpoch == o.LeaderEpoch && c.Metadata == o.Metadata
+}
+
+// CopyStartOffsets is CopyOffsets for a share group.
+func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Result {
+	g, s := m.groups[id], m.shareGroup(id)
+	if s != nil {
+		initialized := s.ledger.Initialized() // without the partitions that an earlier copy will still reset
+		offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
+			_, found := slices.BinarySearch(initialized[o.TopicID], o.Partition)
+			return found && o.Stored
+		})
+	}
+	reply := copyReply(g, offsets, answer)
+	switch {
+	case len(offsets) == 0:
+		return coordinator.Result{Key: id, Replies: []coordinator.Reply{reply}}
+	case g != nil && s == nil:
+		return reject(id, ErrCopyType, reply)
+	case g != nil && !g.empty():
+		return reject(id, ErrCopyInUse, reply)
+	}
+	starts := StartOffsets{}
+	for _, o := range offsets {
+		if starts[o.TopicID] == nil {
+			starts[o.TopicID] = map[int32]int64{}
+		}
+		starts[o.TopicID][o.Partition] = o.Offset.Offset
+	}
+	return m.ResetShare(now, id, starts, reply)
+}
+
+// copyReply returns the reply to a copy of offsets that differ from those of g, which may be nil.
+func copyReply(g *group, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Reply {
+	var consumed map[string]struct{}
+	if g != nil && len(offsets) > 0 {
+		consumed, _ = g.subscribedTopics()
+	}
+	var missing []consumer.TopicID
+	for _, o := range offsets {
+		if _, ok := consumed[o.Topic]; !ok {
+			missing = append(missing, o.TopicID)
+		}
+	}
+	return func(err error) {
+		if err == nil {
+			missing = nil
+		}
+		answer(CopyAnswer{Err: err, Missing: slices.Compact(missing)})
+	}
+}
+
+// errNoGroup is the error for a member whose group g is nil or not of type t. After a cutover, the source's members
+// arrive at groups that have at most offsets. They rejoin after ErrUnknownMember, whereas ErrGroupNotFound is fatal to
+// the Java client and to librdkafka.
+func (m *Machine) errNoGroup(g *group, t Type) error {
+	joinable := g == nil || t != Share && g.modern() == nil && (t == Consumer || g.size() == 0)
+	if joinable && m.o.Mirrored != nil && m.o.Mirrored() {
+		return ErrUnknownMember
+	}
+	return errNotOfType(g, t)
+}
