@@ -22,6 +22,11 @@ func mirrorProperties() []Property {
 			"key and trust stores that it names. To use another path for one mirror, set `mirror.source.<name>.config`; in that " +
 			"property, the name ignores case, and dots, dashes and underscores are equivalent.",
 		field: func(s *Settings) any { return &s.MirrorSourceDir },
+	}, {
+		Name: "mirror.sync.interval.ms", Type: Long, Default: "5000", Own: true, Limit: atLeast(100), Change: ClusterWide,
+		Doc: "The pause between two copies of a mirror's topics, configurations, group offsets, ACLs and quotas. After a failover, " +
+			"consumers repeat about this much of their work.",
+		field: func(s *Settings) any { return &s.MirrorSyncInterval },
 	}}
 }
 

@@ -152,7 +152,8 @@ type Settings struct {
 	Tiering Tiering
 	Backup  Backup
 
-	MirrorSourceDir string // mirror.source.dir
+	MirrorSourceDir    string        // mirror.source.dir
+	MirrorSyncInterval time.Duration // mirror.sync.interval.ms
 
 	ReplicaLagTimeMax            time.Duration // replica.lag.time.max.ms
 	ReplicaFetchMaxBytes         int32         // replica.fetch.max.bytes

@@ -45,6 +45,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	mirrorfetch "github.com/chronik-stream/chronik/internal/mirror/fetch"
+	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	mirrorsource "github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -122,6 +124,8 @@ type Node struct {
 	releaseStores []func()
 
 	mirrorSources *mirrorsource.Sources
+	mirrorSync    *metasync.Syncer
+	mirrorStatus  *mirrorrpc.Gatherer
 
 	schemas   *binding.Schemas
 	validator *validation.Validator
@@ -265,6 +269,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.validator = validation.New(n.schemas, n.loggers.Logger("registry"), n.env.Registry)
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
+	n.buildMirrorSync()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
 		return err
 	}
@@ -457,6 +462,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		n.parts.start("restores", n.restores.Run)
 	}
 	n.parts.start("mirrored partitions", n.mirrorFetch.Run)
+	n.parts.start("mirror metadata", n.mirrorSync.Run)
 	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
 	close(n.registry.ready)
 	n.setPhase("")

@@ -35,6 +35,7 @@ var all = slices.Concat(
 	balancerMutants,
 	tierUploadMutants,
 	backupUploadMutants,
+	mirrorMetadataMutants,
 	cutMutants,
 	coordinatorMutants,
 	takeoverMutants,

@@ -76,6 +76,7 @@ var levels = map[string]int{
 	"internal/broker/validation": 4,
 
 	"internal/config/properties": 2, "internal/mirror/source": 3, "proto/mirror/v1": 0, "internal/mirror": 2, "internal/mirror/fetch": 4,
+	"internal/mirror/mirrorrpc": 3, "internal/mirror/metasync": 4,
 
 	"chroniktest": 7,
 
@@ -106,7 +107,7 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
 	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
-	{"google.golang.org/grpc", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/mirror/mirrorrpc", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/controller", "internal/mirror/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/mirror/", "internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

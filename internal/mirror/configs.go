@@ -1,0 +1,118 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/config"
+)
+
+// Origin is where the source's value of a topic property comes from.
+type Origin int8
+
+// The origins of a value.
+const (
+	OriginDefault Origin = iota
+	OriginBroker
+	OriginTopic
+)
+
+// Setting is the source's effective value of a topic property.
+type Setting struct {
+	Value  string
+	Origin Origin
+}
+
+var (
+	// semanticProperties decide which records a topic accepts and keeps. They are set on the copy even if the source
+	// uses its default, because the defaults of this cluster may differ or change.
+	semanticProperties = []string{
+		"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
+		"max.message.bytes", "compression.type", "message.timestamp.type", timestampBefore, timestampAfter,
+	}
+	// tuningProperties are copied if the source's topic or broker sets them. All other properties stay local.
+	tuningProperties = []string{
+		"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate",
+		"file.delete.delay.ms", "min.cleanable.dirty.ratio", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+		"max.decompressed.message.bytes", "produce.validation", "errors.deadletterqueue.group.enable",
+	}
+	// localFeatures stay local, but the operator must know that the source has enabled them.
+	localFeatures = []string{
+		"remote.storage.enable", "confluent.key.schema.validation", "confluent.value.schema.validation", "schema.payload.validation",
+	}
+)
+
+const (
+	timestampBefore = "message.timestamp.before.max.ms"
+	timestampAfter  = "message.timestamp.after.max.ms"
+	// timestampDifference sets both limits before Kafka 4.0.
+	timestampDifference = "message.timestamp.difference.max.ms"
+
+	minSegmentBytes = 1 << 20
+	centuryMillis   = 100 * 365 * 24 * 60 * 60 * 1000
+)
+
+// Configs translates the properties of a source topic. A nil value removes the local one, and properties that are not
+// listed keep theirs. notes describe what differs from the source.
+func Configs(source map[string]Setting) (values map[string]*string, notes []string) {
+	source = withTimestampLimits(source)
+	values = map[string]*string{}
+	for _, name := range slices.Sorted(maps.Keys(source)) {
+		s := source[name]
+		switch tuning := slices.Contains(tuningProperties, name); {
+		case tuning && s.Origin == OriginDefault:
+			values[name] = nil
+		case tuning || slices.Contains(semanticProperties, name):
+			value := nearestValue(name, s.Value)
+			if err := config.CheckTopicConfig(name, value); err != nil {
+				notes = append(notes, fmt.Sprintf("a property is not copied: %v", err))
+				continue
+			}
+			if values[name] = &value; value != s.Value {
+				notes = append(notes, fmt.Sprintf("%s=%s is copied as %s", name, s.Value, value))
+			}
+		case slices.Contains(localFeatures, name) && s.Value == "true":
+			notes = append(notes, fmt.Sprintf("%s=true is not copied; set it after the cutover if the topic needs it", name))
+		case s.Origin == OriginTopic && name != timestampDifference && config.TopicProperty(name) == nil:
+			notes = append(notes, fmt.Sprintf("%s is not copied, because Chronik has no such property", name))
+		}
+	}
+	if values["retention.ms"] == nil { // the local default could delete records that the source keeps
+		values["retention.ms"] = new("-1")
+		notes = append(notes, "retention.ms is set to -1, because the source reports no valid value")
+	}
+	return values, notes
+}
+
+// withTimestampLimits applies timestampDifference to the limits that the source lacks or leaves unlimited, as Kafka does.
+func withTimestampLimits(source map[string]Setting) map[string]Setting {
+	difference, ok := source[timestampDifference]
+	if !ok {
+		return source
+	}
+	source = maps.Clone(source)
+	for _, name := range []string{timestampBefore, timestampAfter} {
+		if s, ok := source[name]; !ok || s.Value == strconv.FormatInt(math.MaxInt64, 10) {
+			source[name] = difference
+		}
+	}
+	return source
+}
+
+// nearestValue replaces a number that only other brokers accept.
+func nearestValue(name, value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	switch {
+	case err != nil:
+	case name == "segment.bytes" && n < minSegmentBytes:
+		return strconv.Itoa(minSegmentBytes)
+	case (name == "retention.ms" || name == "retention.bytes") && n < -1:
+		return "-1"
+	case name == "delete.retention.ms" && n < 0: // tombstones are kept forever
+		return strconv.FormatInt(centuryMillis, 10)
+	}
+	return value
+}

@@ -1,0 +1,38 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestACLChanges(t *testing.T) {
+	entry := func(p acl.Permission, topic string) metadata.MirrorEntry {
+		return metadata.MirrorEntry{ACL: acl.Binding{
+			Resource: acl.Topic, Pattern: acl.Literal, Name: topic, Principal: "User:u", Host: "*", Operation: acl.Write, Permission: p,
+		}}
+	}
+	records := []*metadata.Record{
+		metadata.TopicRecord(metadata.ID{1}, "moved"),
+		metadata.MirrorTopicRecord(metadata.ID{1}, &clusterv1.MirrorTopic{Mirror: "m", State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED}),
+		metadata.ACLRecord(entry(acl.Allow, "local").ACL),
+	}
+	for _, e := range []metadata.MirrorEntry{entry(acl.Allow, "old"), entry(acl.Deny, "old"), entry(acl.Allow, "moved")} {
+		records = append(records, metadata.ACLRecord(e.ACL), metadata.MirrorOwnerRecord("m", e))
+	}
+	img, _ := metadata.Empty().Apply(1, records)
+	s, _ := NewSelection(&clusterv1.Mirror{Topics: []string{".*"}, ExcludeTopics: []string{"secret"}})
+	var got []string
+	for _, c := range ACLChanges(img, "m", s, Entries{
+		entry(acl.Allow, "*"): 0, entry(acl.Allow, "secret"): 0, entry(acl.Deny, "secret"): 0, entry(acl.Deny, "moved"): 0,
+	}) {
+		got = append(got, fmt.Sprint(c.Entry.ACL.Permission, " ", c.Entry.ACL.Name, " remove=", c.Remove))
+	}
+	if want := []string{"DENY secret remove=false", "ALLOW old remove=true", "ALLOW * remove=false", "DENY old remove=true"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

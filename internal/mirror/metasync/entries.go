@@ -1,0 +1,162 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// changesPerCommand keeps the records of a command within one metadata entry.
+const changesPerCommand = 200
+
+// syncEntries copies ACLs and quotas. A failed listing changes nothing.
+func (p *pass) syncEntries(ctx context.Context) {
+	if p.mirror.GetAcls() {
+		if err := p.syncACLs(ctx); errors.Is(err, kerr.SecurityDisabled) {
+			p.notCopied("ACLs are not copied, because the source has no authorizer")
+		} else if err != nil {
+			p.notes.fail(fmt.Errorf("cannot copy the source's ACLs: %w", err))
+		}
+	}
+	if p.mirror.GetQuotas() {
+		if err := p.syncQuotas(ctx); err != nil {
+			p.notes.fail(fmt.Errorf("cannot copy the source's quotas: %w", err))
+		}
+	}
+}
+
+func (p *pass) notCopied(messages ...string) {
+	for _, message := range messages {
+		p.notes.add(note{kind: kindNotCopied, message: message})
+	}
+}
+
+// listingError names the permission on the cluster that a denied listing needs.
+func listingError(code int16, permission string) error {
+	if code == kerr.ClusterAuthorizationFailed.Code {
+		return fmt.Errorf("the source denies the listing; grant %s on the cluster", permission)
+	}
+	return codeError(code)
+}
+
+func (p *pass) syncACLs(ctx context.Context) error {
+	resp, err := call[*kmsg.DescribeACLsResponse](ctx, p.client, &kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	})
+	if err != nil {
+		return err
+	}
+	if err := listingError(resp.ErrorCode, "DESCRIBE"); err != nil {
+		return err
+	}
+	listed := mirror.Entries{}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			e := metadata.MirrorEntry{ACL: acl.Binding{
+				Resource: acl.ResourceType(r.ResourceType), Pattern: acl.PatternType(r.ResourcePatternType), Name: r.ResourceName,
+				Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+			}}
+			if err := e.ACL.Check(); err != nil {
+				p.notCopied(fmt.Sprintf("the %v is not copied: %v", e, err))
+			} else if p.validNames(e, r.ResourceName, a.Principal, a.Host) {
+				listed[e] = 0
+			}
+		}
+	}
+	if len(listed) > 0 && !p.o.EnforcesACLs {
+		p.notCopied("the copied ACLs have no effect, because this cluster has no authorizer; set authorizer.class.name")
+	}
+	return p.storeEntries(ctx, "acls", mirror.ACLChanges(p.img.Load(), p.name, p.selection, listed))
+}
+
+func (p *pass) validNames(e metadata.MirrorEntry, names ...string) bool {
+	invalid := slices.ContainsFunc(names, func(name string) bool { return !utf8.ValidString(name) })
+	if invalid {
+		p.notCopied(fmt.Sprintf("the %v is not copied: a name is not valid UTF-8", e))
+	}
+	return !invalid
+}
+
+func (p *pass) syncQuotas(ctx context.Context) error {
+	resp, err := call[*kmsg.DescribeClientQuotasResponse](ctx, p.client, kmsg.NewPtrDescribeClientQuotasRequest())
+	if err != nil {
+		return err
+	}
+	if err := listingError(resp.ErrorCode, "DESCRIBE_CONFIGS"); err != nil {
+		return err
+	}
+	listed := mirror.Entries{}
+	for _, re := range resp.Entries {
+		entity, err := quotaEntity(re.Entity)
+		if err != nil {
+			p.notCopied(err.Error())
+			continue
+		}
+		for _, v := range re.Values {
+			e := metadata.MirrorEntry{Entity: entity, Quota: v.Key}
+			if err := config.CheckQuota(v.Key, v.Value, entity.IP.Set); err != nil {
+				p.notCopied(fmt.Sprintf("the %v is not copied: %v", e, err))
+			} else if p.validNames(e, entity.User.Name, entity.ClientID.Name, entity.IP.Name) {
+				listed[e] = v.Value
+			}
+		}
+	}
+	changes, notes := mirror.QuotaChanges(p.img.Load(), p.name, listed)
+	p.notCopied(notes...)
+	return p.storeEntries(ctx, "quotas", changes)
+}
+
+func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metadata.QuotaEntity, _ error) {
+	into := map[string]*metadata.QuotaName{"user": &e.User, "client-id": &e.ClientID, "ip": &e.IP}
+	for _, part := range parts {
+		// Here, the empty name is the default, so its quota would apply to all clients.
+		if into[part.Type] == nil || part.Name != nil && *part.Name == "" {
+			return e, fmt.Errorf("the quotas of %s %q are not copied: Chronik has no such entity", part.Type, text(part.Name))
+		}
+		*into[part.Type] = metadata.QuotaName{Set: true, Name: text(part.Name)}
+	}
+	if len(parts) == 0 {
+		return e, errors.New("the quotas of an empty entity are not copied")
+	}
+	return e, nil
+}
+
+// storeEntries submits changes in their order, and stops at the first failure.
+func (p *pass) storeEntries(ctx context.Context, kind string, changes []mirror.EntryChange) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	if err := p.checkSource(ctx); err != nil { // the listing may have come from another cluster
+		return err
+	}
+	stored := len(changes)
+	for batch := range slices.Chunk(changes, changesPerCommand) {
+		cmd := &clusterv1.SyncMirrorEntries{Mirror: p.name}
+		for _, c := range batch {
+			cmd.Changes = append(cmd.Changes, &clusterv1.SyncMirrorEntries_Change{Entry: c.Entry.Message(), Value: c.Value, Remove: c.Remove})
+		}
+		answer, err := p.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorEntries{SyncMirrorEntries: cmd}})
+		if err != nil {
+			return err
+		}
+		rejections := answer.GetSyncMirrorEntries().GetRejections()
+		p.notCopied(rejections...)
+		stored -= len(rejections)
+	}
+	if stored > 0 {
+		p.log.Info("copied changes of the source", "kind", kind, "changes", stored)
+	}
+	return nil
+}

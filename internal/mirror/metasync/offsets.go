@@ -1,0 +1,183 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const (
+	// maxEntryBytes bounds the records of one mirrorv1.Group, which must fit into one batch of __consumer_offsets.
+	maxEntryBytes = 256 << 10
+	// maxRequestBytes bounds the records of one mirrorv1.CopyRequest.
+	maxRequestBytes = 2 << 20
+	// offsetBytes is at least the size of an offset's record without its strings.
+	offsetBytes = 100
+)
+
+// reading is the state of some topics on both sides. Its parts are read in the order of the fields, so the local logs
+// have had time to reach the offsets, and listed vouches for the groups.
+type reading struct {
+	topics []*metadata.Topic
+	groups *sourceGroups
+	local  map[metadata.ID][]*mirrorv1.PartitionStatus // nil where the leader has not reported
+	listed map[string]*sourceTopic
+}
+
+func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) (r *reading, err error) {
+	r = &reading{topics: topics, groups: p.readGroups(ctx, topics, stable), local: map[metadata.ID][]*mirrorv1.PartitionStatus{}}
+	for _, t := range topics {
+		r.local[t.ID] = make([]*mirrorv1.PartitionStatus, len(t.Partitions))
+	}
+	status, _ := p.o.Nodes.Status(ctx, p.img.Load(), p.name)
+	for _, s := range status.GetPartitions() {
+		var id metadata.ID
+		copy(id[:], s.GetTopicId())
+		if partitions := r.local[id]; int(s.GetIndex()) < len(partitions) {
+			partitions[s.GetIndex()] = s
+		}
+	}
+	if r.listed, err = p.listTopics(ctx); err != nil {
+		return nil, err
+	}
+	if t := r.listed[metadata.OffsetsTopic]; t != nil && t.offline && len(p.mirror.GetGroups()) > 0 { // brokers omit its groups silently
+		r.groups.errs = append(r.groups.errs, fmt.Errorf("cannot list all groups, because a partition of the source's %s has no leader", metadata.OffsetsTopic))
+	}
+	return r, nil
+}
+
+// entry is a part of a group's offsets, with an estimate of the size of its records.
+type entry struct {
+	*mirrorv1.Group
+	bytes int
+}
+
+// entries returns the offsets of a group that refer to records which this cluster has.
+func (r *reading) entries(g *sourceGroup) (entries []*entry) {
+	for _, name := range slices.Sorted(maps.Keys(g.offsets)) {
+		t := r.groups.topics[name]
+		if !r.listed[name].feeds(t) {
+			continue
+		}
+		for _, o := range g.offsets[name] {
+			local := r.local[t.ID]
+			if o.partition < 0 || int(o.partition) >= len(local) || !mirror.Verified(local[o.partition]) {
+				continue
+			}
+			if len(entries) == 0 || entries[len(entries)-1].bytes > maxEntryBytes {
+				entries = append(entries, &entry{Group: &mirrorv1.Group{Id: []byte(g.id), Share: g.typ == typeShare}})
+			}
+			e, at := entries[len(entries)-1], o.Cap(local[o.partition])
+			e.bytes += offsetBytes + len(g.id) + len(name) + len(o.metadata)
+			e.Offsets = append(e.Offsets, &mirrorv1.Offset{
+				TopicId: t.ID[:], Partition: o.partition, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch, Metadata: []byte(o.metadata),
+			})
+		}
+	}
+	return entries
+}
+
+// copyFailure describes offsets that were not copied.
+type copyFailure struct {
+	group   string
+	err     error
+	skipped bool          // because of the local group
+	topics  []metadata.ID // whose consumers would start at other offsets here
+}
+
+func (f copyFailure) note() note {
+	if f.skipped {
+		return note{kind: kindSkipped, group: f.group, message: fmt.Sprintf(
+			"%v; if its consumers have moved here, exclude the group from the mirror, or the source's offsets replace theirs when it is empty", f.err)}
+	}
+	return note{kind: kindError, group: f.group, message: fmt.Sprintf("cannot store the group's offsets: %v", f.err)}
+}
+
+// failAll returns a failure for each entry.
+func failAll(entries []*entry, err error) (failures []copyFailure) {
+	for _, e := range entries {
+		f := copyFailure{group: string(e.GetId()), err: err}
+		for _, o := range e.GetOffsets() {
+			f.topics = append(f.topics, metadata.ID(o.GetTopicId()))
+		}
+		failures = append(failures, f)
+	}
+	return failures
+}
+
+// copyOffsets sends the offsets of a reading to their coordinators, which store those that differ.
+func (p *pass) copyOffsets(ctx context.Context, r *reading) []copyFailure {
+	var entries []*entry
+	for _, g := range r.groups.sorted() {
+		entries = append(entries, r.entries(g)...)
+	}
+	if len(entries) == 0 {
+		return nil
+	}
+	topic, err := p.offsetsTopic(ctx)
+	if err != nil {
+		return failAll(entries, err)
+	}
+	byNode := map[int32][]*entry{}
+	for _, e := range entries {
+		partition := topic.Partitions[coordinator.PartitionFor(string(e.GetId()), int32(len(topic.Partitions)))]
+		e.CoordinatorEpoch, byNode[partition.Leader] = partition.LeaderEpoch, append(byNode[partition.Leader], e)
+	}
+	nodes, sequence := slices.Sorted(maps.Keys(byNode)), p.sequence.Add(1)
+	failures := make([][]copyFailure, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		calls.Go(func() { failures[i] = p.copyTo(ctx, node, sequence, byNode[node]) })
+	}
+	calls.Wait()
+	return slices.Concat(failures...)
+}
+
+func (p *pass) offsetsTopic(ctx context.Context) (*metadata.Topic, error) {
+	if t := p.img.Load().TopicByName(metadata.OffsetsTopic); t != nil {
+		return t, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return p.o.CreateOffsetsTopic(ctx)
+}
+
+// copyTo sends one node its entries, in requests of a bounded size.
+func (p *pass) copyTo(ctx context.Context, node int32, sequence uint64, entries []*entry) (failures []copyFailure) {
+	if node == metadata.NoLeader {
+		return failAll(entries, fmt.Errorf("its partition of %s has no leader", metadata.OffsetsTopic))
+	}
+	for len(entries) > 0 {
+		req := &mirrorv1.CopyRequest{Mirror: p.name, Term: p.term, Sequence: sequence}
+		for size := 0; size < maxRequestBytes && len(req.Groups) < min(len(entries), batchSize); {
+			e := entries[len(req.Groups)]
+			req.Groups, size = append(req.Groups, e.Group), size+e.bytes
+		}
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		resp, err := p.o.Nodes.CopyOffsets(ctx, node, req)
+		cancel()
+		if err != nil {
+			return append(failures, failAll(entries, fmt.Errorf("node %d: %w", node, err))...)
+		}
+		for _, rf := range resp.GetFailures() {
+			f := failAll(entries[rf.GetIndex():][:1], errors.New(string(rf.GetMessage())))[0]
+			if f.skipped = rf.GetSkipped(); f.skipped {
+				f.topics = nil
+				for _, id := range rf.GetTopicIds() {
+					f.topics = append(f.topics, metadata.ID(id))
+				}
+			}
+			failures = append(failures, f)
+		}
+		entries = entries[len(req.Groups):]
+	}
+	return failures
+}

@@ -1,0 +1,193 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+)
+
+// The types of groups, as ListGroups names them. Brokers before Kafka 3.8 name none.
+const (
+	typeConsumer = "consumer"
+	typeShare    = "share"
+	typeStreams  = "streams"
+)
+
+// sourceGroup is a selected group of the source.
+type sourceGroup struct {
+	id, typ     string
+	coordinator int32
+	mayBeActive bool
+	offsets     map[string][]sourceOffset // by topic
+	read        bool                      // the source has responded for the group
+}
+
+type sourceOffset struct {
+	mirror.Position
+	partition int32
+	metadata  string
+}
+
+// sourceGroups are the selected groups with their offsets in some topics.
+type sourceGroups struct {
+	byID   map[string]*sourceGroup
+	topics map[string]*metadata.Topic
+	// errs are failures that may have hidden any group, and topicErrs those that concern one topic.
+	errs      []error
+	topicErrs map[string]error
+}
+
+func (s *sourceGroups) sorted() []*sourceGroup {
+	return slices.SortedFunc(maps.Values(s.byID), func(a, b *sourceGroup) int { return strings.Compare(a.id, b.id) })
+}
+
+// readGroups reads the offsets in topics. With stable, an offset that an open transaction may change is an error.
+func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable bool) *sourceGroups {
+	s := &sourceGroups{byID: map[string]*sourceGroup{}, topics: map[string]*metadata.Topic{}, topicErrs: map[string]error{}}
+	if len(p.mirror.GetGroups()) == 0 {
+		return s
+	}
+	for _, t := range topics {
+		s.topics[t.Name] = t
+	}
+	p.listGroups(ctx, s)
+	var consumers, shares []*sourceGroup
+	for _, g := range s.sorted() {
+		if g.typ == typeShare {
+			shares = append(shares, g)
+		} else {
+			consumers = append(consumers, g)
+		}
+	}
+	for batch := range slices.Chunk(consumers, batchSize) {
+		s.checkRead(batch, s.readCommitted(ctx, p.client, batch, stable))
+	}
+	for batch := range slices.Chunk(shares, batchSize) {
+		s.checkRead(batch, s.readStarts(ctx, p.client, batch))
+	}
+	return s
+}
+
+func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	for _, shard := range p.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+		resp, _ := shard.Resp.(*kmsg.ListGroupsResponse)
+		err := source.Explain(shard.Err)
+		if err == nil {
+			err = codeError(resp.ErrorCode)
+		}
+		if err != nil {
+			s.errs = append(s.errs, fmt.Errorf("cannot list the groups of the source's broker %d: %w", shard.Meta.NodeID, err))
+			continue
+		}
+		for _, g := range resp.Groups {
+			if p.selection.Group(g.Group) {
+				s.byID[g.Group] = &sourceGroup{
+					id: g.Group, typ: strings.ToLower(g.GroupType), coordinator: shard.Meta.NodeID, offsets: map[string][]sourceOffset{},
+					mayBeActive: !strings.EqualFold(g.GroupState, "Empty") && !strings.EqualFold(g.GroupState, "Dead"),
+				}
+			}
+		}
+	}
+}
+
+// checkRead records an error if the source has not responded for one of the groups.
+func (s *sourceGroups) checkRead(groups []*sourceGroup, err error) {
+	if i := slices.IndexFunc(groups, func(g *sourceGroup) bool { return !g.read }); i >= 0 {
+		s.errs = append(s.errs, offsetsError(groups[i], cmp.Or(err, errOmitted)))
+	}
+}
+
+func offsetsError(g *sourceGroup, err error) error {
+	return fmt.Errorf("cannot read the offsets of the source's group %q: %w", g.id, err)
+}
+
+// responded returns the group that a part of a response is about, or nil if that part has no offsets.
+func (s *sourceGroups) responded(id string, code int16) *sourceGroup {
+	g := s.byID[id]
+	if g == nil {
+		return nil
+	}
+	g.read = true
+	if code != 0 && code != kerr.GroupIDNotFound.Code { // otherwise it was deleted since it was listed
+		s.errs = append(s.errs, offsetsError(g, codeError(code)))
+		return nil
+	}
+	return g
+}
+
+func (s *sourceGroups) add(g *sourceGroup, topic string, o sourceOffset, code int16) {
+	switch err := codeError(code); {
+	case s.topics[topic] == nil:
+	case errors.Is(err, kerr.UnstableOffsetCommit):
+		s.topicErrs[topic] = fmt.Errorf("group %q has offsets in an open transaction on the source; commit or abort it", g.id)
+	case err != nil:
+		s.topicErrs[topic] = offsetsError(g, err)
+	case o.Offset >= 0 || g.typ == typeShare: // there, -1 leaves the choice to share.auto.offset.reset
+		g.offsets[topic] = append(g.offsets[topic], o)
+	}
+}
+
+func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup, stable bool) error {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.RequireStable = stable
+	for _, g := range groups {
+		rg := kmsg.NewOffsetFetchRequestGroup()
+		rg.Group = g.id
+		req.Groups = append(req.Groups, rg)
+	}
+	resp, err := call[*kmsg.OffsetFetchResponse](ctx, client, req)
+	if resp == nil {
+		return err
+	}
+	for _, rg := range resp.Groups {
+		g := s.responded(rg.Group, rg.ErrorCode)
+		if g == nil {
+			continue
+		}
+		for _, rt := range rg.Topics {
+			if rt.Topic == "" { // the client cannot resolve the ID, so the topic may be any
+				s.errs = append(s.errs, offsetsError(g, kerr.UnknownTopicID))
+			}
+			for _, rp := range rt.Partitions {
+				s.add(g, rt.Topic, sourceOffset{mirror.Position{Offset: rp.Offset, LeaderEpoch: rp.LeaderEpoch}, rp.Partition, text(rp.Metadata)}, rp.ErrorCode)
+			}
+		}
+	}
+	return err
+}
+
+func (s *sourceGroups) readStarts(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup) error {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	for _, g := range groups {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.id})
+	}
+	resp, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, client, req)
+	if resp == nil {
+		return err
+	}
+	for _, rg := range resp.Groups {
+		g := s.responded(rg.GroupID, rg.ErrorCode)
+		if g == nil {
+			continue
+		}
+		for _, rt := range rg.Topics {
+			for _, rp := range rt.Partitions {
+				s.add(g, rt.Topic, sourceOffset{Position: mirror.Position{Offset: max(rp.StartOffset, -1), LeaderEpoch: -1}, partition: rp.Partition}, rp.ErrorCode)
+			}
+		}
+	}
+	return err
+}

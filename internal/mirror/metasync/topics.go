@@ -1,0 +1,157 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// syncTopics creates the selected topics, and copies new partitions and changed properties.
+func (p *pass) syncTopics(ctx context.Context) error {
+	existing := p.topics(stateMirroring, statePromoting)
+	configs, err := readConfigs(ctx, p.client, names(p.dueConfigs(existing)))
+	if err != nil {
+		return err
+	}
+	listed, err := p.listTopics(ctx)
+	if err != nil {
+		return err
+	}
+	failed := p.updateTopics(ctx, existing, listed, configs)
+	missing := p.missingTopics(listed)
+	if configs, err = readConfigs(ctx, p.client, missing); err != nil {
+		return err
+	}
+	var topics []*clusterv1.MirrorSourceTopic
+	for _, name := range missing {
+		if c := configs[name]; p.accept(name, c, failed) { // with the local defaults, the copy could lose records
+			topics = append(topics, listed[name].message(name, c.values))
+		}
+	}
+	p.storeTopics(ctx, topics, failed)
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		if err := failed[name]; !errors.Is(err, kerr.UnknownTopicOrPartition) { // just created or deleted on the source
+			p.notes.add(note{kind: kindError, topic: name, message: err.Error()})
+		}
+	}
+	p.noteConfigs()
+	return nil
+}
+
+func names(topics []*metadata.Topic) []string {
+	list := make([]string, len(topics))
+	for i, t := range topics {
+		list[i] = t.Name
+	}
+	return list
+}
+
+// dueConfigs returns the topics whose configurations this pass reads. Many topics take turns, because a configuration
+// is large and rarely changes.
+func (p *pass) dueConfigs(topics []*metadata.Topic) []*metadata.Topic {
+	first, _ := slices.BinarySearchFunc(topics, p.nextConfigs, func(t *metadata.Topic, name string) int { return strings.Compare(t.Name, name) })
+	due := slices.Concat(topics[first:], topics[:first])
+	if len(due) > batchSize {
+		p.nextConfigs, due = due[batchSize].Name, due[:batchSize]
+	}
+	return due
+}
+
+// missingTopics returns the selected topics that do not exist here, and notes the conflicts.
+func (p *pass) missingTopics(listed map[string]*sourceTopic) (missing []string) {
+	img := p.img.Load()
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		switch s, t := listed[name], img.TopicByName(name); {
+		case name == metadata.SchemaRegistryTopic && p.selection.MatchesTopic(name):
+			p.notes.add(note{
+				kind: kindNotCopied, topic: name,
+				message: "schemas are not mirrored; copy them with 'chronik-server schema copy', or exclude this topic if they are not needed",
+			})
+		case s.internal || !p.selection.Topic(name):
+		case t == nil && p.mirror.GetClosed():
+			p.notes.add(note{kind: kindNotCopied, topic: name, message: "the topic is not mirrored, because the cutover of all topics has begun"})
+		case t == nil && s.err == nil:
+			missing = append(missing, name)
+		case t == nil && !kerr.IsRetriable(s.err):
+			p.notes.add(note{kind: kindError, topic: name, message: fmt.Sprintf("cannot describe the source's topic: %v", s.err)})
+		case t != nil && (t.Mirror.GetMirror() != p.name || t.Mirror.GetSourceClusterId() != p.clusterID):
+			p.notes.add(note{kind: kindConflict, topic: name, message: "a topic of this name already exists here; delete it, or exclude it from the mirror"})
+		}
+	}
+	return missing
+}
+
+// updateTopics brings topics up to date, and returns the errors by topic. listed must have been read after configs,
+// which may lack some topics.
+func (p *pass) updateTopics(
+	ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, configs map[string]sourceConfig,
+) (failed map[string]error) {
+	failed = map[string]error{}
+	var changed []*clusterv1.MirrorSourceTopic
+	for _, t := range topics {
+		s := listed[t.Name]
+		if !s.feeds(t) {
+			continue // its leaders stop it
+		}
+		var values map[string]*string
+		if c, read := configs[t.Name]; read && p.accept(t.Name, c, failed) {
+			values = maps.Clone(c.values)
+			maps.DeleteFunc(values, func(name string, value *string) bool {
+				local, set := t.Configs[name]
+				return set == (value != nil) && local == text(value)
+			})
+		}
+		gainedID := len(t.Mirror.GetSourceTopicId()) == 0 && s.id != metadata.ID{}
+		if len(values) > 0 || len(s.epochs) > len(t.Partitions) || gainedID {
+			changed = append(changed, s.message(t.Name, values))
+		}
+	}
+	p.storeTopics(ctx, changed, failed)
+	return failed
+}
+
+// accept reports whether a configuration was read, and records its notes or its error.
+func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) bool {
+	if c.err != nil {
+		failed[topic] = fmt.Errorf("cannot read the topic's configuration: %w", c.err)
+		return false
+	}
+	p.configNotes[topic] = c.notes
+	return true
+}
+
+func (p *pass) storeTopics(ctx context.Context, topics []*clusterv1.MirrorSourceTopic, failed map[string]error) {
+	commands := make([]*clusterv1.Command, len(topics))
+	for i, t := range topics {
+		commands[i] = &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: &clusterv1.SyncMirrorTopic{Mirror: p.name, Topic: t}}}
+	}
+	for i, err := range p.submitAll(ctx, commands) {
+		if t := topics[i]; err != nil {
+			failed[t.GetName()] = fmt.Errorf("cannot create or change the topic: %w", err)
+		} else {
+			p.log.Info("copied topic metadata", "topic", t.GetName(), "partitions", len(t.GetLeaderEpochs()), "properties", len(t.GetConfigs()))
+		}
+	}
+}
+
+// noteConfigs repeats the notes of each topic's last configuration until its cutover.
+func (p *pass) noteConfigs() {
+	img := p.img.Load()
+	maps.DeleteFunc(p.configNotes, func(name string, _ []string) bool {
+		t := img.TopicByName(name)
+		return t == nil || !t.Mirroring()
+	})
+	for _, name := range slices.Sorted(maps.Keys(p.configNotes)) {
+		for _, message := range p.configNotes[name] {
+			p.notes.add(note{kind: kindNotCopied, topic: name, message: message})
+		}
+	}
+}

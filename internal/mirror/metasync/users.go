@@ -1,0 +1,58 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// deniedUsersRetry is the pause after a failed listing of users. The source may log each denial.
+const deniedUsersRetry = 5 * time.Minute
+
+// sourceUsers is the state of the listing of the source's SCRAM users.
+type sourceUsers struct {
+	err       error
+	notBefore time.Time
+}
+
+// listMissingUsers notes the source's SCRAM credentials that this cluster lacks. No API returns them, so they cannot
+// be copied. Only a mirror that copies ACLs needs the permission for the listing, so others do not report its failure.
+func (p *pass) listMissingUsers(ctx context.Context) {
+	if !time.Now().Before(p.users.notBefore) {
+		if p.users.err = p.noteMissingUsers(ctx); p.users.err != nil {
+			p.users.notBefore = time.Now().Add(deniedUsersRetry)
+		}
+	}
+	if p.users.err != nil && p.mirror.GetAcls() {
+		p.notCopied(fmt.Sprintf("cannot list the source's SCRAM users: %v", p.users.err))
+	}
+}
+
+func (p *pass) noteMissingUsers(ctx context.Context) error {
+	resp, err := call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, p.client, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(resp.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
+	img := p.img.Load()
+	for _, user := range resp.Results {
+		var missing []string
+		for _, c := range user.CredentialInfos {
+			if m := metadata.ScramMechanism(c.Mechanism); img.ScramCredential(user.User, m) == nil {
+				missing = append(missing, m.String())
+			}
+		}
+		if len(missing) > 0 {
+			p.notes.add(note{kind: kindMissingUser, message: fmt.Sprintf(
+				"user %q has no %s password here; passwords cannot be copied, so set it with 'chronik-server user'", user.User, strings.Join(missing, " or "))})
+		}
+	}
+	return listingError(resp.ErrorCode, "DESCRIBE")
+}

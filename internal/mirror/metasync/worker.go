@@ -1,0 +1,221 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const (
+	// promotionInterval is the longest pause between passes while a topic is being promoted.
+	promotionInterval = time.Second
+	// callTimeout bounds one request to the source or to another node, with its retries.
+	callTimeout = 15 * time.Second
+	// maxCommands bounds the commands in flight. The controller puts concurrent commands into one entry.
+	maxCommands = 64
+
+	stateMirroring = clusterv1.MirrorState_MIRROR_STATE_MIRRORING
+	statePromoting = clusterv1.MirrorState_MIRROR_STATE_PROMOTING
+	statePromoted  = clusterv1.MirrorState_MIRROR_STATE_PROMOTED
+)
+
+// worker runs the passes of one mirror in one controller term.
+type worker struct {
+	*Syncer
+	name, clusterID string
+	term            uint64
+	log             *slog.Logger
+	stop            context.CancelFunc
+	wake            chan struct{}
+	status          atomic.Pointer[mirrorv1.SyncStatus]
+
+	// The remaining fields belong to the worker's goroutine.
+	configNotes map[string][]string // by topic
+	nextConfigs string              // the topic whose configuration is read next
+	promotions  map[promotionKey]*mirror.Promotion
+	lateWrites  map[metadata.ID]int64
+	users       sourceUsers
+	lastError   string
+}
+
+func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
+	w := &worker{
+		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
+		stop: stop, wake: make(chan struct{}, 1), configNotes: map[string][]string{},
+	}
+	w.status.Store(&mirrorv1.SyncStatus{})
+	return w
+}
+
+func (w *worker) run(ctx context.Context) {
+	for {
+		began := w.o.Clock.NowMillis()
+		p := &pass{worker: w, mirror: w.img.Load().Mirror(w.name)}
+		if p.mirror == nil {
+			return
+		}
+		p.run(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		p.publish(began)
+		pause := w.o.Interval()
+		if len(w.topics(statePromoting)) > 0 {
+			pause = min(pause, promotionInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.wake:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// topics returns the mirror's topics that are in one of the states, sorted by name.
+func (w *worker) topics(states ...clusterv1.MirrorState) (topics []*metadata.Topic) {
+	for t := range w.img.Load().MirrorTopics(w.name) {
+		if slices.Contains(states, t.Mirror.GetState()) {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// submit returns the controller's answer, or its rejection as an error.
+func (w *worker) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	answer, err := w.o.Submit(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	return answer, metadata.AnswerError(answer)
+}
+
+// submitAll submits independent commands, and returns the error of each.
+func (w *worker) submitAll(ctx context.Context, commands []*clusterv1.Command) []error {
+	errs := make([]error, len(commands))
+	var calls errgroup.Group
+	calls.SetLimit(maxCommands)
+	for i, cmd := range commands {
+		calls.Go(func() error {
+			_, errs[i] = w.submit(ctx, cmd)
+			return nil
+		})
+	}
+	_ = calls.Wait() // each error is in errs
+	return errs
+}
+
+// pass is one comparison of a mirror with its source.
+type pass struct {
+	*worker
+	mirror    *clusterv1.Mirror
+	selection mirror.Selection
+	client    *source.Client
+	notes     notes
+}
+
+func (p *pass) run(ctx context.Context) {
+	switch {
+	case p.mirror.GetPaused():
+		p.blockPromotions("the mirror is paused; resume it")
+	case p.img.Load().MirrorIsComplete(p.mirror):
+		// The source is expected to disappear now, so its errors are not reported.
+		if len(p.topics(statePromoted)) > 0 && p.connect(ctx) == nil {
+			p.findLateWrites(ctx)
+		}
+	default:
+		if err := p.copyMetadata(ctx); err != nil {
+			p.notes.fail(err)
+			p.blockPromotions(err.Error())
+		}
+	}
+	p.noteLateWrites()
+}
+
+func (p *pass) connect(ctx context.Context) (err error) {
+	if p.selection, err = mirror.NewSelection(p.mirror); err != nil {
+		return err
+	}
+	if p.client, err = p.o.Client(p.name); err != nil {
+		return err
+	}
+	return p.checkSource(ctx)
+}
+
+// checkSource returns an error unless the client still reaches the mirror's source.
+func (p *pass) checkSource(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	id, err := p.client.ClusterID(ctx)
+	if err != nil {
+		return err
+	}
+	return p.checkClusterID(id)
+}
+
+func (p *pass) checkClusterID(id string) error {
+	if id != p.clusterID {
+		return fmt.Errorf("the source's addresses lead to cluster %q instead of %s, so nothing is copied; check its bootstrap.servers", id, p.clusterID)
+	}
+	return nil
+}
+
+// copyMetadata returns an error if the source is unusable. Errors of single objects become notes.
+func (p *pass) copyMetadata(ctx context.Context) error {
+	if err := p.connect(ctx); err != nil {
+		return err
+	}
+	if err := p.syncTopics(ctx); err != nil {
+		return err
+	}
+	// Promotions come last, because nothing is copied after the last one.
+	p.syncEntries(ctx)
+	p.listMissingUsers(ctx)
+	p.findLateWrites(ctx)
+	topics := p.topics(stateMirroring, statePromoting)
+	if len(topics) == 0 {
+		return nil
+	}
+	r, err := p.read(ctx, topics, false)
+	if err != nil {
+		return err
+	}
+	for _, err := range r.groups.errs {
+		p.notes.fail(err)
+	}
+	for _, f := range p.copyOffsets(ctx, r) {
+		p.notes.add(f.note())
+	}
+	return p.promote(ctx, r)
+}
+
+// publish makes the outcome of the pass visible.
+func (p *pass) publish(began int64) {
+	status := &mirrorv1.SyncStatus{SyncedMs: p.status.Load().GetSyncedMs(), Notes: p.notes.list()}
+	failure := p.notes.firstError()
+	if failure == "" && !p.mirror.GetPaused() {
+		status.SyncedMs = began
+	}
+	p.status.Store(status)
+	switch {
+	case failure != "" && p.lastError == "":
+		p.log.Warn("cannot copy all metadata of the source", "error", failure)
+	case failure == "" && p.lastError != "":
+		p.log.Info("metadata errors of the mirror have ended")
+	}
+	p.lastError = failure
+}

@@ -1,0 +1,123 @@
+// Package mirrorrpc carries the calls of cluster mirroring between nodes, as gRPC on the Raft port.
+package mirrorrpc
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// statusTimeout bounds the wait for one node's status.
+const statusTimeout = 2 * time.Second
+
+// Local is this node's part in mirroring.
+type Local struct {
+	// Partitions returns the partitions of a mirror that the node leads.
+	Partitions func(mirror string) []*mirrorv1.PartitionStatus
+	// Sync returns nil unless the node copies the mirror's metadata.
+	Sync func(mirror string) *mirrorv1.SyncStatus
+	// CopyOffsets stores offsets in the groups that the node coordinates.
+	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
+}
+
+// Network connects the nodes. cluster.Cluster implements it.
+type Network interface {
+	grpc.ServiceRegistrar
+	Conn(node int32) grpc.ClientConnInterface
+}
+
+// Gatherer calls the nodes of the cluster, including this one.
+type Gatherer struct {
+	self    int32
+	network Network
+	local   *server
+}
+
+// New serves local to the other nodes, and returns this node's client.
+func New(self int32, network Network, local Local) *Gatherer {
+	s := &server{local: local}
+	mirrorv1.RegisterMirrorsServer(network, s)
+	mirrorv1.RegisterOffsetsServer(network, s)
+	return &Gatherer{self: self, network: network, local: s}
+}
+
+// Status merges what the controller and the leaders of a mirror's partitions report. The response lacks the parts of
+// the unreachable nodes.
+func (g *Gatherer) Status(ctx context.Context, img *metadata.Image, mirror string) (_ *mirrorv1.StatusResponse, unreachable []int32) {
+	controller, _ := img.Controller()
+	involved := map[int32]bool{controller: true}
+	for t := range img.MirrorTopics(mirror) {
+		if t.ReadOnly() {
+			for _, p := range t.Partitions {
+				involved[p.Leader] = true
+			}
+		}
+	}
+	delete(involved, metadata.NoLeader)
+
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	nodes := slices.Sorted(maps.Keys(involved))
+	responses := make([]*mirrorv1.StatusResponse, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		calls.Go(func() { responses[i], _ = g.statusOf(ctx, node, &mirrorv1.StatusRequest{Mirror: mirror}) })
+	}
+	calls.Wait()
+
+	merged := &mirrorv1.StatusResponse{}
+	for i, node := range nodes {
+		if responses[i] == nil {
+			unreachable = append(unreachable, node)
+		}
+		if node == controller {
+			merged.Sync = responses[i].GetSync()
+		}
+		for _, s := range responses[i].GetPartitions() {
+			var topic metadata.ID
+			copy(topic[:], s.GetTopicId())
+			if p := img.Partition(topic, s.GetIndex()); p != nil && p.Leader == node {
+				merged.Partitions = append(merged.Partitions, s)
+			}
+		}
+	}
+	return merged, unreachable
+}
+
+func (g *Gatherer) statusOf(ctx context.Context, node int32, req *mirrorv1.StatusRequest) (*mirrorv1.StatusResponse, error) {
+	if node == g.self {
+		return g.local.Status(ctx, req)
+	}
+	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).Status(ctx, req)
+}
+
+// CopyOffsets sends offsets to the node that coordinates their groups.
+func (g *Gatherer) CopyOffsets(ctx context.Context, node int32, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
+	if node == g.self {
+		return g.local.Copy(ctx, req)
+	}
+	return mirrorv1.NewOffsetsClient(g.network.Conn(node)).Copy(ctx, req)
+}
+
+type server struct {
+	mirrorv1.UnimplementedMirrorsServer
+	mirrorv1.UnimplementedOffsetsServer
+	local Local
+}
+
+// Status implements mirrorv1.MirrorsServer.
+func (s *server) Status(_ context.Context, req *mirrorv1.StatusRequest) (*mirrorv1.StatusResponse, error) {
+	return &mirrorv1.StatusResponse{Partitions: s.local.Partitions(req.GetMirror()), Sync: s.local.Sync(req.GetMirror())}, nil
+}
+
+// Copy implements mirrorv1.OffsetsServer.
+func (s *server) Copy(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
+	return s.local.CopyOffsets(ctx, req)
+}

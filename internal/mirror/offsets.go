@@ -1,0 +1,23 @@
+package mirror
+
+import mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+
+// Position is a group's position in a partition.
+type Position struct {
+	Offset int64
+	// LeaderEpoch is the epoch of the last consumed record, or -1.
+	LeaderEpoch int32
+}
+
+// Verified reports whether a partition's leader has found its log to be a prefix of the source's. Otherwise the
+// source's offsets may refer to other records. s may be nil.
+func Verified(s *mirrorv1.PartitionStatus) bool { return s.GetFetchedMs() != 0 && s.GetError() == "" }
+
+// Cap limits a position to the records that are committed here. After a failover, new records take the offsets above
+// them, and a group that was ahead would skip those.
+func (p Position) Cap(s *mirrorv1.PartitionStatus) Position {
+	if p.Offset > s.GetHighWatermark() {
+		return Position{Offset: s.GetHighWatermark(), LeaderEpoch: s.GetLastEpoch()}
+	}
+	return p
+}

@@ -1,0 +1,132 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// QuietPeriod is how long a source topic must be unused before it is promoted.
+const QuietPeriod = 5 * time.Second
+
+// Ends has the source's high watermark and leader epoch of each partition of a topic.
+type Ends []*clusterv1.MirrorPoint
+
+// Equal reports whether both have the same offsets.
+func (e Ends) Equal(o Ends) bool {
+	return slices.EqualFunc(e, o, func(a, b *clusterv1.MirrorPoint) bool { return a.GetOffset() == b.GetOffset() })
+}
+
+// Usage is one observation of a source topic.
+type Usage struct {
+	Ends Ends
+	// Offsets has a digest of each group's offsets in the topic.
+	Offsets map[string]uint64
+	// Active has the groups whose members consume the topic.
+	Active []string
+}
+
+// Promotion decides when a topic can be promoted. The zero value has observed nothing.
+type Promotion struct {
+	last      Usage
+	changedAt time.Time
+	change    string // what was last seen to use the topic
+}
+
+// Observe records the usage of the source topic, and returns what blocks the promotion. local has the status of each
+// partition, or nil where it is unknown.
+func (p *Promotion) Observe(now time.Time, u Usage, local []*mirrorv1.PartitionStatus) (blockers []string) {
+	p.track(now, u)
+	for _, group := range u.Active {
+		blockers = append(blockers, fmt.Sprintf("group %q consumes the topic on the source; stop its consumers", group))
+	}
+	if len(u.Active) == 0 && now.Sub(p.changedAt) < QuietPeriod {
+		blockers = append(blockers, p.change)
+	}
+	if len(u.Ends) != len(local) {
+		return append(blockers, fmt.Sprintf("the topic has %d partitions on the source, but %d here", len(u.Ends), len(local)))
+	}
+	for i, s := range local {
+		if why := uncopied(u.Ends[i].GetOffset(), s); why != "" {
+			return append(blockers, fmt.Sprintf("partition %d %s", i, why))
+		}
+	}
+	return blockers
+}
+
+// track restarts the quiet period if the topic was used. Consumers that assign their own partitions are not members
+// of their group, so only their commits reveal them.
+func (p *Promotion) track(now time.Time, u Usage) {
+	last := p.last
+	p.last = u
+	switch group, committed := changedKey(last.Offsets, u.Offsets); {
+	case p.changedAt.IsZero(), len(u.Active) > 0:
+		p.change = fmt.Sprintf("waiting until the source has been idle for %v", QuietPeriod)
+	case !u.Ends.Equal(last.Ends):
+		p.change = fmt.Sprintf("the source has received records in the last %v; stop its producers", QuietPeriod)
+	case committed:
+		p.change = fmt.Sprintf("group %q has committed offsets on the source in the last %v; stop its consumers", group, QuietPeriod)
+	default:
+		return
+	}
+	p.changedAt = now
+}
+
+// changedKey returns the lowest key whose values differ.
+func changedKey(a, b map[string]uint64) (key string, found bool) {
+	for _, m := range []map[string]uint64{a, b} {
+		for k := range m {
+			if a[k] != b[k] && (!found || k < key) {
+				key, found = k, true
+			}
+		}
+	}
+	return key, found
+}
+
+// uncopied returns why a partition is not a complete copy of a log that ends at end, or "".
+func uncopied(end int64, s *mirrorv1.PartitionStatus) string {
+	switch copied := s.GetHighWatermark(); {
+	case s == nil:
+		return "has no available leader in this cluster"
+	case s.GetError() != "":
+		return "makes no progress: " + s.GetError()
+	case !Verified(s):
+		return "has not been compared with the source yet"
+	case copied < end:
+		return fmt.Sprintf("is %d offsets behind the source", end-copied)
+	case copied > end:
+		return fmt.Sprintf("ends at offset %d, but at %d on the source", copied, end)
+	case s.GetLastStable() < copied:
+		return fmt.Sprintf("has an open transaction at offset %d; commit or abort it on the source", s.GetLastStable())
+	}
+	return ""
+}
+
+// LateWrites returns how many offsets the source has gained since the promotion of t. If the source has recreated the
+// topic, all of its offsets count.
+//
+// A source that mirrors t gains t's own records. Its leader epochs reveal that: they have reached those of the cutover,
+// which are far above any that the source had.
+func LateWrites(t *metadata.Topic, ends Ends, recreated bool) (offsets int64) {
+	for i, end := range ends {
+		var p *clusterv1.MirrorPartition
+		if i < len(t.Partitions) {
+			if p = t.Partitions[i].Mirror(); p == nil {
+				continue // added here since, so a source that mirrors t has it too
+			}
+		}
+		if p != nil && end.GetLeaderEpoch() >= p.GetOwnEpoch() {
+			return 0
+		}
+		if recreated {
+			p = nil
+		}
+		offsets += max(end.GetOffset()-p.GetPoint().GetOffset(), 0)
+	}
+	return offsets
+}

@@ -1,0 +1,24 @@
+package mutants
+
+var mirrorMetadataMutants = []mutant{
+	{
+		Name:  "mirror-offsets-after-cutover",
+		Bug:   "a delayed copy replaces an offset after the topic's cutover",
+		Tests: tests{"internal/coordinator/binding": "TestDelayedCopiesOfOffsetsAreIgnored"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/mirror_offsets.go",
+			Old:  `t != nil && t.Mirroring() &&`,
+			New:  `t != nil && (t.Mirroring() || MUTATED) &&`,
+		}},
+	},
+	{
+		Name:  "mirror-promotes-busy-source",
+		Bug:   "a topic is promoted although the source has received records during the final copy",
+		Tests: tests{"internal/mirror/metasync": "TestPromotionChecksTheSourceAfterTheFinalCopy"},
+		Edits: []edit{{
+			File: "internal/mirror/promotion.go",
+			Old:  `case !u.Ends.Equal(last.Ends):`,
+			New:  `case !u.Ends.Equal(last.Ends) && !MUTATED:`,
+		}},
+	},
+}
