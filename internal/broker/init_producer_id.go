@@ -33,10 +33,13 @@ type producerIDs struct {
 	next, end int64
 }
 
-// take returns an id, false if there is none left.
-func (p *producerIDs) take() (int64, bool) {
+// take returns an id, false if there is none left. It drops a block below the floor.
+func (p *producerIDs) take(floor int64) (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.next < floor {
+		p.next = p.end
+	}
 	if p.next == p.end {
 		return 0, false
 	}
@@ -64,8 +67,9 @@ func (b *Broker) initProducer(c *call, req *kmsg.InitProducerIDRequest) (txn.Pro
 	}
 	if req.TransactionalID != nil {
 		timeout := time.Duration(req.TransactionTimeoutMillis) * time.Millisecond
+		floor := b.ctl.Image().ProducerIDFloor()
 		return b.coordinate(c, func(unusedID int64) txn.Request {
-			return txn.Init{ID: *req.TransactionalID, Timeout: timeout, Producer: had, UnusedID: unusedID}
+			return txn.Init{ID: *req.TransactionalID, Timeout: timeout, Producer: had, Floor: floor, UnusedID: unusedID}
 		})
 	}
 	defer c.awaited(time.Now())
@@ -92,7 +96,7 @@ func (b *Broker) admitProducer(c *call, transactionalID *string) error {
 func (b *Broker) nextProducerID(ctx context.Context) (int64, error) {
 	p := &b.producerIDs
 	for {
-		if id, ok := p.take(); ok {
+		if id, ok := p.take(b.ctl.Image().ProducerIDFloor()); ok {
 			return id, nil
 		}
 		select {

@@ -8,7 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // contextDone is a context that has ended.
@@ -107,6 +109,25 @@ func TestOffsetsOfATopicThatIsJustThere(t *testing.T) {
 	}, func(b *box) {
 		b.flush = 50 * time.Millisecond
 		b.mount(b.fs)
+	})
+}
+
+func TestNewProducersGetIDsAboveTheJump(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		c := b.dial()
+		findCoordinator(c, coordinatorOfTransactions, "txn")
+		idempotent, transactional := kmsg.NewPtrInitProducerIDRequest(), kmsg.NewPtrInitProducerIDRequest()
+		transactional.TransactionalID, transactional.TransactionTimeoutMillis = new("txn"), 1000
+		before := do[*kmsg.InitProducerIDResponse](c, transactional, 5)
+
+		b.ctl.apply(metadata.FeatureRecord(metadata.MirrorVersion, 0))
+		b.ctl.mustDo(&clusterv1.Command{Kind: &clusterv1.Command_UpdateFeatures{UpdateFeatures: &clusterv1.UpdateFeatures{
+			Updates: []*clusterv1.UpdateFeatures_Update{{Name: metadata.MirrorVersion, Level: 1, Type: clusterv1.UpgradeType_UPGRADE_TYPE_UPGRADE}},
+		}}})
+		for _, req := range []*kmsg.InitProducerIDRequest{idempotent, transactional} {
+			got := do[*kmsg.InitProducerIDResponse](c, req, 5)
+			wantEqual(t, "after the jump", []any{got.ErrorCode, got.ProducerID > before.ProducerID+1<<40, got.ProducerEpoch}, []any{0, true, 0})
+		}
 	})
 }
 

@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"math"
-
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 
@@ -51,6 +49,9 @@ func (d *decision) forkCluster(id string) *clusterv1.Answer {
 		formed.Founders = append(formed.Founders, &clusterv1.Founder{NodeId: f.Node, DirectoryId: f.Directory[:]})
 	}
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: formed}})
+	if d.img.HasMirroring() {
+		d.emit(d.producerIDJump(d.img.NextProducerID()))
+	}
 	for _, b := range d.img.Brokers() {
 		if !b.Fenced {
 			d.emit(fenceRecord(b.ID, true))
@@ -81,24 +82,6 @@ func (d *decision) repairPartitions() (*clusterv1.Answer, *metadata.Error) {
 		}
 	}
 	return d.ok(), nil
-}
-
-// producerIDBlock is how many producer ids a broker gets in one block, as in Kafka.
-const producerIDBlock = 1000
-
-// allocateProducerIDs allocates a block of ids that were never used before.
-func (d *decision) allocateProducerIDs(c *clusterv1.AllocateProducerIds) (*clusterv1.Answer, *metadata.Error) {
-	if _, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch()); err != nil {
-		return nil, err
-	}
-	first := d.img.NextProducerID()
-	if first > math.MaxInt64-producerIDBlock {
-		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "producer ids are exhausted")
-	}
-	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: first + producerIDBlock}}})
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_AllocateProducerIds{
-		AllocateProducerIds: &clusterv1.AllocateProducerIdsAnswer{First: first, Count: producerIDBlock},
-	}}, nil
 }
 
 // assignDirectories records the data directories in which a broker's logs are durable. If the broker later registers

@@ -107,6 +107,9 @@ func (d *decision) setLevel(name string, level int32) {
 	if !replicated && d.img.Replicates() {
 		d.recordSettings()
 	}
+	if name == metadata.MirrorVersion && level == 1 {
+		d.emitAndApply(d.producerIDJump(d.img.NextProducerID()))
+	}
 }
 
 // unsupported returns why a release with these features cannot run at a level, or "". The text has no subject.

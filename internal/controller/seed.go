@@ -49,6 +49,9 @@ func (s *Seed) Next(img *metadata.Image, env Env) []*metadata.Record {
 		d.ensureLoginSecret()
 	}
 	for i, r := range s.records[len(s.records)-int(progress.Remaining):] {
+		if ids := r.GetProducerIds(); ids != nil && img.HasMirroring() { // the seed's origin may still issue ids
+			r = d.producerIDJump(ids.GetNext())
+		}
 		if i > 0 && !d.fits(r) {
 			break
 		}

@@ -23,7 +23,8 @@ func TestSeedAndArrivalInSmallEntries(t *testing.T) {
 	}
 	seed, _ := metadata.Empty().Apply(1, records)
 
-	img, env := metadata.Empty(), Env{NewID: func() metadata.ID { return metadata.ID{7} }, Limits: Limits{EntryBytes: 600}}
+	img := metadata.Empty()
+	env := Env{NewID: func() metadata.ID { return metadata.ID{7} }, Intn: func(int) int { return 0 }, Limits: Limits{EntryBytes: 600}}
 	commit := func(records []*metadata.Record) {
 		if size := metadata.RecordsSize(records); size > env.Limits.EntryBytes {
 			t.Fatalf("an entry has %d bytes", size)

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -152,6 +153,7 @@ func (d *Draft) apply(r *Record) {
 		d.setOwner(k.MirrorOwner)
 	case *metadatav1.Record_ProducerIds:
 		d.img.nextProducerID = k.ProducerIds.GetNext()
+		d.img.producerFloor = cmp.Or(k.ProducerIds.GetFloor(), d.img.producerFloor)
 		d.delta.ProducerIDs = true
 	case *metadatav1.Record_CommandResult:
 		d.keepResult(k.CommandResult)

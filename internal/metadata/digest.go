@@ -233,6 +233,7 @@ func (i *Image) restDigest() uint64 {
 	c.num(4, i.now)
 	c.num(5, i.nextProducerID)
 	c.num(100, int64(i.ownersDigest))
+	c.num(6, i.producerFloor)
 	return c.sum()
 }
 

@@ -48,6 +48,7 @@ type Image struct {
 	names          [shards]map[string]ID
 	results        map[int32]*ring
 	nextProducerID int64
+	producerFloor  int64
 
 	topicCount     int
 	partitionCount int
@@ -211,6 +212,10 @@ func (i *Image) Resources() []*Resource { return i.resources }
 
 // NextProducerID is the first producer id that is not allocated yet.
 func (i *Image) NextProducerID() int64 { return i.nextProducerID }
+
+// ProducerIDFloor is the target of the latest random jump, or 0. Another cluster may have issued the lower ids too,
+// so a new producer must not get one.
+func (i *Image) ProducerIDFloor() int64 { return i.producerFloor }
 
 // Role is the role of a broker in a partition.
 type Role uint8

@@ -225,6 +225,9 @@ func checkShape(r *Record) error {
 		if k.ProducerIds.GetNext() < 0 {
 			return fmt.Errorf("invalid next producer id %d", k.ProducerIds.GetNext())
 		}
+		if floor := k.ProducerIds.GetFloor(); floor < 0 || floor > k.ProducerIds.GetNext() {
+			return fmt.Errorf("invalid producer id floor %d", floor)
+		}
 	case *metadatav1.Record_CommandResult:
 		return checkResult(k.CommandResult)
 	}

@@ -121,7 +121,8 @@ func (i *Image) otherRecords(yield func(*Record) bool) bool {
 		return false
 	}
 	if i.nextProducerID != 0 {
-		if !yield(&Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: i.nextProducerID}}}) {
+		ids := &metadatav1.ProducerIds{Next: i.nextProducerID, Floor: i.producerFloor}
+		if !yield(&Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: ids}}) {
 			return false
 		}
 	}

@@ -184,7 +184,7 @@ func (m *modelCluster) decide(c *clusterv1.Command) *clusterv1.Answer {
 }
 
 func (m *modelCluster) decideWithin(limits controller.Limits, c *clusterv1.Command) *clusterv1.Answer {
-	recs, answer := controller.Decide(m.image(), c, controller.Env{LogEnds: m.logEnds, Absent: m.absent(), Limits: limits})
+	recs, answer := controller.Decide(m.image(), c, controller.Env{Intn: func(int) int { return 0 }, LogEnds: m.logEnds, Absent: m.absent(), Limits: limits})
 	m.commit(recs)
 	m.noteLosses()
 	return answer

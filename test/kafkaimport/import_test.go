@@ -305,7 +305,7 @@ func TestLargeImportResumes(t *testing.T) {
 		if leader, _ := img.Controller(); r.entries(leader) < 4 {
 			r.t.Errorf("the new controller wrote only %d entries", r.entries(leader))
 		}
-		if img.PartitionCount() != topics*partitions || img.NextProducerID() != 1000 {
+		if img.PartitionCount() != topics*partitions || img.NextProducerID() <= 1<<50 {
 			r.t.Errorf("%d partitions, next producer id %d", img.PartitionCount(), img.NextProducerID())
 		}
 		r.awaitRemoved(2, "__raft_metadata-0/seed")

@@ -62,7 +62,7 @@ func run(t *testing.T, layout int, test func(*rig)) {
 			kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: 33},
 			kraft.FeatureLevel{Name: metadata.ELRVersion, FeatureLevel: 1},
 			kraft.Config{ResourceType: 4, Name: "log.retention.ms", Value: new("-1")}, // all records are decades old
-			kraft.ProducerIDs{NextProducerID: 1000},
+			kraft.ProducerIDs{NextProducerID: 1 << 50},
 		}
 		for _, n := range r.Nodes {
 			r.format(n)

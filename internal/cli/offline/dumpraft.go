@@ -211,6 +211,9 @@ func metadataRecord(rec *metadata.Record) item {
 		i.kind, i.fields = "mirror-owner", []field{{"mirror", r.GetMirror()}, {"entry", metadata.MirrorEntryOf(r.GetEntry()).String()}}
 	case *metadatav1.Record_ProducerIds:
 		i.kind, i.fields = "producer-ids", []field{{"next", k.ProducerIds.GetNext()}}
+		if floor := k.ProducerIds.GetFloor(); floor != 0 {
+			i.fields = append(i.fields, field{"floor", floor})
+		}
 	case *metadatav1.Record_CommandResult:
 		r := k.CommandResult
 		i.kind, i.fields = "command-result", []field{

@@ -232,6 +232,32 @@ func TestInitFences(t *testing.T) {
 	r.returns(successor, next(next(zombie)))
 }
 
+func TestInitRenumbersBelowTheFloor(t *testing.T) {
+	for _, version2 := range []bool{v1, v2} {
+		r := newRig(t)
+		old := r.init("a")
+		r.ok(r.add("a", old, version2, p0))
+		r.floor, r.nextID = 5000, 5000
+
+		// The running producer commits, and keeps its id when it requests an epoch.
+		old = r.ok(r.end("a", old, version2, commit))
+		r.returns(r.initAs("a", old), next(old))
+		r.returns(r.initAs("a", old), next(old))
+		old = next(old)
+		r.ok(r.add("a", old, version2, p0))
+
+		successor := r.init("a")
+		if last := r.written[len(r.written)-1]; successor != (Producer{5001, 0}) || last.Commit || last.Producer != next(old) {
+			t.Fatalf("got producer %v after the markers %+v", successor, last)
+		}
+		r.takeOver()
+		r.rejects(func() *answer { return r.add("a", old, version2, p1) }, ErrFenced)
+		r.rejects(func() *answer { return r.end("a", old, version2, commit) }, ErrFenced)
+		r.rejects(func() *answer { return r.initAs("a", old) }, ErrFenced)
+		r.returns(r.initAs("a", NoProducer), next(successor))
+	}
+}
+
 func TestInitOfTheSameProducer(t *testing.T) {
 	for _, ongoing := range []bool{false, true} {
 		r := newRig(t)
@@ -334,7 +360,7 @@ func TestBadRequests(t *testing.T) {
 	r := newRig(t)
 	p := r.init("a")
 	initWith := func(id string, d time.Duration) func() *answer {
-		return func() *answer { return r.send(Init{id, d, NoProducer, 1}) }
+		return func() *answer { return r.send(Init{ID: id, Timeout: d, Producer: NoProducer, UnusedID: 1}) }
 	}
 	r.rejects(initWith("", timeout), ErrInvalidID)
 	r.rejects(initWith(strings.Repeat("x", math.MaxInt16+1), timeout), ErrInvalidID)

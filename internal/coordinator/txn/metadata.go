@@ -82,7 +82,7 @@ const (
 // Metadata is the stored state of a transactional id.
 type Metadata struct {
 	Producer Producer
-	// PreviousID is the producer id whose epochs were exhausted before Producer.ID was assigned.
+	// PreviousID is the producer id that Producer.ID has replaced.
 	PreviousID int64
 	// NextID replaces an exhausted producer id when the transaction completes.
 	NextID int64
@@ -133,7 +133,7 @@ func (md *Metadata) reject(p Producer) error {
 	return ErrProducerIDMapping
 }
 
-// rotate replaces an exhausted producer id.
+// rotate replaces the producer id.
 func (md *Metadata) rotate(id int64) {
 	md.PreviousID, md.Producer, md.NextID = md.Producer.ID, Producer{id, 0}, NoProducerID
 }

@@ -26,6 +26,7 @@ type rig struct {
 	markers   []*Markers // handed out, and neither written nor canceled
 	written   []*Markers
 	nextID    int64
+	floor     int64
 
 	holdCommits, holdMarkers bool
 }
@@ -183,7 +184,9 @@ func (r *rig) call(request func(unusedID int64) Request) *answer {
 const v1, v2 = false, true
 
 func (r *rig) initAs(id string, p Producer) *answer {
-	return r.call(func(unused int64) Request { return Init{ID: id, Timeout: timeout, Producer: p, UnusedID: unused} })
+	return r.call(func(unused int64) Request {
+		return Init{ID: id, Timeout: timeout, Producer: p, Floor: r.floor, UnusedID: unused}
+	})
 }
 
 func (r *rig) init(id string) Producer {

@@ -38,6 +38,9 @@ type Init struct {
 	Timeout time.Duration
 	// Producer is the identity of a producer that wants a new epoch (KIP-360), or NoProducer.
 	Producer Producer
+	// Floor is the lowest producer id for a new producer. A running producer keeps a lower one: if the response
+	// with another id were lost, its retry could not be told from the request of a fenced producer.
+	Floor int64
 	// UnusedID is NoProducerID, except after ErrNeedsProducerID.
 	UnusedID int64
 }
@@ -65,7 +68,7 @@ func (r Init) decide(md *Metadata, _ int64) decision {
 		next.Bump = bump
 		switch {
 		case repeated && md.Producer.Epoch <= lastEpoch: // the producer has yet to learn the current epoch
-		case md.Producer.Epoch >= lastEpoch:
+		case md.Producer.Epoch >= lastEpoch, r.Producer == NoProducer && md.Producer.ID < r.Floor:
 			next.rotate(r.UnusedID)
 		default:
 			next.Producer.Epoch++

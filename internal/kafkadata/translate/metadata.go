@@ -152,7 +152,7 @@ func (t *translator) brokers() {
 func (t *translator) producerIDs() {
 	next := &metadatav1.ProducerIds{Next: t.from.NextProducerID}
 	t.emit("producer ids", &metadata.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: next}})
-	t.add(kafkadata.Kept, "producer ids", "new ids start at %d", next.GetNext())
+	t.add(kafkadata.Kept, "producer ids", "new ids start above %d", next.GetNext())
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

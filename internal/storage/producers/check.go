@@ -228,7 +228,7 @@ func (s *State) checkUnknown(b record.Batch, rules Rules) error {
 			return nil
 		}
 		reason = ErrOutOfOrderSequence // the transaction must not commit without its earlier batches
-	case s.lastOffset < 0 && id >= s.newFrom:
+	case s.lastOffset < 0 && s.isNew(id):
 		reason = ErrOutOfOrderSequence
 	}
 	return fmt.Errorf("%w: producer %d starts with sequence %d, expected %d", reason, id, first, expected)

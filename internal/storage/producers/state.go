@@ -89,6 +89,10 @@ func (s *State) HasOpen() bool { return s.txns.count() > 0 }
 // an earlier topic of this name.
 func (s *State) NewFrom(id int64) { s.newFrom = id }
 
+// isNew reports whether this cluster issued an id after the topic was created. An id far above NewFrom is from
+// another cluster, whose producer was redirected here.
+func (s *State) isNew(id int64) bool { return id >= s.newFrom && id-s.newFrom < 1<<24 }
+
 // Len returns the number of producer ids.
 func (s *State) Len() int { return len(s.byID) }
 

@@ -188,7 +188,7 @@ func TestTheFirstBatchOfAnEmptyLog(t *testing.T) {
 			}
 		}
 	}
-	for id, missing := range map[int64]bool{6: true, 7: false, 8: false} {
+	for id, missing := range map[int64]bool{6: true, 7: false, 8: false, 1 << 41: true} {
 		l := &log{State: New()}
 		l.NewFrom(7)
 		_, _, err := l.Check(produced(t, id, 0, 5, 2), Rules{})

@@ -2923,8 +2923,10 @@ func (x *LoginSecret) GetSecret() []byte {
 
 // ProducerIds says from where the next block is given.
 type ProducerIds struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Next          int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Next  int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
+	// The target of the latest random jump. 0 keeps the previous floor. Requires chronik.mirror.version 1.
+	Floor         int64 `protobuf:"varint,140,opt,name=floor,proto3" json:"floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2962,6 +2964,13 @@ func (*ProducerIds) Descriptor() ([]byte, []int) {
 func (x *ProducerIds) GetNext() int64 {
 	if x != nil {
 		return x.Next
+	}
+	return 0
+}
+
+func (x *ProducerIds) GetFloor() int64 {
+	if x != nil {
+		return x.Floor
 	}
 	return 0
 }
@@ -3581,9 +3590,10 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"iterations\x18\x06 \x01(\x05R\n" +
 	"iterations\"%\n" +
 	"\vLoginSecret\x12\x16\n" +
-	"\x06secret\x18\x01 \x01(\fR\x06secret\"!\n" +
+	"\x06secret\x18\x01 \x01(\fR\x06secret\"8\n" +
 	"\vProducerIds\x12\x12\n" +
-	"\x04next\x18\x01 \x01(\x03R\x04next\"\x97\x01\n" +
+	"\x04next\x18\x01 \x01(\x03R\x04next\x12\x15\n" +
+	"\x05floor\x18\x8c\x01 \x01(\x03R\x05floor\"\x97\x01\n" +
 	"\rCommandResult\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +

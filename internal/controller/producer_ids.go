@@ -1,0 +1,43 @@
+package controller
+
+import (
+	"math"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+// producerIDBlock is how many producer ids a broker gets in one block, as in Kafka.
+const producerIDBlock = 1000
+
+// allocateProducerIDs allocates a block of ids that were never used before.
+func (d *decision) allocateProducerIDs(c *clusterv1.AllocateProducerIds) (*clusterv1.Answer, *metadata.Error) {
+	if _, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch()); err != nil {
+		return nil, err
+	}
+	first := d.img.NextProducerID()
+	if first > math.MaxInt64-producerIDBlock {
+		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "producer ids are exhausted")
+	}
+	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: first + producerIDBlock}}})
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_AllocateProducerIds{
+		AllocateProducerIds: &clusterv1.AllocateProducerIdsAnswer{First: first, Count: producerIDBlock},
+	}}, nil
+}
+
+// maxJumpTarget keeps producer ids exact in JSON parsers and in clients whose numbers are floats.
+const maxJumpTarget = 1 << 53
+
+// producerIDJump returns the record that continues the producer ids at a random place above next.
+//
+// Every cluster counts from 0, and a copy counts on from its original. A log that has batches of both would take
+// those of a new producer for retries, and drop them. A jump uses a fraction of the remaining ids, at first between
+// 2^41 and 2^48, so that copies of copies do not exhaust them.
+func (d *decision) producerIDJump(next int64) *metadatav1.Record {
+	if span := (maxJumpTarget - next) / 32; span > 0 {
+		least := span / 128
+		next += least + int64(d.env.Intn(int(span-least)))
+	}
+	return &metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: next, Floor: next}}}
+}
