@@ -23,8 +23,13 @@ type assignment struct {
 }
 
 func assign(p partition, l *entry, chain *point.Chain, floor int64) assignment {
+	position := chain.Position
+	// Offsets and epochs do not reveal that a failback has replaced records, or has recopied a log without its tombstones.
+	if position.PurgedEpoch < p.Mirror().GetTruncatedEpoch() {
+		position = point.Position{}
+	}
 	return assignment{p, l, chain, &backupv1.Task{
-		TopicId: p.id.Topic[:], Index: p.Index, LeaderEpoch: p.LeaderEpoch, Position: chain.Message(), Floor: floor,
+		TopicId: p.id.Topic[:], Index: p.Index, LeaderEpoch: p.LeaderEpoch, Position: position.Message(), Floor: floor,
 	}}
 }
 

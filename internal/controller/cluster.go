@@ -52,6 +52,7 @@ func (d *decision) forkCluster(id string) *clusterv1.Answer {
 	if d.img.HasMirroring() {
 		d.emit(d.producerIDJump(d.img.NextProducerID()))
 	}
+	d.pauseMirrors()
 	for _, b := range d.img.Brokers() {
 		if !b.Fenced {
 			d.emit(fenceRecord(b.ID, true))

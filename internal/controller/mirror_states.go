@@ -93,6 +93,13 @@ func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (to
 	return topics
 }
 
+// pauseMirrors keeps a fork from reading the sources of its original until the operator resumes it.
+func (d *decision) pauseMirrors() {
+	for _, m := range d.img.Mirrors() {
+		d.changeWholeMirror(m, transitions[clusterv1.ChangeMirror_ACTION_PAUSE])
+	}
+}
+
 func (d *decision) namedMirrorTopics(m *clusterv1.Mirror, names []string, change transition) (topics []*metadata.Topic, _ *metadata.Error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch t := d.img.TopicByName(name); {

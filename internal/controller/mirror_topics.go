@@ -161,7 +161,9 @@ func (d *decision) startCopying(topic metadata.ID, first int, from *clusterv1.Mi
 func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state *clusterv1.MirrorPartition, minEpoch int32) []*metadata.Record {
 	n := *p
 	n.LeaderEpoch, n.PartitionEpoch = max(p.LeaderEpoch+1, minEpoch), p.PartitionEpoch+1
+	state.TruncatedEpoch = p.Mirror().GetTruncatedEpoch()
 	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		state.TruncatedEpoch = n.LeaderEpoch
 		n.Barrier = metadata.ProducerBarrier{} // it could end up above the source's open transactions
 	}
 	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}

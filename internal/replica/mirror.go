@@ -135,7 +135,7 @@ func (p *Partition) Truncated(epoch int32) bool {
 // truncateForFailback removes the records that the new source lacks. Comparing leader epochs with the leader could miss
 // them later, because both clusters may have used the same epochs. It runs before the replica leads or follows.
 func (m *Manager) truncateForFailback(p *Partition, log *storage.Log, w *want) error {
-	if w.state.Mirror().GetPhase() != phaseTruncating || p.Truncated(w.epoch) {
+	if w.state.Mirror().GetPhase() != phaseTruncating || w.state.Restoring || p.Truncated(w.epoch) {
 		return nil
 	}
 	cut := []storage.Truncation{failbackCut(log, w)}

@@ -130,8 +130,9 @@ func (j *job) fill(ctx context.Context) (*replica.Copy, error) {
 		return nil, j.survey(ctx, err, above(ranges, to.End()))
 	}
 	j.update(func(p *progress) { p.position = l.End })
-	// In a cluster restore, that is the coordinators' task, unless some of the logs have an earlier state.
-	if !j.restore.WholeCluster || j.source.name.Partial {
+	// In a cluster restore, that is the coordinators' task, unless some of the logs have an earlier state. A mirror
+	// gets its markers from the source, or at its cutover.
+	if !j.restore.WholeCluster || j.source.name.Partial && !from.Partitions[j.id.Index].ReadOnly() {
 		err = j.endTransactions(ctx, to, from.Name, l)
 	}
 	return to, err

@@ -68,7 +68,8 @@ func (t *translator) emit(r *metadata.Record) {
 func (t *translator) cluster() {
 	for r := range t.image.Records() {
 		switch r.GetKind().(type) {
-		case *metadatav1.Record_FeatureLevel, *metadatav1.Record_ClientQuota, *metadatav1.Record_ScramCredential, *metadatav1.Record_Acl:
+		case *metadatav1.Record_FeatureLevel, *metadatav1.Record_ClientQuota, *metadatav1.Record_ScramCredential, *metadatav1.Record_Acl,
+			*metadatav1.Record_Mirror, *metadatav1.Record_MirrorOwner:
 			t.emit(r)
 		}
 	}
@@ -127,6 +128,9 @@ func (t *translator) topic(from *metadata.Topic) error {
 	t.emit(metadata.TopicRecord(from.ID, from.Name))
 	t.emit(metadata.ConfigRecord(from.Name, portable(from.Configs)))
 	t.emit(metadata.RestoreRecord(from.ID, metadata.Restore{Point: t.name, Source: from.ID, WholeCluster: true}))
+	if from.Mirror != nil {
+		t.emit(metadata.MirrorTopicRecord(from.ID, from.Mirror))
+	}
 	ends, factor := &metadatav1.RestoreOrigin_Ends{TopicId: from.ID[:]}, 0
 	for _, p := range from.Partitions {
 		l := t.index.Log(from.ID, p.Index)
@@ -163,6 +167,9 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 		Replicas: replicas, ISR: replicas[:1], Directories: make([]metadata.ID, len(replicas)), Durable: len(replicas) > 1,
 		Restoring: true, Barrier: from.Barrier,
 	}))
+	if state := from.Mirror(); state != nil {
+		t.emit(metadata.MirrorPartitionRecord(topic.ID, from.Index, withReplicas(state, replicas)))
+	}
 	if l.Stale {
 		t.log.Warn("restoring an earlier state of a partition", "topic", topic.Name, "partition", from.Index, "end_offset", l.End)
 	}
@@ -177,4 +184,12 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 		t.emit(metadata.TierRecord(topic.ID, from.Index, pointer))
 	}
 	return nil
+}
+
+// withReplicas returns the mirror state of a partition on other brokers. Each of them must confirm a pending truncation.
+func withReplicas(state *clusterv1.MirrorPartition, replicas []int32) *clusterv1.MirrorPartition {
+	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		return state
+	}
+	return &clusterv1.MirrorPartition{Phase: state.GetPhase(), Point: state.GetPoint(), TruncatedEpoch: state.GetTruncatedEpoch(), Unconfirmed: replicas}
 }

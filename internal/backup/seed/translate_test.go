@@ -2,6 +2,7 @@ package seed
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -15,7 +16,13 @@ var topicID = metadata.ID{1}
 func seedOf(t *testing.T, p metadata.Partition, logs ...*point.Log) *metadata.Image {
 	t.Helper()
 	p.Leader, p.Replicas, p.ISR, p.Directories = metadata.NoLeader, []int32{1}, []int32{1}, make([]metadata.ID, 1)
-	image, _ := metadata.Empty().Apply(1, []*metadata.Record{metadata.TopicRecord(topicID, "t"), metadata.PartitionRecord(topicID, &p)})
+	records := []*metadata.Record{metadata.TopicRecord(topicID, "t"), metadata.PartitionRecord(topicID, &p)}
+	return seedWith(t, records, logs...)
+}
+
+func seedWith(t *testing.T, records []*metadata.Record, logs ...*point.Log) *metadata.Image {
+	t.Helper()
+	image, _ := metadata.Empty().Apply(1, records)
 	from := &Point{
 		name: metadata.BackupPoint{Cluster: "source", ID: 1}, index: &point.Index{Logs: logs}, image: image, log: slog.New(slog.DiscardHandler),
 	}
@@ -46,5 +53,18 @@ func TestTheBarrierOfAnEarlierTopicRestoreIsKept(t *testing.T) {
 func TestATopicWithoutLogsIsLeftOut(t *testing.T) {
 	if topic := seedOf(t, metadata.Partition{Restoring: true}).TopicByID(topicID); topic != nil {
 		t.Errorf("the seed has %+v", topic)
+	}
+}
+
+func TestTheNewReplicasConfirmAPendingTruncation(t *testing.T) {
+	got := seedWith(t, []*metadata.Record{
+		metadata.TopicRecord(topicID, "t"),
+		metadata.PartitionRecord(topicID, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, ISR: []int32{1}}),
+		metadata.MirrorPartitionRecord(topicID, 0, &clusterv1.MirrorPartition{
+			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Point: &clusterv1.MirrorPoint{Offset: 3}, Unconfirmed: []int32{1},
+		}),
+	}, &point.Log{Topic: topicID, End: 5, Stale: true}).Partition(topicID, 0).Mirror()
+	if got.GetPoint().GetOffset() != 3 || !slices.Equal(got.GetUnconfirmed(), []int32{7}) {
+		t.Errorf("the partition has the state %v", got)
 	}
 }

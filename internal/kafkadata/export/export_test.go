@@ -26,6 +26,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 const ordersSegment = "/data/orders-0/00000000000000000000"
@@ -261,6 +262,16 @@ func TestARejectedNodeIsUnchanged(t *testing.T) {
 			s.snapshot = new(*s.snapshot)
 			s.snapshot.Source.ClusterID = "other"
 			return nil
+		},
+		"read-only mirror": func(s *stopped) (err error) {
+			m := *s.metadata
+			id := m.Image.TopicByName("orders").ID
+			m.Image, _ = m.Image.Apply(m.Index+1, []*metadata.Record{
+				metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "dr", State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}),
+				metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}),
+			})
+			s.snapshot, err = export.Translate(&m, "")
+			return err
 		},
 		"tiered records": func(s *stopped) (err error) {
 			m := *s.metadata

@@ -62,6 +62,9 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 		t.configs(r.Type, r.Name, r.Configs)
 	}
 	t.access()
+	for _, mirror := range m.Image.Mirrors() {
+		t.add(kafkadata.Dropped, "mirror "+mirror.GetName(), "Kafka has no cluster mirroring", "")
+	}
 	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to}, t.err
 }
 
@@ -109,6 +112,10 @@ func (t *translation) topic(topic *metadata.Topic) {
 	_, reserved := metadata.ReservedBy(topic.Name)
 	if reserved && !t.from.IsInternalTopic(topic.Name) || strings.ReplaceAll(topic.Name, ".", "_") == metadataTopic {
 		t.block(subject, "Kafka reserves the name", "copy its records to another topic, and delete it")
+	}
+	if topic.ReadOnly() { // Kafka would accept writes, and nothing would end the source's open transactions
+		t.block(subject, "it is a read-only mirror",
+			"start Chronik, and complete its cutover with 'chronik-server mirror promote' or 'mirror failover', or delete it")
 	}
 	t.apply(kraft.Topic{Name: topic.Name, TopicID: topic.ID})
 	t.topicConfigs(topic)

@@ -634,10 +634,12 @@ type MirrorPartition struct {
 	// TRUNCATING: the replicas that have not confirmed it.
 	Unconfirmed []int32 `protobuf:"varint,5,rep,packed,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	// SEALING and OPEN: the first 100 of aborted_count transactions.
-	Aborted       []*MirrorTransaction `protobuf:"bytes,6,rep,name=aborted,proto3" json:"aborted,omitempty"`
-	AbortedCount  int32                `protobuf:"varint,7,opt,name=aborted_count,json=abortedCount,proto3" json:"aborted_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Aborted      []*MirrorTransaction `protobuf:"bytes,6,rep,name=aborted,proto3" json:"aborted,omitempty"`
+	AbortedCount int32                `protobuf:"varint,7,opt,name=aborted_count,json=abortedCount,proto3" json:"aborted_count,omitempty"`
+	// The leader epoch in which the latest failback began to truncate the log, or 0. It remains in later phases.
+	TruncatedEpoch int32 `protobuf:"varint,140,opt,name=truncated_epoch,json=truncatedEpoch,proto3" json:"truncated_epoch,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MirrorPartition) Reset() {
@@ -715,6 +717,13 @@ func (x *MirrorPartition) GetAborted() []*MirrorTransaction {
 func (x *MirrorPartition) GetAbortedCount() int32 {
 	if x != nil {
 		return x.AbortedCount
+	}
+	return 0
+}
+
+func (x *MirrorPartition) GetTruncatedEpoch() int32 {
+	if x != nil {
+		return x.TruncatedEpoch
 	}
 	return 0
 }
@@ -1543,7 +1552,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12!\n" +
-	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xe4\x02\n" +
+	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\x8e\x03\n" +
 	"\x0fMirrorPartition\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorPhaseR\x05phase\x12>\n" +
 	"\bprogress\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\x125\n" +
@@ -1551,7 +1560,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\town_epoch\x18\x04 \x01(\x05R\bownEpoch\x12 \n" +
 	"\vunconfirmed\x18\x05 \x03(\x05R\vunconfirmed\x12?\n" +
 	"\aaborted\x18\x06 \x03(\v2%.chronik.cluster.v1.MirrorTransactionR\aaborted\x12#\n" +
-	"\raborted_count\x18\a \x01(\x05R\fabortedCount\"W\n" +
+	"\raborted_count\x18\a \x01(\x05R\fabortedCount\x12(\n" +
+	"\x0ftruncated_epoch\x18\x8c\x01 \x01(\x05R\x0etruncatedEpoch\"W\n" +
 	"\tPutMirror\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\"\"\n" +
