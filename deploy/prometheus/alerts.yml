@@ -93,6 +93,30 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations: {summary: "The newest complete restore point is {{ $value | humanizeDuration }} old; a restore would lose all later writes"}
+      - alert: ChronikMirrorStopped
+        expr: max by (job, namespace, cluster, mirror) (chronik_mirror_topics{state="stopped"}) > 0
+        labels: {severity: page}
+        annotations: {summary: "Mirror {{ $labels.mirror }} has stopped topics; chronik-server mirror describe shows the reason"}
+      # Adjust this threshold to the loss that a failover may cause.
+      - alert: ChronikMirrorLag
+        expr: max by (job, namespace, cluster, mirror) (chronik_mirror_lag_seconds) > 300
+        for: 5m
+        labels: {severity: page}
+        annotations: {summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind; a failover would lose those writes"}
+      - alert: ChronikMirrorFailing
+        expr: sum by (job, namespace, cluster, mirror) (chronik_mirror_failing_partitions) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations: {summary: "Mirror {{ $labels.mirror }} cannot copy some partitions; chronik-server mirror describe shows the cause"}
+      - alert: ChronikMirrorIncomplete
+        expr: sum by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind=~"conflict|error"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations: {summary: "Mirror {{ $labels.mirror }} has a conflict or cannot copy metadata; see chronik-server mirror describe"}
+      - alert: ChronikMirrorLateWrites
+        expr: max by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind="late-writes"}) > 0
+        labels: {severity: page}
+        annotations: {summary: "A producer has written to the source of mirror {{ $labels.mirror }} after the promotion; those records are not copied"}
       - alert: ChronikSlowFlushes
         expr: |
           (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))

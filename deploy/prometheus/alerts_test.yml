@@ -149,6 +149,31 @@ tests:
           - exp_labels: {severity: page, job: chronik, cluster: a}
             exp_annotations: {summary: The newest complete restore point is 25m 0s old; a restore would lose all later writes}
 
+  - name: a mirror alerts once per cluster, and not for a short outage or a note that needs no action
+    interval: 1m
+    input_series:
+      - {series: 'chronik_mirror_topics{job="chronik", instance="a1", mirror="lost", state="stopped"}', values: 1x30}
+      - {series: 'chronik_mirror_topics{job="chronik", instance="a2", mirror="lost", state="stopped"}', values: 1x30}
+      - {series: 'chronik_mirror_topics{job="chronik", instance="a1", mirror="fine", state="stopped"}', values: 0x30}
+      - {series: 'chronik_mirror_topics{job="chronik", instance="a1", mirror="fine", state="mirroring"}', values: 9x30}
+      - {series: 'chronik_mirror_lag_seconds{job="chronik", instance="a1", mirror="cut", topic="a"}', values: 0+60x30}
+      - {series: 'chronik_mirror_lag_seconds{job="chronik", instance="a2", mirror="cut", topic="b"}', values: 0+60x30}
+      - {series: 'chronik_mirror_lag_seconds{job="chronik", instance="a1", mirror="fine", topic="c"}', values: 0x16 0+60x14}
+      - {series: 'chronik_mirror_failing_partitions{job="chronik", instance="a1", mirror="cut"}', values: 2x30}
+      - {series: 'chronik_mirror_failing_partitions{job="chronik", instance="a1", mirror="fine"}', values: 0x16 1x14}
+      - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="moved", kind="late-writes"}', values: 1x30}
+      - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="clash", kind="conflict"}', values: 1x30}
+      - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="fine", kind="missing-user"}', values: 3x30}
+    promql_expr_test:
+      - expr: count by (alertname, mirror) (ALERTS{alertstate="firing", alertname=~"ChronikMirror.*"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorStopped", mirror="lost"}', value: 1}
+          - {labels: '{alertname="ChronikMirrorLag", mirror="cut"}', value: 1}
+          - {labels: '{alertname="ChronikMirrorFailing", mirror="cut"}', value: 1}
+          - {labels: '{alertname="ChronikMirrorLateWrites", mirror="moved"}', value: 1}
+          - {labels: '{alertname="ChronikMirrorIncomplete", mirror="clash"}', value: 1}
+
   - name: queues alert only on lasting problems
     interval: 1m
     input_series:

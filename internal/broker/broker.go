@@ -151,6 +151,7 @@ type Options struct {
 	// Restores is nil on a dedicated controller.
 	Restores Restores
 	Backups  Backups
+	Mirrors  Mirrors
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

@@ -92,15 +92,15 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "adopt object store")
 	case *clusterv1.Command_FinishImport:
 		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "finish Kafka import")
-	case *clusterv1.Command_SetNodeStates, *clusterv1.Command_SetRebalancing:
-		if answer.GetCode() == int32(codeNone) {
-			list = balanceChanges(cmd)
-		}
 	case *clusterv1.Command_ElectLeaders:
 		for _, t := range answer.GetElectLeaders().GetTopics() {
 			for _, p := range t.GetPartitions() {
 				add(p.GetCode(), acl.Alter, acl.Cluster, fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), "elect leader", "unclean", strconv.FormatBool(k.ElectLeaders.GetUnclean()))
 			}
+		}
+	default:
+		if answer.GetCode() == int32(codeNone) {
+			list = append(balanceChanges(cmd), mirrorChanges(cmd)...)
 		}
 	}
 	return list

@@ -29,6 +29,11 @@ var auditExamples = []*clusterv1.Command{
 	{Kind: &clusterv1.Command_SetRebalancing{SetRebalancing: &clusterv1.SetRebalancing{}}},
 	{Kind: &clusterv1.Command_RestoreTopic{RestoreTopic: &clusterv1.RestoreTopic{Name: "x"}}},
 	{Kind: &clusterv1.Command_AdoptStore{AdoptStore: &clusterv1.AdoptStore{}}},
+	{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{}}},
+	{Kind: &clusterv1.Command_DeleteMirror{DeleteMirror: &clusterv1.DeleteMirror{}}},
+	{Kind: &clusterv1.Command_ChangeMirror{ChangeMirror: &clusterv1.ChangeMirror{}}},
+	{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: &clusterv1.SyncMirrorTopic{}}},
+	{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{}}},
 }
 
 func TestEveryClientCommandIsAudited(t *testing.T) {

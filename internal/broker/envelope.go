@@ -32,6 +32,17 @@ var envelopeOperations = map[string]envelopeOperation{
 	"list_backups":      {acl.Describe, (*Broker).listBackups},
 	"create_backup":     {acl.Alter, (*Broker).createBackup},
 	"delete_backup":     {acl.Alter, (*Broker).deleteBackup},
+
+	"create_mirror":     {acl.Alter, (*Broker).createMirror},
+	"alter_mirror":      {acl.Alter, (*Broker).alterMirror},
+	"delete_mirror":     {acl.Alter, (*Broker).deleteMirror},
+	"change_mirror":     {acl.Alter, (*Broker).changeMirror},
+	"reverse_mirror":    {acl.Alter, (*Broker).reverseMirror},
+	"resync_mirror":     {acl.Alter, (*Broker).resyncMirror},
+	"describe_mirrors":  {acl.Describe, (*Broker).describeMirrors},
+	"describe_cutovers": {acl.Describe, (*Broker).describeCutovers},
+	"inspect_source":    {acl.Describe, (*Broker).inspectSource},
+	"read_source":       {acl.Describe, (*Broker).readSource},
 }
 
 // serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.

@@ -106,6 +106,8 @@ func pages() map[string]page {
 		"/schemas":                   {"subjects", "Schemas", (*request).subjects},
 		"/subject":                   {"subject", "Schemas", (*request).subject},
 		"/transactions":              {"transactions", "Transactions", (*request).transactions},
+		"/mirrors":                   {"mirrors", "Mirrors", (*request).mirrors},
+		"/mirror":                    {"mirror", "Mirrors", (*request).mirror},
 		"/users":                     {"users", "Users", (*request).users},
 		"/acls":                      {"acls", "ACLs", (*request).acls},
 		"/quotas":                    {"quotas", "Quotas", (*request).quotas},

@@ -47,6 +47,7 @@ import (
 	mirrorfetch "github.com/chronik-stream/chronik/internal/mirror/fetch"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
+	mirrorservice "github.com/chronik-stream/chronik/internal/mirror/service"
 	mirrorsource "github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -118,14 +119,15 @@ type Node struct {
 	tier   *tier.Manager     // likewise
 	remote *remote.Reader    // likewise
 
-	archive       *source.Store        // store and the source of a cluster restore; nil on a dedicated controller
-	mirrorFetch   *mirrorfetch.Manager // nil on a node that is only a controller
-	restores      *restore.Manager     // likewise
+	archive       *source.Store // store and the source of a cluster restore; nil on a dedicated controller
+	mirrorFetch   *mirrorfetch.Manager
+	restores      *restore.Manager // likewise
 	releaseStores []func()
 
 	mirrorSources *mirrorsource.Sources
 	mirrorSync    *metasync.Syncer
 	mirrorStatus  *mirrorrpc.Gatherer
+	mirrorService *mirrorservice.Service
 
 	schemas   *binding.Schemas
 	validator *validation.Validator
@@ -270,6 +272,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.groups = n.newGroups()
 	n.txns = n.newTransactions()
 	n.buildMirrorSync()
+	n.buildMirrorService()
 	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
 		return err
 	}
@@ -492,6 +495,7 @@ func (n *Node) stop(clean bool) error {
 	}
 	n.broker.Close()
 	n.exporter.Close()
+	n.mirrorService.Close()
 	n.storage.EndSearches()
 	errs = append(errs, n.parts.stopAbove("cluster"))
 

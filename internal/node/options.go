@@ -276,6 +276,7 @@ func (n *Node) brokerOptions() broker.Options {
 		Tier:       n.tier,
 		Restores:   n.brokerRestores(),
 		Backups:    n.backup,
+		Mirrors:    n.mirrorService,
 		Validator:  n.validator,
 
 		TxnCoordinator: n.txns,

@@ -20,12 +20,16 @@ const (
 	ObjectStore   Kind = "object-store"
 	Backup        Kind = "backup" // restore points are overdue, or a restore fails
 	Registry      Kind = "schema-registry"
+	Mirror        Kind = "mirror" // a mirror has stopped, lags, or cannot reach its source
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry}
+	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry, Mirror}
 }
+
+// WholeTopic is the Partition of a problem that affects a topic as a whole.
+const WholeTopic = -1
 
 // Problem is a condition that needs an operator's attention.
 type Problem struct {

@@ -16,12 +16,15 @@ func Summarize(problems []Problem) (failures, warnings []string) {
 	seen := map[Problem]bool{}
 	for _, p := range problems {
 		name := strings.TrimSpace(fmt.Sprintf("%s-%d %s", p.Topic, p.Partition, p.Detail))
+		if p.Partition == WholeTopic {
+			name = strings.TrimSpace(p.Topic + " " + p.Detail)
+		}
 		p.Detail = ""
 		if seen[p] {
 			continue
 		}
 		seen[p] = true
-		cause := Problem{Kind: p.Kind, Warning: p.Warning, Group: p.Group, Message: p.Message}
+		cause := Problem{Kind: p.Kind, Warning: p.Warning, Partition: min(p.Partition, 0), Group: p.Group, Message: p.Message}
 		if len(affected[cause]) == 0 {
 			causes = append(causes, cause)
 		}
@@ -40,7 +43,10 @@ func Summarize(problems []Problem) (failures, warnings []string) {
 }
 
 func (p Problem) line(partitions []string) string {
-	n := len(partitions)
+	n, noun := len(partitions), "partition"
+	if p.Partition == WholeTopic {
+		noun = "topic"
+	}
 	names := strings.Join(partitions[:min(n, namedPartitions)], ", ")
 	if n > namedPartitions {
 		names += fmt.Sprintf(" and %d more", n-namedPartitions)
@@ -51,7 +57,7 @@ func (p Problem) line(partitions []string) string {
 	case p.Group != "":
 		return fmt.Sprintf("share group %q is stuck on %s because %s", p.Group, names, p.Message)
 	case n == 1:
-		return fmt.Sprintf("1 partition %s: %s", p.Message, names)
+		return fmt.Sprintf("1 %s %s: %s", noun, p.Message, names)
 	}
-	return fmt.Sprintf("%d partitions %s: %s", n, p.Message, names)
+	return fmt.Sprintf("%d %ss %s: %s", n, noun, p.Message, names)
 }

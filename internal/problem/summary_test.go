@@ -12,6 +12,7 @@ func TestSummarize(t *testing.T) {
 		{Topic: "a", Message: "with lost records", Detail: "as another node sees it", Warning: true},
 		{Topic: "a", Group: "g\n", Message: "it has no state"},
 		{Message: "a link is down"},
+		{Topic: "c", Partition: WholeTopic, Message: "stopped"},
 	}
 	for i := range int32(7) {
 		problems = append(problems, Problem{Topic: "b", Partition: i, Message: "offline"})
@@ -20,6 +21,7 @@ func TestSummarize(t *testing.T) {
 	want := []string{
 		"a link is down",
 		`share group "g\n" is stuck on a-0 because it has no state`,
+		"1 topic stopped: c",
 		"7 partitions offline: b-0, b-1, b-2, b-3, b-4 and 2 more",
 	}
 	if !slices.Equal(failures, want) {

@@ -62,7 +62,7 @@ func TestConsole(t *testing.T) {
 func (w world) empty(_ *testing.T, u user) {
 	for page, hint := range map[string]string{
 		"": "The cluster is healthy", "topics": "No topics", "groups": "No groups", "transactions": "No open transactions",
-		"acls": "No ACLs", "quotas": "No quotas", "missing": "This page does not exist",
+		"mirrors": "No mirrors", "acls": "No ACLs", "quotas": "No quotas", "missing": "This page does not exist",
 	} {
 		u.open("/" + page)
 		u.sees(hint)

@@ -36,6 +36,7 @@ var switches = [][]string{
 	{"maintenanceNodes=null", "maintenanceNodes={0}"},
 	{"schemaRegistry=null", "schemaRegistry.enabled=true"},
 	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s,backup.enabled=true", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},
+	{"mirroring=null", "mirroring.secretName=s"},
 	{"restore=null", "restore.from=s3://b,restore.point=7", "restore.from=s3://b,restore.clusterId=c,restore.allowPartial=true,restore.secretName=s,restore.caSecretName=s"},
 }
 

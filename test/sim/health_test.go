@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -27,6 +28,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // healthFaults has a fault for each kind of problem. Each starts with a cluster of node 1 alone, and returns a node
@@ -145,6 +147,35 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		_, err = f.WriteAt(batch, int64(len(log)))
 		q.must(errors.Join(err, f.Close()))
 		n.Start()
+		return n
+	},
+	problem.Mirror: func(q *jobQueue) *testcluster.Node { // the source deletes a mirrored topic
+		n := q.c.Node(1)
+		source := testcluster.New(q.t, testcluster.Options{Nodes: 1, Beside: q.c, Prefix: "source", Rand: rand.New(rand.NewPCG(2, 2))})
+		defer source.Close()
+		source.Start()
+		q.must(source.AwaitReady(q.ctx))
+		admin := kadm.NewClient(source.Client(client))
+		defer admin.Close()
+		_, err := admin.CreateTopic(q.ctx, 1, 1, nil, "orders")
+		q.must(err)
+		n.WriteFile("/etc/chronik/mirrors/dr.properties", []byte("bootstrap.servers="+source.Node(1).Addr()))
+		mirror := &clusterv1.Mirror{Name: "dr", Topics: []string{"orders"}}
+		_, err = mirrors.Create(q.ctx, q.k, &adminv1.CreateMirrorRequest{Mirror: mirror, ProducersRestarted: true, TimeoutMs: 5000})
+		q.must(err)
+		awaitState := func(state clusterv1.MirrorState) {
+			wait.For(q.t, state.String(), func() error {
+				if t := n.Node().Image().TopicByName("orders"); t == nil || t.Mirror.GetState() != state {
+					return errors.New("the topic is not in that state")
+				}
+				return nil
+			})
+		}
+		awaitState(clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
+		_, err = admin.DeleteTopic(q.ctx, "orders")
+		q.must(err)
+		awaitState(clusterv1.MirrorState_MIRROR_STATE_STOPPED)
+		q.must(mirrors.Change(q.ctx, q.k, "dr", clusterv1.ChangeMirror_ACTION_PAUSE)) // the source is about to close
 		return n
 	},
 	problem.Queues: func(q *jobQueue) *testcluster.Node {

@@ -52,6 +52,11 @@ restore:
   secretName: ""
   caSecretName: ""
 
+mirroring:
+  # A Secret with NAME.properties for the source of each mirror, and the key stores that these files name. It is
+  # mounted at /etc/chronik/mirrors.
+  secretName: ""
+
 # An existing ServiceAccount for the nodes, such as one with a workload identity.
 serviceAccountName: ""
 

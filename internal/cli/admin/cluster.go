@@ -28,7 +28,7 @@ func (c *client) clusterStatus() *cobra.Command {
 		Long: "Shows the nodes, the Raft metadata quorum, and the partitions that are leaderless or under-replicated. Unclean\n" +
 			"leader elections are listed until the responding node restarts.\n\n" +
 			"The exit code is 0 if the cluster is healthy and 3 otherwise. With --exit-when-healthy, problems of the object\n" +
-			"store are warnings, so that they do not block a rolling restart.",
+			"store and of mirrors are warnings, so that they do not block a rolling restart.",
 		Example: "  chronik-server cluster status --watch\n  chronik-server cluster status --exit-when-healthy --timeout 1m",
 		Args:    command.NoArgs,
 	}
@@ -41,7 +41,7 @@ func (c *client) clusterStatus() *cobra.Command {
 				return r, false, err
 			}
 			if w.UntilHealthy {
-				s.TolerateStore()
+				s.TolerateRemote()
 			}
 			r = command.Result{Value: s, Table: func(t *command.Table) { statusTable(t, s) }}
 			for _, n := range s.Nodes {
@@ -79,6 +79,9 @@ func statusTable(t *command.Table, s *health.Status) {
 	}
 	if s.Backup != nil {
 		t.Line("backup: %s", s.Backup.String())
+	}
+	for _, m := range s.Mirrors {
+		t.Line("mirror %s: %s", m.Name, m.String())
 	}
 	if len(s.Moving) > 0 {
 		t.Line("moving: %s; 'partition list' shows the progress", ops.Plural(len(s.Moving), "partition"))

@@ -2,8 +2,6 @@
 package backup
 
 import (
-	"context"
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,19 +24,6 @@ func Command(g *command.Globals) *cobra.Command {
 	c := &client{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.create(), c.list(), c.status(), c.verify(), c.delete(), c.restore())
 }
-
-// errStillRunning is the cause with which an explicit --timeout ends a long command.
-var errStillRunning = errors.New("the timeout has expired")
-
-// limit applies --timeout to a long command, if the flag is set.
-func (c *client) limit(ctx context.Context, cmd *cobra.Command) (context.Context, context.CancelFunc) {
-	if cmd.Flags().Changed("timeout") {
-		return context.WithTimeoutCause(ctx, c.Timeout, errStillRunning)
-	}
-	return context.WithCancel(ctx)
-}
-
-func timedOut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), errStillRunning) }
 
 // formatTime returns a time in a form that --point accepts.
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -24,7 +24,7 @@ func (c *client) create() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.Alters = true
 			return c.Run(cmd, true, func(ctx context.Context) error {
-				ctx, cancel := c.limit(ctx, cmd)
+				ctx, cancel := c.Limit(ctx, cmd)
 				defer cancel()
 				return c.createPoint(ctx)
 			})
@@ -33,14 +33,14 @@ func (c *client) create() *cobra.Command {
 }
 
 func (c *client) createPoint(ctx context.Context) error {
-	progress := c.newProgress()
+	progress := c.NewProgress()
 	p, err := backups.Create(ctx, c.Kafka, func(s *adminv1.BackupStatusResponse) {
-		if progress.explain(s.GetError()); s.GetBacklogBytes() > 0 {
-			progress.update("%s left to upload", ops.FormatBytes(s.GetBacklogBytes()))
+		if progress.Explain(s.GetError()); s.GetBacklogBytes() > 0 {
+			progress.Update("%s left to upload", ops.FormatBytes(s.GetBacklogBytes()))
 		}
 	})
-	progress.erase()
-	if err != nil && timedOut(ctx) {
+	progress.Erase()
+	if err != nil && command.TimedOut(ctx) {
 		return fmt.Errorf("no restore point was written within %v; the cluster may still write it; check 'chronik-server backup status'", c.Timeout)
 	}
 	if err != nil {

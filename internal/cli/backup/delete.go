@@ -59,7 +59,7 @@ func (c *client) deletePoints(ctx context.Context, ids []int64) error {
 	if err := c.checkPoints(ctx, ids); err != nil {
 		return err
 	}
-	progress := c.newProgress()
+	progress := c.NewProgress()
 	var names []string
 	var failure error
 	for _, id := range ids {
@@ -69,9 +69,9 @@ func (c *client) deletePoints(ctx context.Context, ids []int64) error {
 			break
 		}
 		names = append(names, fmt.Sprint(id))
-		progress.update("deleted %d of %d points", len(names), len(ids))
+		progress.Update("deleted %d of %d points", len(names), len(ids))
 	}
-	progress.erase()
+	progress.Erase()
 	if len(names) == 0 {
 		return failure
 	}

@@ -70,7 +70,7 @@ func (c *client) restore() *cobra.Command {
 		}
 		req.Topic, c.Alters = args[0], true
 		return c.Run(cmd, true, func(ctx context.Context) error {
-			ctx, cancel := c.limit(ctx, cmd)
+			ctx, cancel := c.Limit(ctx, cmd)
 			defer cancel()
 			return c.restoreTopic(ctx, req, !noWait)
 		}, kgo.RequestTimeoutOverhead(max(startTimeout, min(c.Timeout, 15*time.Minute))))
@@ -113,16 +113,16 @@ func (c *client) restoreTopic(ctx context.Context, req *adminv1.RestoreTopicRequ
 
 // await returns the last known state of a restore, and an error unless it has finished.
 func (c *client) await(ctx context.Context, state *adminv1.TopicRestore) (*adminv1.TopicRestore, error) {
-	progress := c.newProgress()
-	defer progress.erase()
+	progress := c.NewProgress()
+	defer progress.Erase()
 	finished, err := restores.Wait(ctx, c.Kafka, state, func(current *adminv1.TopicRestore, err error) {
 		state = current
 		r := newTopicRestore(current)
 		if err != nil {
 			r.Errors = append(r.Errors, ops.ErrorText(err, ""))
 		}
-		progress.explain(r.Errors...)
-		progress.update("%s", r.state())
+		progress.Explain(r.Errors...)
+		progress.Update("%s", r.state())
 	})
 	const continues = "the restore continues, and 'chronik-server backup status' shows its progress"
 	switch {
@@ -131,7 +131,7 @@ func (c *client) await(ctx context.Context, state *adminv1.TopicRestore) (*admin
 	case ops.Denied(err):
 		c.Warn("waiting needs DESCRIBE on the new topic; " + continues)
 		return state, nil
-	case timedOut(ctx):
+	case command.TimedOut(ctx):
 		err = fmt.Errorf("the topic is not restored after %v; %s", c.Timeout, continues)
 	case ctx.Err() != nil:
 		err = errors.New("interrupted; " + continues)

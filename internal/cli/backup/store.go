@@ -55,7 +55,7 @@ func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Con
 		return err
 	}
 	defer store.(io.Closer).Close()
-	ctx, cancel := c.limit(cmd.Context(), cmd)
+	ctx, cancel := c.Limit(cmd.Context(), cmd)
 	defer cancel()
 	stored, err := findPoints(ctx, objectstore.WithTimeout(store, cfg.Tiering.RequestTimeout), options.Location(), f.cluster)
 	if err == nil {
@@ -64,7 +64,7 @@ func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Con
 	switch {
 	case err != nil && cmd.Context().Err() != nil:
 		return errors.New("interrupted")
-	case err != nil && timedOut(ctx):
+	case err != nil && command.TimedOut(ctx):
 		return fmt.Errorf("reading %s did not finish within %v; raise or omit --timeout", options, c.Timeout)
 	}
 	return err

@@ -68,11 +68,11 @@ func (c *client) verifyPoint(ctx context.Context, s storedPoints, selector point
 	if err != nil {
 		return command.WithCode(command.ExitUnhealthy, err)
 	}
-	p, progress := candidates[0], c.newProgress()
+	p, progress := candidates[0], c.NewProgress()
 	report, err := s.Verify(ctx, p, func(done, total int64) {
-		progress.update("verified %s of %s", ops.FormatBytes(done), ops.FormatBytes(total))
+		progress.Update("verified %s of %s", ops.FormatBytes(done), ops.FormatBytes(total))
 	})
-	progress.erase()
+	progress.Erase()
 	if err != nil {
 		return fmt.Errorf("cannot verify restore point %d: %w", p.ID, err)
 	}

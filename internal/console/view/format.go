@@ -133,13 +133,13 @@ func sentence(message string) (spans []span) {
 // tone returns the color class for the state of a node, group, transaction or replay.
 func tone(state string) string {
 	switch state {
-	case "serving", "Stable", "done":
+	case "serving", "Stable", "done", "active", "mirroring":
 		return "good"
-	case "down", "unreachable", "Dead", "aborted":
+	case "down", "unreachable", "Dead", "aborted", "stopped":
 		return "bad"
 	case "Ongoing", "counting", "ready", "running":
 		return "info"
-	case "Empty", "drained", "canceled":
+	case "Empty", "drained", "canceled", "closed", "promoted", "failed-over":
 		return ""
 	}
 	return "warn"

@@ -135,11 +135,11 @@ func (s *Status) judgeReports() {
 	s.Problems, s.Warnings = append(s.Problems, failures...), append(s.Warnings, warnings...)
 }
 
-// TolerateStore turns the problems of the object store into warnings. Replicas restart and catch up without the
-// store, and a rolling restart is the remedy for wrong credentials, so these problems must not stop one.
-func (s *Status) TolerateStore() {
-	ofStore := slices.DeleteFunc(slices.Clone(s.reported), func(p problem.Problem) bool { return p.Kind != problem.ObjectStore })
-	failures, _ := problem.Summarize(ofStore)
+// TolerateRemote turns the problems of the object store and of mirrors into warnings. Replicas restart and catch up
+// without either, and a rolling restart is a remedy for wrong credentials, so these problems must not stop one.
+func (s *Status) TolerateRemote() {
+	remote := slices.DeleteFunc(slices.Clone(s.reported), func(p problem.Problem) bool { return p.Kind != problem.ObjectStore && p.Kind != problem.Mirror })
+	failures, _ := problem.Summarize(remote)
 	s.Problems = slices.DeleteFunc(s.Problems, func(line string) bool { return slices.Contains(failures, line) })
 	s.Warnings = append(s.Warnings, failures...)
 	s.Healthy = len(s.Problems) == 0

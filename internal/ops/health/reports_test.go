@@ -15,7 +15,7 @@ func TestOnlyStoreProblemsAreTolerated(t *testing.T) {
 			{Kind: problem.ObjectStore, Topic: "t", Partition: 0, Message: "with failing uploads"},
 		}}
 		s.judgeReports()
-		s.TolerateStore()
+		s.TolerateRemote()
 		if s.Healthy != (kind == problem.ObjectStore) || !slices.Contains(s.Warnings, "2 partitions with failing uploads: t-0, t-1") {
 			t.Errorf("%s: healthy %t, problems %q, warnings %q", kind, s.Healthy, s.Problems, s.Warnings)
 		}

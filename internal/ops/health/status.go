@@ -56,6 +56,8 @@ type Status struct {
 
 	Backup *Backup `json:"backup,omitempty"` // nil if the cluster has no backups
 
+	Mirrors []Mirror `json:"mirrors,omitempty"`
+
 	QuorumRackAtRisk string `json:"quorumRackAtRisk,omitempty"` // its loss would take the quorum, although the racks allow better
 
 	voterChange string                                   // that is due
@@ -111,6 +113,7 @@ func CheckOver(ctx context.Context, d Dialer, cl *kgo.Client, brokers []*kgo.Bro
 	s.collectReports(ctx, cl, source, patience)
 	if s.Leader >= 0 { // otherwise the unanswered DescribeQuorum request may still block the connection
 		s.addBackup(ctx, retrying{source}, patience)
+		s.addMirrors(ctx, retrying{source}, patience)
 	}
 	s.judge()
 	return s, nil

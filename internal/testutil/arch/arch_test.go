@@ -77,6 +77,7 @@ var levels = map[string]int{
 
 	"internal/config/properties": 2, "internal/mirror/source": 3, "proto/mirror/v1": 0, "internal/mirror": 2, "internal/mirror/fetch": 4,
 	"internal/mirror/mirrorrpc": 3, "internal/mirror/metasync": 4,
+	"internal/ops/mirrors": 4, "internal/ops/mirrors/verify": 5, "internal/mirror/service": 5, "internal/cli/mirror": 7,
 
 	"chroniktest": 7,
 
@@ -94,6 +95,8 @@ var same = map[string]string{
 	"internal/ops/subjects -> internal/schema":                       "a version holds references",
 	"proto/backup/v1 -> proto/cluster/v1":                            "a point has the name and the tier pointers that the metadata has",
 	"internal/coordinator/schemarpc -> internal/coordinator/schemas": "it carries the results of the state machine",
+	"proto/admin/v1 -> proto/cluster/v1":                             "mirrors are described as the metadata has them",
+	"proto/admin/v1 -> proto/mirror/v1":                              "a description has the status that the nodes report",
 	"proto/cluster/v1 -> proto/metadata/v1":                          "an answer may carry a record",
 	"proto/metadata/v1 -> proto/cluster/v1":                          "a stored result of a command is the answer that was given",
 }
@@ -107,8 +110,8 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"internal/cluster", "internal/raftrpc", "internal/raftstore"}},
 	{"github.com/hashicorp/go-hclog", []string{"internal/raftstore"}},
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
-	{"google.golang.org/grpc", []string{"proto/", "internal/mirror/mirrorrpc", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
-	{"google.golang.org/grpc/", []string{"proto/", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc", []string{"proto/", "internal/mirror/service", "internal/mirror/mirrorrpc", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/coordinator/schemarpc", "internal/rpc/exchange"}},
+	{"google.golang.org/grpc/", []string{"proto/", "internal/mirror/service", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/controller", "internal/mirror/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/mirror/", "internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},

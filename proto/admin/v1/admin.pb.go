@@ -42,6 +42,16 @@ type Request struct {
 	//	*Request_DeleteBackup
 	//	*Request_RestoreTopic
 	//	*Request_DescribeRestores
+	//	*Request_CreateMirror
+	//	*Request_AlterMirror
+	//	*Request_DeleteMirror
+	//	*Request_ChangeMirror
+	//	*Request_DescribeMirrors
+	//	*Request_DescribeCutovers
+	//	*Request_ReverseMirror
+	//	*Request_ResyncMirror
+	//	*Request_InspectSource
+	//	*Request_ReadSource
 	Operation     isRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -174,6 +184,96 @@ func (x *Request) GetDescribeRestores() *DescribeRestoresRequest {
 	return nil
 }
 
+func (x *Request) GetCreateMirror() *CreateMirrorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_CreateMirror); ok {
+			return x.CreateMirror
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAlterMirror() *AlterMirrorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_AlterMirror); ok {
+			return x.AlterMirror
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDeleteMirror() *DeleteMirrorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DeleteMirror); ok {
+			return x.DeleteMirror
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetChangeMirror() *ChangeMirrorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ChangeMirror); ok {
+			return x.ChangeMirror
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeMirrors() *DescribeMirrorsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DescribeMirrors); ok {
+			return x.DescribeMirrors
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeCutovers() *DescribeCutoversRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DescribeCutovers); ok {
+			return x.DescribeCutovers
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReverseMirror() *ReverseMirrorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ReverseMirror); ok {
+			return x.ReverseMirror
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetResyncMirror() *ResyncMirrorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ResyncMirror); ok {
+			return x.ResyncMirror
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetInspectSource() *InspectSourceRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_InspectSource); ok {
+			return x.InspectSource
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReadSource() *ReadSourceRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ReadSource); ok {
+			return x.ReadSource
+		}
+	}
+	return nil
+}
+
 type isRequest_Operation interface {
 	isRequest_Operation()
 }
@@ -218,6 +318,46 @@ type Request_DescribeRestores struct {
 	DescribeRestores *DescribeRestoresRequest `protobuf:"bytes,74,opt,name=describe_restores,json=describeRestores,proto3,oneof"`
 }
 
+type Request_CreateMirror struct {
+	CreateMirror *CreateMirrorRequest `protobuf:"bytes,110,opt,name=create_mirror,json=createMirror,proto3,oneof"`
+}
+
+type Request_AlterMirror struct {
+	AlterMirror *AlterMirrorRequest `protobuf:"bytes,111,opt,name=alter_mirror,json=alterMirror,proto3,oneof"`
+}
+
+type Request_DeleteMirror struct {
+	DeleteMirror *DeleteMirrorRequest `protobuf:"bytes,112,opt,name=delete_mirror,json=deleteMirror,proto3,oneof"`
+}
+
+type Request_ChangeMirror struct {
+	ChangeMirror *ChangeMirrorRequest `protobuf:"bytes,113,opt,name=change_mirror,json=changeMirror,proto3,oneof"`
+}
+
+type Request_DescribeMirrors struct {
+	DescribeMirrors *DescribeMirrorsRequest `protobuf:"bytes,114,opt,name=describe_mirrors,json=describeMirrors,proto3,oneof"`
+}
+
+type Request_DescribeCutovers struct {
+	DescribeCutovers *DescribeCutoversRequest `protobuf:"bytes,115,opt,name=describe_cutovers,json=describeCutovers,proto3,oneof"`
+}
+
+type Request_ReverseMirror struct {
+	ReverseMirror *ReverseMirrorRequest `protobuf:"bytes,116,opt,name=reverse_mirror,json=reverseMirror,proto3,oneof"`
+}
+
+type Request_ResyncMirror struct {
+	ResyncMirror *ResyncMirrorRequest `protobuf:"bytes,117,opt,name=resync_mirror,json=resyncMirror,proto3,oneof"`
+}
+
+type Request_InspectSource struct {
+	InspectSource *InspectSourceRequest `protobuf:"bytes,118,opt,name=inspect_source,json=inspectSource,proto3,oneof"`
+}
+
+type Request_ReadSource struct {
+	ReadSource *ReadSourceRequest `protobuf:"bytes,119,opt,name=read_source,json=readSource,proto3,oneof"`
+}
+
 func (*Request_ListProblems) isRequest_Operation() {}
 
 func (*Request_DescribeTier) isRequest_Operation() {}
@@ -238,6 +378,26 @@ func (*Request_RestoreTopic) isRequest_Operation() {}
 
 func (*Request_DescribeRestores) isRequest_Operation() {}
 
+func (*Request_CreateMirror) isRequest_Operation() {}
+
+func (*Request_AlterMirror) isRequest_Operation() {}
+
+func (*Request_DeleteMirror) isRequest_Operation() {}
+
+func (*Request_ChangeMirror) isRequest_Operation() {}
+
+func (*Request_DescribeMirrors) isRequest_Operation() {}
+
+func (*Request_DescribeCutovers) isRequest_Operation() {}
+
+func (*Request_ReverseMirror) isRequest_Operation() {}
+
+func (*Request_ResyncMirror) isRequest_Operation() {}
+
+func (*Request_InspectSource) isRequest_Operation() {}
+
+func (*Request_ReadSource) isRequest_Operation() {}
+
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A Kafka error code. UNSUPPORTED_VERSION means that the node does not know the operation.
@@ -253,6 +413,12 @@ type Response struct {
 	//	*Response_BackupStatus
 	//	*Response_CreateBackup
 	//	*Response_ListBackups
+	//	*Response_CreateMirror
+	//	*Response_DescribeMirrors
+	//	*Response_DescribeCutovers
+	//	*Response_ReverseMirror
+	//	*Response_InspectSource
+	//	*Response_ReadSource
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -381,6 +547,60 @@ func (x *Response) GetListBackups() *ListBackupsResponse {
 	return nil
 }
 
+func (x *Response) GetCreateMirror() *CreateMirrorResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_CreateMirror); ok {
+			return x.CreateMirror
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeMirrors() *DescribeMirrorsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_DescribeMirrors); ok {
+			return x.DescribeMirrors
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetDescribeCutovers() *DescribeCutoversResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_DescribeCutovers); ok {
+			return x.DescribeCutovers
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetReverseMirror() *ReverseMirrorResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ReverseMirror); ok {
+			return x.ReverseMirror
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetInspectSource() *InspectSourceResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_InspectSource); ok {
+			return x.InspectSource
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetReadSource() *ReadSourceResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ReadSource); ok {
+			return x.ReadSource
+		}
+	}
+	return nil
+}
+
 type isResponse_Result interface {
 	isResponse_Result()
 }
@@ -417,6 +637,30 @@ type Response_ListBackups struct {
 	ListBackups *ListBackupsResponse `protobuf:"bytes,71,opt,name=list_backups,json=listBackups,proto3,oneof"`
 }
 
+type Response_CreateMirror struct {
+	CreateMirror *CreateMirrorResponse `protobuf:"bytes,110,opt,name=create_mirror,json=createMirror,proto3,oneof"`
+}
+
+type Response_DescribeMirrors struct {
+	DescribeMirrors *DescribeMirrorsResponse `protobuf:"bytes,114,opt,name=describe_mirrors,json=describeMirrors,proto3,oneof"`
+}
+
+type Response_DescribeCutovers struct {
+	DescribeCutovers *DescribeCutoversResponse `protobuf:"bytes,115,opt,name=describe_cutovers,json=describeCutovers,proto3,oneof"`
+}
+
+type Response_ReverseMirror struct {
+	ReverseMirror *ReverseMirrorResponse `protobuf:"bytes,116,opt,name=reverse_mirror,json=reverseMirror,proto3,oneof"`
+}
+
+type Response_InspectSource struct {
+	InspectSource *InspectSourceResponse `protobuf:"bytes,118,opt,name=inspect_source,json=inspectSource,proto3,oneof"`
+}
+
+type Response_ReadSource struct {
+	ReadSource *ReadSourceResponse `protobuf:"bytes,119,opt,name=read_source,json=readSource,proto3,oneof"`
+}
+
 func (*Response_ListProblems) isResponse_Result() {}
 
 func (*Response_DescribeTier) isResponse_Result() {}
@@ -432,6 +676,18 @@ func (*Response_BackupStatus) isResponse_Result() {}
 func (*Response_CreateBackup) isResponse_Result() {}
 
 func (*Response_ListBackups) isResponse_Result() {}
+
+func (*Response_CreateMirror) isResponse_Result() {}
+
+func (*Response_DescribeMirrors) isResponse_Result() {}
+
+func (*Response_DescribeCutovers) isResponse_Result() {}
+
+func (*Response_ReverseMirror) isResponse_Result() {}
+
+func (*Response_InspectSource) isResponse_Result() {}
+
+func (*Response_ReadSource) isResponse_Result() {}
 
 // ListProblemsRequest requests the problems that a node detects.
 type ListProblemsRequest struct {
@@ -948,7 +1204,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1echronik/admin/v1/restore.proto\"\xa5\x06\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xc3\f\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -960,8 +1216,19 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
 	"\rdelete_backup\x18H \x01(\v2%.chronik.admin.v1.DeleteBackupRequestH\x00R\fdeleteBackup\x12L\n" +
 	"\rrestore_topic\x18I \x01(\v2%.chronik.admin.v1.RestoreTopicRequestH\x00R\frestoreTopic\x12X\n" +
-	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestoresB\v\n" +
-	"\toperation\"\xd3\x05\n" +
+	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestores\x12L\n" +
+	"\rcreate_mirror\x18n \x01(\v2%.chronik.admin.v1.CreateMirrorRequestH\x00R\fcreateMirror\x12I\n" +
+	"\falter_mirror\x18o \x01(\v2$.chronik.admin.v1.AlterMirrorRequestH\x00R\valterMirror\x12L\n" +
+	"\rdelete_mirror\x18p \x01(\v2%.chronik.admin.v1.DeleteMirrorRequestH\x00R\fdeleteMirror\x12L\n" +
+	"\rchange_mirror\x18q \x01(\v2%.chronik.admin.v1.ChangeMirrorRequestH\x00R\fchangeMirror\x12U\n" +
+	"\x10describe_mirrors\x18r \x01(\v2(.chronik.admin.v1.DescribeMirrorsRequestH\x00R\x0fdescribeMirrors\x12X\n" +
+	"\x11describe_cutovers\x18s \x01(\v2).chronik.admin.v1.DescribeCutoversRequestH\x00R\x10describeCutovers\x12O\n" +
+	"\x0ereverse_mirror\x18t \x01(\v2&.chronik.admin.v1.ReverseMirrorRequestH\x00R\rreverseMirror\x12L\n" +
+	"\rresync_mirror\x18u \x01(\v2%.chronik.admin.v1.ResyncMirrorRequestH\x00R\fresyncMirror\x12O\n" +
+	"\x0einspect_source\x18v \x01(\v2&.chronik.admin.v1.InspectSourceRequestH\x00R\rinspectSource\x12F\n" +
+	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
+	"readSourceB\v\n" +
+	"\toperation\"\xc2\t\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -974,7 +1241,14 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"adoptStore\x12M\n" +
 	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
 	"\rcreate_backup\x18F \x01(\v2&.chronik.admin.v1.CreateBackupResponseH\x00R\fcreateBackup\x12J\n" +
-	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackupsB\b\n" +
+	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackups\x12M\n" +
+	"\rcreate_mirror\x18n \x01(\v2&.chronik.admin.v1.CreateMirrorResponseH\x00R\fcreateMirror\x12V\n" +
+	"\x10describe_mirrors\x18r \x01(\v2).chronik.admin.v1.DescribeMirrorsResponseH\x00R\x0fdescribeMirrors\x12Y\n" +
+	"\x11describe_cutovers\x18s \x01(\v2*.chronik.admin.v1.DescribeCutoversResponseH\x00R\x10describeCutovers\x12P\n" +
+	"\x0ereverse_mirror\x18t \x01(\v2'.chronik.admin.v1.ReverseMirrorResponseH\x00R\rreverseMirror\x12P\n" +
+	"\x0einspect_source\x18v \x01(\v2'.chronik.admin.v1.InspectSourceResponseH\x00R\rinspectSource\x12G\n" +
+	"\vread_source\x18w \x01(\v2$.chronik.admin.v1.ReadSourceResponseH\x00R\n" +
+	"readSourceB\b\n" +
 	"\x06result\"?\n" +
 	"\x13ListProblemsRequest\x12\x1c\n" +
 	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
@@ -1049,11 +1323,27 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*DeleteBackupRequest)(nil),      // 14: chronik.admin.v1.DeleteBackupRequest
 	(*RestoreTopicRequest)(nil),      // 15: chronik.admin.v1.RestoreTopicRequest
 	(*DescribeRestoresRequest)(nil),  // 16: chronik.admin.v1.DescribeRestoresRequest
-	(*RestoreTopicResponse)(nil),     // 17: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil), // 18: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),     // 19: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),     // 20: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),      // 21: chronik.admin.v1.ListBackupsResponse
+	(*CreateMirrorRequest)(nil),      // 17: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),       // 18: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),      // 19: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),      // 20: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),   // 21: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),  // 22: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),     // 23: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),      // 24: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),     // 25: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),        // 26: chronik.admin.v1.ReadSourceRequest
+	(*RestoreTopicResponse)(nil),     // 27: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil), // 28: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),     // 29: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),     // 30: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),      // 31: chronik.admin.v1.ListBackupsResponse
+	(*CreateMirrorResponse)(nil),     // 32: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),  // 33: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil), // 34: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),    // 35: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),    // 36: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),       // 37: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -1066,23 +1356,39 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	14, // 7: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
 	15, // 8: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
 	16, // 9: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	3,  // 10: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 11: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	17, // 12: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	18, // 13: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 14: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	19, // 15: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	20, // 16: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	21, // 17: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	5,  // 18: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 19: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 20: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 21: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	21, // [21:22] is the sub-list for method output_type
-	20, // [20:21] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	17, // 10: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	18, // 11: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	19, // 12: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	20, // 13: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	21, // 14: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	22, // 15: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	23, // 16: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	24, // 17: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	25, // 18: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	26, // 19: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	3,  // 20: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 21: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	27, // 22: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	28, // 23: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 24: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	29, // 25: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	30, // 26: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	31, // 27: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	32, // 28: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	33, // 29: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	34, // 30: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	35, // 31: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	36, // 32: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	37, // 33: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	5,  // 34: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 35: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 36: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 37: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	37, // [37:38] is the sub-list for method output_type
+	36, // [36:37] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1091,6 +1397,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		return
 	}
 	file_chronik_admin_v1_backup_proto_init()
+	file_chronik_admin_v1_mirror_proto_init()
 	file_chronik_admin_v1_restore_proto_init()
 	file_chronik_admin_v1_admin_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_ListProblems)(nil),
@@ -1103,6 +1410,16 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_DeleteBackup)(nil),
 		(*Request_RestoreTopic)(nil),
 		(*Request_DescribeRestores)(nil),
+		(*Request_CreateMirror)(nil),
+		(*Request_AlterMirror)(nil),
+		(*Request_DeleteMirror)(nil),
+		(*Request_ChangeMirror)(nil),
+		(*Request_DescribeMirrors)(nil),
+		(*Request_DescribeCutovers)(nil),
+		(*Request_ReverseMirror)(nil),
+		(*Request_ResyncMirror)(nil),
+		(*Request_InspectSource)(nil),
+		(*Request_ReadSource)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),
@@ -1113,6 +1430,12 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_BackupStatus)(nil),
 		(*Response_CreateBackup)(nil),
 		(*Response_ListBackups)(nil),
+		(*Response_CreateMirror)(nil),
+		(*Response_DescribeMirrors)(nil),
+		(*Response_DescribeCutovers)(nil),
+		(*Response_ReverseMirror)(nil),
+		(*Response_InspectSource)(nil),
+		(*Response_ReadSource)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}

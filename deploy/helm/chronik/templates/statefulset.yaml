@@ -179,6 +179,9 @@ spec:
             {{- if (.Values.restore).caSecretName }}
             - {name: restore-ca, mountPath: /etc/chronik/restore-ca, readOnly: true}
             {{- end }}
+            {{- if (.Values.mirroring).secretName }}
+            - {name: mirrors, mountPath: /etc/chronik/mirrors, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -193,6 +196,10 @@ spec:
         {{- with (.Values.restore).caSecretName }}
         - name: restore-ca
           secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
+        {{- with (.Values.mirroring).secretName }}
+        - name: mirrors
+          secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}

@@ -1,0 +1,155 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+const producerRisk = "a producer of this cluster that has been running since before 'cluster upgrade' enabled mirroring can have the " +
+	"producer ID of mirrored records, and then lose writes"
+
+// creation is the result of mirror create.
+type creation struct {
+	Name            string   `json:"name"`
+	SourceClusterID string   `json:"sourceClusterId"`
+	Created         bool     `json:"created"` // false after --dry-run
+	Topics          []string `json:"topics"`
+	Conflicts       []string `json:"conflicts"`
+	UncheckedNodes  []int32  `json:"uncheckedNodes"`
+}
+
+func (c *client) create() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Start to mirror another cluster",
+		Long: "Checks that every running node reaches the source, and starts to copy it. By default, the mirror copies all topics\n" +
+			"and the offsets of all groups, including later ones. A topic whose name is in use here is a conflict, and is not\n" +
+			"copied.\n\n" + patternHelp + "\n\n" +
+			"A producer of this cluster that has been running since before mirroring was enabled can lose writes to a promoted\n" +
+			"topic. Restart such producers, and confirm that with --producers-restarted. A cluster that was created with\n" +
+			"mirroring enabled has none.",
+		Example: "  chronik-server mirror create legacy --dry-run\n" +
+			"  chronik-server mirror create legacy --exclude-topics 'test-.*' --acls --producers-restarted",
+		Args: nameArg,
+	}
+	settings, req := addSettingsFlags(cmd), &adminv1.CreateMirrorRequest{}
+	cmd.Flags().BoolVar(&req.ProducersRestarted, "producers-restarted", false, "confirm that no producer has been running since before mirroring was enabled")
+	cmd.Flags().BoolVar(&req.ValidateOnly, "dry-run", false, "check the source and show the selected topics, without creating the mirror")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		req.Mirror = &clusterv1.Mirror{Name: args[0], Topics: []string{".*"}, Groups: []string{".*"}}
+		if err := settings.apply(req.Mirror); err != nil {
+			return err
+		}
+		if !req.ProducersRestarted && !req.ValidateOnly {
+			if !c.AtTerminal() {
+				return command.Usagef("%s; restart such producers, if there are any, and confirm that with --producers-restarted", producerRisk)
+			}
+			c.Warn(producerRisk)
+			if err := c.Confirm(cmd.Context(), "Have all such producers restarted?"); err != nil {
+				return err
+			}
+			req.ProducersRestarted = true
+		}
+		c.Alters = true
+		return c.run(cmd, false, func(ctx context.Context) error { return c.createMirror(ctx, req) })
+	}
+	return cmd
+}
+
+func (c *client) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequest) error {
+	resp, err := mirrors.Create(ctx, c.Kafka, req)
+	if err != nil {
+		return err
+	}
+	r := creation{
+		Name: req.GetMirror().GetName(), SourceClusterID: resp.GetSourceClusterId(), Created: !req.GetValidateOnly(),
+		Topics: ops.NonNil(resp.GetTopics()), Conflicts: ops.NonNil(resp.GetConflicts()), UncheckedNodes: ops.NonNil(resp.GetUncheckedNodes()),
+	}
+	if len(r.UncheckedNodes) > 0 {
+		c.Warn(fmt.Sprintf("node %s is down; check that it has the source's properties file", ops.IDs(r.UncheckedNodes)))
+	}
+	if len(r.Topics)+len(r.Conflicts) == 0 {
+		c.Warn("no topic of the source is selected; check --topics, and that the mirror's user has DESCRIBE on the source's topics")
+	}
+	return c.Print(command.Result{Value: r, Names: r.Topics, Table: func(t *command.Table) {
+		if r.Created {
+			t.Line("created mirror %s of cluster %s", r.Name, r.SourceClusterID)
+		} else {
+			t.Line("mirror %s of cluster %s can be created; nothing was changed", r.Name, r.SourceClusterID)
+		}
+		if len(r.Topics) > 0 {
+			t.Line("%s to copy: %s", ops.Plural(len(r.Topics), "topic"), ops.Some(r.Topics))
+		}
+		for _, name := range r.Conflicts {
+			t.Line("conflict: the name of topic %s is in use here; delete the local topic, or exclude it", name)
+		}
+	}})
+}
+
+func (c *client) alter() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "alter NAME",
+		Short: "Change what a mirror copies, or its rate limit",
+		Long: "Changes the settings whose flags are given. A flag replaces all patterns of its kind. A topic that is already\n" +
+			"mirrored continues when it is no longer selected; delete it to stop that.\n\n" + patternHelp,
+		Example: "  chronik-server mirror alter legacy --max-rate 50MiB\n  chronik-server mirror alter legacy --exclude-groups 'test-.*' --acls=false",
+		Args:    nameArg,
+	}
+	settings := addSettingsFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !settings.any() {
+			return command.Usagef("mirror alter needs a setting to change, such as --topics or --max-rate")
+		}
+		c.Alters = true
+		return c.run(cmd, false, func(ctx context.Context) error {
+			d, err := mirrors.Describe(ctx, c.Kafka, args[0])
+			if err != nil {
+				return err
+			}
+			m := d.GetMirror()
+			if err := settings.apply(m); err != nil {
+				return err
+			}
+			if err := mirrors.Alter(ctx, c.Kafka, m); err != nil {
+				return err
+			}
+			s := mirrors.SettingsOf(m)
+			return c.Print(command.Result{Value: s, Names: args, Table: func(t *command.Table) {
+				t.Line("altered mirror %s", args[0])
+				settingsLines(t, s)
+			}})
+		})
+	}
+	return cmd
+}
+
+func (c *client) delete() *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a mirror after its cutover",
+		Long: "Deletes a mirror that has no read-only topics. Its topics remain, and 'mirror reverse' can still use their\n" +
+			"cutover points. Late writes to the source are no longer reported.\n\n" +
+			"To abandon a copy instead, pause the mirror and delete its topics first.",
+		Example: "  chronik-server mirror delete legacy",
+		Args:    nameArg,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.Alters = true
+			return c.run(cmd, false, func(ctx context.Context) error {
+				if err := mirrors.Delete(ctx, c.Kafka, args[0]); err != nil {
+					return err
+				}
+				return c.Print(command.Result{Value: map[string]string{"deleted": args[0]}, Names: args, Table: func(t *command.Table) {
+					t.Line("deleted mirror %s", args[0])
+				}})
+			})
+		},
+	}
+}

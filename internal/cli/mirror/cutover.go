@@ -1,0 +1,167 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const (
+	pollInterval = 250 * time.Millisecond
+	// reasonInterval limits the lines of reasons that contain changing numbers.
+	reasonInterval = 5 * time.Second
+	maxReasons     = 10
+)
+
+func (c *client) promote() *cobra.Command {
+	return &cobra.Command{
+		Use:   "promote NAME [TOPIC...]",
+		Short: "Make mirrored topics writable without losing records",
+		Long: "Makes topics writable for a planned cutover: the named ones, or all. Each waits until the source is idle and\n" +
+			"copied, and has no open transaction and no active group on it. Meanwhile, producers get a retriable error here.\n\n" +
+			"The command names what it waits for, until it is interrupted or an explicit --timeout expires. The promotion then\n" +
+			"continues; repeat the command to wait again, or cancel it with 'mirror resume'.\n\n" +
+			"The exit code is 3 if a topic is not promoted because it is paused or has stopped.",
+		Example: "  chronik-server mirror promote legacy orders payments\n  chronik-server mirror promote legacy --timeout 10m",
+		Args:    nameTopicsArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.cutOver(cmd, args[0], args[1:], clusterv1.ChangeMirror_ACTION_PROMOTE)
+		},
+	}
+}
+
+func (c *client) failover() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "failover NAME [TOPIC...]",
+		Short: "Make mirrored topics writable after the loss of the source",
+		Long: "Makes topics writable without contacting the source: the named ones, or all. Records that were not copied yet\n" +
+			"are missing, and open transactions are aborted. A transaction may therefore survive in only some partitions.\n" +
+			"This cannot be undone.\n\n" +
+			"The command waits until all partitions accept writes, and reports the last known lag and the aborted transactions.",
+		Example: "  chronik-server mirror failover primary --yes",
+		Args:    nameTopicsArgs,
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !yes {
+			what := "all topics"
+			if len(args) > 1 {
+				what = ops.Plural(len(args)-1, "topic")
+			}
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("fail over %s of mirror %q, without the records that are not copied yet?", what, args[0])); err != nil {
+				return err
+			}
+		}
+		return c.cutOver(cmd, args[0], args[1:], clusterv1.ChangeMirror_ACTION_FAILOVER)
+	}
+	return cmd
+}
+
+func (c *client) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
+	c.Alters = true
+	return c.run(cmd, true, func(ctx context.Context) error {
+		if err := c.start(ctx, name, action, topics); err != nil {
+			return err
+		}
+		ctx, cancel := c.Limit(ctx, cmd)
+		defer cancel()
+		m, err := c.await(ctx, name, topics, mirrors.Promoting, mirrors.Opening)
+		if err != nil {
+			return err
+		}
+		if err := c.Print(command.Result{Value: m, Names: topicNames(m.Topics), Table: func(t *command.Table) { cutoverTable(t, m) }}); err != nil {
+			return err
+		}
+		if left := slices.DeleteFunc(m.Topics, mirrors.Topic.Writable); len(left) > 0 {
+			return command.NotFoundf("still read-only: %s; resume and promote, or fail over", ops.Some(topicNames(left)))
+		}
+		if len(topics) == 0 && m.HiddenReadOnlyTopics > 0 {
+			return command.NotFoundf("still read-only: %s on which you lack DESCRIBE permission; repeat the command to check again",
+				ops.Plural(m.HiddenReadOnlyTopics, "topic"))
+		}
+		return nil
+	})
+}
+
+// await returns the state of a mirror once none of the topics is in a transient state. It outlasts broker failures.
+func (c *client) await(ctx context.Context, name string, topics []string, transient ...string) (mirrors.Mirror, error) {
+	progress := c.NewProgress()
+	defer progress.Erase()
+	var reasons []string
+	var explained time.Time
+	for {
+		m, err := c.state(ctx, name, topics)
+		switch {
+		case ops.Denied(err) || errors.Is(err, kerr.ResourceNotFound):
+			return m, err
+		case err == nil:
+			pending := slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return !slices.Contains(transient, t.State) })
+			if len(pending) == 0 {
+				return m, nil
+			}
+			reasons = obstacles(m, pending)
+			progress.Update("%d of %s left", len(pending), ops.Plural(len(m.Topics), "topic"))
+		case ctx.Err() == nil:
+			reasons = []string{"the cluster does not respond: " + ops.ErrorText(err, "")}
+		}
+		if len(reasons) > 0 && time.Since(explained) >= reasonInterval {
+			progress.Explain(reasons...)
+			explained = time.Now()
+		}
+		if err := ops.Sleep(ctx, pollInterval); err != nil {
+			return m, c.unfinished(ctx, reasons)
+		}
+	}
+}
+
+// unfinished returns an error with an exit code, so that an interruption also reports that the change continues.
+func (c *client) unfinished(ctx context.Context, reasons []string) error {
+	message := "interrupted"
+	if command.TimedOut(ctx) {
+		message = fmt.Sprintf("not finished within %v", c.Timeout)
+	}
+	if len(reasons) > 0 {
+		message += " (" + text.Printable(reasons[0]) + ")"
+	}
+	return command.WithCode(command.ExitFailed, errors.New(message+"; the cluster continues, and the command can be repeated"))
+}
+
+func obstacles(m mirrors.Mirror, pending []mirrors.Topic) []string {
+	reasons := mirrors.Errors(pending)
+	for _, n := range m.Notes {
+		if n.Is(mirrorv1.SyncStatus_Note_KIND_PROMOTION_BLOCKED) || n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR) {
+			reasons = append(reasons, n.String())
+		}
+	}
+	if more := len(reasons) - maxReasons; more > 0 {
+		reasons = append(reasons[:maxReasons], fmt.Sprintf("%d more reasons, which 'chronik-server mirror describe' shows", more))
+	}
+	return reasons
+}
+
+func cutoverTable(t *command.Table, m mirrors.Mirror) {
+	t.Head("TOPIC", "STATE", "PARTITIONS", "LAST KNOWN LAG", "LAG TIME", "ABORTED TRANSACTIONS")
+	for _, topic := range m.Topics {
+		t.Row(topic.Name, topic.State, len(topic.Partitions), topic.RecordsText(), topic.TimeText(), topic.AbortedTransactions)
+	}
+	for _, line := range mirrors.Errors(m.Topics) {
+		t.Line("%s", line)
+	}
+	if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.FailedOver }) {
+		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
+	}
+	abortedTable(t, m.Topics)
+}

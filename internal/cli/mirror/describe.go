@@ -1,0 +1,140 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+)
+
+func (c *client) list() *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List mirrors and their lag",
+		Long:    "Lists the mirrors. A closed mirror copies no new topics, because a cutover of all its topics was requested.",
+		Example: "  chronik-server mirror list",
+		Args:    command.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.run(cmd, false, func(ctx context.Context) error {
+				described, err := health.DescribeMirrors(ctx, c.Kafka, "")
+				if err != nil {
+					return err
+				}
+				list, names := []health.Mirror{}, []string{}
+				for _, d := range described {
+					list, names = append(list, health.MirrorOf(d)), append(names, d.GetMirror().GetName())
+				}
+				return c.Print(command.Result{Value: list, Names: names, Table: func(t *command.Table) { listTable(t, list) }})
+			})
+		},
+	}
+}
+
+func listTable(t *command.Table, list []health.Mirror) {
+	t.Head("MIRROR", "SOURCE", "STATE", "READ-ONLY", "STOPPED", "CUT OVER", "LAG", "LAG TIME")
+	for _, m := range list {
+		records, span := m.RecordsText(), m.TimeText()
+		if m.ReadOnlyTopics == 0 {
+			records, span = "-", "-"
+		}
+		t.Row(m.Name, m.SourceClusterID, m.State, m.ReadOnlyTopics, m.StoppedTopics, m.CutOverTopics, records, span)
+	}
+}
+
+func (c *client) describe() *cobra.Command {
+	var w command.WatchFlags
+	cmd := &cobra.Command{
+		Use:   "describe NAME [TOPIC...]",
+		Short: "Show the topics, lag and problems of a mirror",
+		Long: "Shows a mirror's settings, its topics, and what it cannot copy. With topics, it also shows their partitions.\n\n" +
+			"LAG counts the offsets that the source had at the last contact and the copy lacks. LAG TIME is the time since the\n" +
+			"copy was last complete, so it grows while the source is unreachable. After a cutover, both are the last known values.\n\n" +
+			"The exit code is 3 if a topic has stopped, is in conflict or cannot be copied, or if the source was written to\n" +
+			"after a promotion.",
+		Example: "  chronik-server mirror describe legacy --watch\n  chronik-server mirror describe legacy orders",
+		Args:    nameTopicsArgs,
+	}
+	w.Add(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return c.Watch(cmd, w, func(ctx context.Context) (command.Result, bool, error) {
+			m, err := c.state(ctx, args[0], args[1:])
+			table := func(t *command.Table) { describeTable(t, m, len(args) > 1) }
+			return command.Result{Value: m, Names: topicNames(m.Topics), Table: table}, m.Healthy(), notFound(err)
+		})
+	}
+	return cmd
+}
+
+func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
+	t.Line("mirror %s of cluster %s: %s", m.Name, m.SourceClusterID, m.Mirror.String())
+	for _, line := range mirrors.Errors(m.Topics) {
+		t.Line("  %s", line)
+	}
+	for _, n := range m.Notes {
+		t.Line("  %s: %s", n.Kind, n.String())
+	}
+	if len(m.UnreachableNodes) > 0 {
+		t.Line("  node %s did not respond, so this may be incomplete", ops.IDs(m.UnreachableNodes))
+	}
+	if m.HiddenTopics > 0 {
+		t.Line("  omitted: %s on which you lack DESCRIBE permission", ops.Plural(m.HiddenTopics, "topic"))
+	}
+	settingsLines(t, m.Settings)
+	if m.MetadataCopied != nil {
+		t.Line("metadata and group offsets: as of %s", formatTime(*m.MetadataCopied))
+	} else if m.ReadOnlyTopics > 0 {
+		t.Line("metadata and group offsets: no complete copy is known")
+	}
+	t.Head("TOPIC", "STATE", "SINCE", "PARTITIONS", "LAG", "LAG TIME")
+	for _, topic := range m.Topics {
+		t.Row(topic.Name, topic.State, formatTime(topic.Since), len(topic.Partitions), topic.RecordsText(), topic.TimeText())
+	}
+	if !partitions {
+		return
+	}
+	t.Line("")
+	t.Head("PARTITION", "LEADER", "PHASE", "START", "END", "SOURCE END", "LAG", "LAG TIME")
+	for _, topic := range m.Topics {
+		for _, p := range topic.Partitions {
+			t.Row(fmt.Sprintf("%s-%d", topic.Name, p.Partition), p.Leader, p.Phase, offset(p.Start), offset(p.End), offset(p.SourceEnd), p.RecordsText(), p.TimeText())
+		}
+	}
+	abortedTable(t, m.Topics)
+}
+
+func offset(o *int64) string {
+	if o == nil {
+		return "-"
+	}
+	return fmt.Sprint(*o)
+}
+
+func abortedTable(t *command.Table, topics []mirrors.Topic) {
+	var count, shown int32
+	for _, topic := range topics {
+		count += topic.AbortedTransactions
+	}
+	if count == 0 {
+		return
+	}
+	t.Line("")
+	t.Line("The failover aborted these open transactions. Each may be committed in other partitions.")
+	t.Head("PARTITION", "PRODUCER ID", "EPOCH", "FIRST OFFSET")
+	for _, topic := range topics {
+		for _, p := range topic.Partitions {
+			for _, a := range p.Aborted {
+				shown++
+				t.Row(fmt.Sprintf("%s-%d", topic.Name, p.Partition), a.ProducerID, a.ProducerEpoch, a.FirstOffset)
+			}
+		}
+	}
+	if count > shown {
+		t.Line("and %d more", count-shown)
+	}
+}

@@ -1,0 +1,131 @@
+package service
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const (
+	// gatherTimeout is below the time that "cluster status" waits for a response.
+	gatherTimeout = 1500 * time.Millisecond
+	unknown       = -1
+)
+
+// Describe returns one mirror, or all for "".
+func (s *Service) Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error) {
+	_ = s.o.Cluster.Sync(ctx) // without a quorum, the last known state is still useful
+	img := s.o.Cluster.Image()
+	mirrors := img.Mirrors()
+	if name != "" {
+		m, err := findMirror(img, name)
+		if err != nil {
+			return nil, err
+		}
+		mirrors = []*clusterv1.Mirror{m}
+	}
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
+	defer cancel()
+	list := make([]*adminv1.MirrorDescription, len(mirrors))
+	var all sync.WaitGroup
+	for i, m := range mirrors {
+		all.Go(func() {
+			status, unreachable := s.o.Gather(ctx, img, m.GetName())
+			list[i] = describe(img, m, status, s.o.Clock.NowMillis())
+			list[i].UnreachableNodes = unreachable
+		})
+	}
+	all.Wait()
+	return list, nil
+}
+
+type partitionKey struct {
+	topic string // the ID
+	index int32
+}
+
+func describe(img *metadata.Image, m *clusterv1.Mirror, status *mirrorv1.StatusResponse, now int64) *adminv1.MirrorDescription {
+	reported := make(map[partitionKey]*mirrorv1.PartitionStatus, len(status.GetPartitions()))
+	for _, p := range status.GetPartitions() {
+		reported[partitionKey{string(p.GetTopicId()), p.GetIndex()}] = p
+	}
+	d := &adminv1.MirrorDescription{Mirror: m, Sync: status.GetSync()}
+	for t := range img.MirrorTopics(m.GetName()) {
+		topic := mirroredTopic(t)
+		for i, p := range topic.Partitions {
+			if p.GetState().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN {
+				p.Status = reported[partitionKey{string(t.ID[:]), int32(i)}]
+			}
+			p.LagRecords, p.LagMs = lag(t, p, now)
+		}
+		d.Topics = append(d.Topics, topic)
+	}
+	sortTopics(d.Topics)
+	return d
+}
+
+func sortTopics(topics []*adminv1.MirroredTopic) {
+	slices.SortFunc(topics, func(a, b *adminv1.MirroredTopic) int { return strings.Compare(a.GetName(), b.GetName()) })
+}
+
+func mirroredTopic(t *metadata.Topic) *adminv1.MirroredTopic {
+	topic := &adminv1.MirroredTopic{Name: t.Name, TopicId: t.ID[:], Origin: t.Mirror}
+	for _, p := range t.Partitions {
+		topic.Partitions = append(topic.Partitions, &adminv1.MirroredPartition{Leader: p.Leader, State: p.Mirror(), LagRecords: unknown, LagMs: unknown})
+	}
+	return topic
+}
+
+// lag returns the current lag of a partition or, after the cutover, the last known one.
+func lag(t *metadata.Topic, p *adminv1.MirroredPartition, now int64) (records, millis int64) {
+	state := p.GetState()
+	switch {
+	case t.Mirroring() && p.GetStatus() != nil:
+		return mirror.Lag(p.GetStatus(), now)
+	case t.Mirroring():
+		return unknown, age(state.GetProgress(), now)
+	case state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN:
+		return unknown, unknown
+	case state.GetPoint() == nil || t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTED:
+		return 0, 0
+	case state.GetProgress() == nil || state.GetProgress().GetSourceEnd() < 0:
+		return unknown, unknown
+	}
+	return max(0, state.GetProgress().GetSourceEnd()-state.GetPoint().GetOffset()), age(state.GetProgress(), t.Mirror.GetSinceMs())
+}
+
+func age(p *clusterv1.MirrorProgress, now int64) int64 {
+	if p.GetSyncedMs() == 0 {
+		return unknown
+	}
+	return max(0, now-p.GetSyncedMs())
+}
+
+// Cutovers returns the topics that were mirrored from a cluster.
+func (s *Service) Cutovers(ctx context.Context, sourceID string) (*adminv1.DescribeCutoversResponse, error) {
+	img, err := s.image(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result := &adminv1.DescribeCutoversResponse{ClusterId: img.ClusterID()}
+	for t := range img.Topics() {
+		if t.Mirror != nil && t.Mirror.GetSourceClusterId() == sourceID {
+			result.Topics = append(result.Topics, mirroredTopic(t))
+		}
+	}
+	sortTopics(result.Topics)
+	for _, m := range img.Mirrors() {
+		if m.GetSourceClusterId() == sourceID {
+			result.Mirrors = append(result.Mirrors, m)
+		}
+	}
+	return result, nil
+}

@@ -1,0 +1,211 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// maxReads bounds the memory of the fetches that verifications have in flight.
+const maxReads = 4
+
+// Inspect reads the source's metadata for a verification.
+func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error) {
+	img, err := s.image(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := findMirror(img, req.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range req.GetTopics() {
+		if _, err := findTopic(img, m, name); err != nil {
+			return nil, err
+		}
+	}
+	var groups []string
+	for _, name := range req.GetGroups() {
+		if groups = append(groups, string(name)); !selection.Group(string(name)) {
+			return nil, invalidf("mirror %s does not select group %q", m.GetName(), name)
+		}
+	}
+	client, err := s.connect(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	result := &adminv1.InspectSourceResponse{}
+	if len(req.GetTopics()) == 0 && len(groups) == 0 {
+		result, err = listSource(ctx, client, selection)
+	} else if result.Topics, err = inspectTopics(ctx, client, req.GetTopics()); err == nil {
+		result.Groups, err = inspectGroups(ctx, client, groups, func(topic string) bool {
+			_, err := findTopic(img, m, topic)
+			return err == nil
+		})
+	}
+	if err != nil {
+		return nil, sourceError(m.GetName(), err)
+	}
+	return result, nil
+}
+
+func listSource(ctx context.Context, client *source.Client, selection mirror.Selection) (*adminv1.InspectSourceResponse, error) {
+	result := &adminv1.InspectSourceResponse{}
+	names, err := selectedTopics(ctx, client, selection)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		result.Topics = append(result.Topics, &adminv1.InspectSourceResponse_Topic{Name: name})
+	}
+	groups, err := kadm.NewClient(client.Client).ListGroups(ctx)
+	for _, g := range groups.Sorted() {
+		if selection.Group(g.Group) && g.ProtocolType != "share" {
+			result.Groups = append(result.Groups, &adminv1.InspectSourceResponse_Group{Name: []byte(g.Group), Active: g.State != "Empty"})
+		}
+	}
+	return result, err
+}
+
+func inspectTopics(ctx context.Context, client *source.Client, names []string) (topics []*adminv1.InspectSourceResponse_Topic, err error) {
+	admin := kadm.NewClient(client.Client)
+	for _, name := range names {
+		t := &adminv1.InspectSourceResponse_Topic{Name: name}
+		topics = append(topics, t)
+		if t.Topic, err = metasync.DescribeTopic(ctx, client, name); errors.Is(err, kerr.UnknownTopicOrPartition) {
+			continue
+		}
+		if err == nil {
+			t.LogStarts, err = offsetsOf(ctx, admin.ListStartOffsets, name)
+		}
+		if err == nil {
+			t.HighWatermarks, err = offsetsOf(ctx, admin.ListEndOffsets, name)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", name, err)
+		}
+	}
+	return topics, nil
+}
+
+func offsetsOf(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) ([]int64, error) {
+	listed, err := list(ctx, topic)
+	offsets := make([]int64, len(listed[topic]))
+	for i := range offsets {
+		offsets[i] = listed[topic][int32(i)].Offset
+	}
+	return offsets, cmp.Or(err, listed.Error())
+}
+
+func inspectGroups(ctx context.Context, client *source.Client, names []string, mirrored func(topic string) bool) (groups []*adminv1.InspectSourceResponse_Group, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	for name, r := range kadm.NewClient(client.Client).FetchManyOffsets(ctx, names...) {
+		if err := cmp.Or(r.Err, r.Fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return nil, fmt.Errorf("group %q: %w", name, err)
+		}
+		g := &adminv1.InspectSourceResponse_Group{Name: []byte(name)}
+		for _, o := range r.Fetched.Sorted() {
+			if o.At >= 0 && mirrored(o.Topic) {
+				g.Offsets = append(g.Offsets, &adminv1.InspectSourceResponse_Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.At, Metadata: []byte(o.Metadata)})
+			}
+		}
+		groups = append(groups, g)
+	}
+	return groups, nil
+}
+
+// Read fetches records from the source of a mirrored topic.
+func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*adminv1.ReadSourceResponse, error) {
+	img := s.o.Cluster.Image()
+	m, err := findMirror(img, req.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	t, err := findTopic(img, m, req.GetTopic())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.reads.Acquire(ctx, 1); err != nil {
+		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "node %d is busy with other verifications; try again", s.o.NodeID)
+	}
+	defer s.reads.Release(1)
+	client, err := s.readers.get(s.o.Sources, req.GetMirror())
+	if err != nil {
+		return nil, sourceError(req.GetMirror(), err)
+	}
+	log := mirrors.Log{ClusterID: t.Mirror.GetSourceClusterId(), Topic: t.Name, TopicID: t.Mirror.GetSourceTopicId(), Partition: req.GetPartition()}
+	result, err := log.Fetch(ctx, client, req.GetOffset(), req.GetReadCommitted())
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return nil, metadata.Errorf(kerr.OffsetOutOfRange.Code, "the source has no offset %d", req.GetOffset())
+	case err != nil:
+		return nil, sourceError(req.GetMirror(), err)
+	}
+	return result, nil
+}
+
+// readers has a second client for each source that was verified. On the shared client, each read would wait behind
+// the long poll of the mirror's own fetch.
+type readers struct {
+	mu       sync.Mutex
+	bySource map[string]reader
+	closed   bool
+}
+
+type reader struct {
+	*kgo.Client
+	shared *source.Client // whose settings it has
+}
+
+func (r *readers) get(sources *source.Sources, name string) (*kgo.Client, error) {
+	shared, err := sources.Client(name)
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	old := r.bySource[name]
+	if old.shared == shared || r.closed {
+		r.mu.Unlock()
+		return cmp.Or(old.Client, shared.Client), nil
+	}
+	client, err := kgo.NewClient(shared.Opts()...)
+	if err != nil {
+		r.mu.Unlock()
+		return nil, err
+	}
+	r.bySource[name] = reader{client, shared}
+	r.mu.Unlock()
+	if old.Client != nil {
+		old.Close()
+	}
+	return client, nil
+}
+
+func (r *readers) close() {
+	r.mu.Lock()
+	open := r.bySource
+	r.bySource, r.closed = nil, true
+	r.mu.Unlock()
+	for _, c := range open {
+		c.Close()
+	}
+}

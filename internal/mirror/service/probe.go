@@ -1,0 +1,113 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/ops"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func (s *Service) identify(ctx context.Context, mirror string) (client *source.Client, clusterID string, err error) {
+	if client, err = s.o.Sources.Client(mirror); err != nil {
+		return nil, "", err
+	}
+	if clusterID, err = client.ClusterID(ctx); errors.Is(err, context.DeadlineExceeded) {
+		err = errors.New("the source does not respond; check its bootstrap.servers and security.protocol, and the network")
+	}
+	return client, clusterID, err
+}
+
+// Server returns the gRPC service through which other nodes check this node's settings.
+func (s *Service) Server() adminv1.MirrorSourcesServer { return server{s: s} }
+
+type server struct {
+	adminv1.UnimplementedMirrorSourcesServer
+	s *Service
+}
+
+// Probe implements adminv1.MirrorSourcesServer.
+func (v server) Probe(ctx context.Context, req *adminv1.ProbeSourceRequest) (*adminv1.ProbeSourceResponse, error) {
+	return v.s.probe(ctx, req), nil
+}
+
+func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *adminv1.ProbeSourceResponse {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.GetTimeoutMs())*time.Millisecond)
+	defer cancel()
+	_, id, err := s.identify(ctx, req.GetMirror())
+	if err != nil {
+		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
+		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
+	}
+	return &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
+}
+
+func (s *Service) probeNode(ctx context.Context, node int32, req *adminv1.ProbeSourceRequest) *adminv1.ProbeSourceResponse {
+	if node == s.o.NodeID {
+		return s.probe(ctx, req)
+	}
+	resp, err := adminv1.NewMirrorSourcesClient(s.o.Cluster.Conn(node)).Probe(ctx, req)
+	if err != nil {
+		return &adminv1.ProbeSourceResponse{Error: "the node does not respond: " + status.Convert(err).Message()}
+	}
+	return resp
+}
+
+// probeAll returns the ID of a source that every running node reaches. Any node may come to lead a mirrored partition
+// or to copy the metadata.
+func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror string) (clusterID string, unchecked []int32, err error) {
+	nodes := []int32{s.o.NodeID}
+	for _, b := range img.Brokers() {
+		switch {
+		case b.ID == s.o.NodeID:
+		case b.Fenced:
+			unchecked = append(unchecked, b.ID)
+		default:
+			nodes = append(nodes, b.ID)
+		}
+	}
+	req := &adminv1.ProbeSourceRequest{Mirror: mirror, TimeoutMs: ops.MillisLeft(ctx)}
+	results := make([]*adminv1.ProbeSourceResponse, len(nodes))
+	var all sync.WaitGroup
+	for i, node := range nodes {
+		all.Go(func() { results[i] = s.probeNode(ctx, node, req) })
+	}
+	all.Wait()
+	clusterID, err = agreedSource(mirror, nodes, results)
+	if err == nil && clusterID == img.ClusterID() {
+		err = invalidf("the source of mirror %s is this cluster (%s); a cluster cannot mirror itself, so correct bootstrap.servers in its properties file",
+			mirror, clusterID)
+	}
+	return clusterID, unchecked, err
+}
+
+func agreedSource(mirror string, nodes []int32, results []*adminv1.ProbeSourceResponse) (string, error) {
+	var failed []int32
+	var cause string
+	for i, r := range results {
+		if r.GetError() != "" && (cause == "" || cause == r.GetError()) {
+			failed, cause = append(failed, nodes[i]), r.GetError()
+		}
+	}
+	if len(failed) > 0 {
+		slices.Sort(failed)
+		return "", invalidf("node %s cannot read the source of mirror %s: %s", ops.IDs(failed), mirror, cause)
+	}
+	id := results[0].GetClusterId()
+	for i, r := range results {
+		if r.GetClusterId() != id {
+			return "", invalidf("the source of mirror %s is cluster %s on node %d, but cluster %s on node %d; correct the properties files",
+				mirror, id, nodes[0], r.GetClusterId(), nodes[i])
+		}
+	}
+	return id, nil
+}

@@ -1,0 +1,243 @@
+package service
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/envelope"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// maxPatternBytes is the controller's limit.
+const maxPatternBytes = 1000
+
+// PlanReverse returns the commands of a failback, in order. Any prefix of them may be applied, and the request
+// repeated. ctx must have a deadline.
+func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+	img, err := s.image(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	name := req.GetMirror().GetName()
+	id, _, err := s.probeAll(ctx, img, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if existing := img.Mirror(name); existing != nil {
+		if err := checkSourceID(existing, id); err != nil {
+			return nil, nil, err
+		}
+	}
+	client, err := s.connect(ctx, newMirror(req.GetMirror(), id))
+	if err != nil {
+		return nil, nil, err
+	}
+	other, err := requestCutovers(ctx, client, name, img.ClusterID())
+	if err != nil {
+		return nil, nil, err
+	}
+	commands, result, err := planReverse(img, req, other, s.o.Clock.NowMillis())
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
+		return nil, nil, sourceError(name, err)
+	}
+	return commands, result, nil
+}
+
+func requestCutovers(ctx context.Context, client *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
+	describe := &adminv1.DescribeCutoversRequest{SourceClusterId: ownID}
+	resp, err := envelope.Call(ctx, client, &adminv1.Request{Operation: &adminv1.Request_DescribeCutovers{DescribeCutovers: describe}})
+	switch {
+	case errors.Is(err, envelope.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || ops.Unserved(err):
+		return nil, invalidf("the source of mirror %s is not a Chronik cluster with mirroring enabled, so it has no cutover to reverse", name)
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return nil, invalidf("the source of mirror %s denies access to its cutover points; grant DESCRIBE on that cluster to the mirror's user", name)
+	case err != nil:
+		return nil, sourceError(name, err)
+	}
+	return resp.GetDescribeCutovers(), nil
+}
+
+func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse, now int64,
+) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+	name, otherID := req.GetMirror().GetName(), other.GetClusterId()
+	topics, err := requestedCutovers(other, req.GetTopics())
+	if err != nil {
+		return nil, nil, err
+	}
+	result := &adminv1.ReverseMirrorResponse{Skipped: map[string]string{}}
+	var reversals []*clusterv1.Command
+	for _, remote := range topics {
+		local := img.TopicByName(remote.GetName())
+		if local != nil && local.Mirroring() && local.Mirror.GetMirror() == name && bytes.Equal(local.Mirror.GetSourceTopicId(), remote.GetTopicId()) {
+			result.Reversed = append(result.Reversed, local.Name)
+			continue
+		}
+		if reason := obstacle(local, remote, otherID); reason != "" {
+			if len(req.GetTopics()) > 0 {
+				return nil, nil, invalidf("topic %s cannot be reversed: %s", remote.GetName(), reason)
+			}
+			result.Skipped[remote.GetName()] = reason
+			continue
+		}
+		points := cutoverPoints(remote)
+		reversals = append(reversals, &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
+			Mirror: name, TopicId: local.ID[:], SourceTopicId: remote.GetTopicId(), Points: points, NowMs: now,
+		}}})
+		shown := &adminv1.ReverseMirrorResponse_Topic{Name: local.Name, Points: slices.Clone(points)}
+		for len(shown.Points) < len(local.Partitions) {
+			shown.Points = append(shown.Points, &clusterv1.MirrorPoint{LeaderEpoch: -1})
+		}
+		result.Topics = append(result.Topics, shown)
+	}
+	if result.Mirror = img.Mirror(name); result.Mirror != nil || len(reversals) == 0 {
+		return reversals, result, nil
+	}
+	if result.Mirror, err = reverseMirror(req.GetMirror(), other); err != nil {
+		return nil, nil, err
+	}
+	return append([]*clusterv1.Command{createCommand(result.Mirror)}, reversals...), result, nil
+}
+
+func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) ([]*adminv1.MirroredTopic, error) {
+	if len(other.GetTopics()) == 0 {
+		return nil, invalidf("cluster %s has no topic that was mirrored from this cluster; run the command on the former source, "+
+			"and grant DESCRIBE on the topics to the mirror's user", other.GetClusterId())
+	}
+	if len(names) == 0 {
+		return other.GetTopics(), nil
+	}
+	missing := map[string]bool{}
+	for _, name := range names {
+		missing[name] = true
+	}
+	var topics []*adminv1.MirroredTopic
+	for _, t := range other.GetTopics() {
+		if missing[t.GetName()] {
+			topics = append(topics, t)
+			delete(missing, t.GetName())
+		}
+	}
+	if len(missing) > 0 {
+		return nil, metadata.Errorf(metadata.CodeResourceNotFound, "cluster %s has not mirrored %s from this cluster",
+			other.GetClusterId(), ops.Some(slices.Sorted(maps.Keys(missing))))
+	}
+	return topics, nil
+}
+
+// obstacle returns why the points that the other cluster has recorded do not apply to the local topic, or "".
+func obstacle(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) string {
+	state, points := remote.GetOrigin().GetState(), cutoverPoints(remote)
+	switch {
+	case local == nil:
+		return "it does not exist here; a mirror that selects it copies it from the start"
+	case !bytes.Equal(local.ID[:], remote.GetOrigin().GetSourceTopicId()):
+		return "it was recreated here after it was mirrored; delete it to copy it from the start"
+	case local.ReadOnly():
+		return "it is still a read-only topic of mirror " + local.Mirror.GetMirror()
+	case state != clusterv1.MirrorState_MIRROR_STATE_PROMOTED && state != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER:
+		return "the other cluster has not cut it over; run 'chronik-server mirror promote' or 'mirror failover' there"
+	case len(points) == 0 || slices.ContainsFunc(remote.GetPartitions(), isClosed):
+		return "its cutover is not complete; wait until its partitions are open on the other cluster"
+	case len(points) > len(local.Partitions):
+		return "the other cluster has mirrored more partitions than it has here"
+	case local.Mirror.GetSourceClusterId() == otherID && cutOverLater(local, remote):
+		return "its latest cutover was to this cluster; run the command on the other cluster"
+	case local.Tiered():
+		return "it uses tiered storage; delete it to copy it from the start"
+	}
+	return ""
+}
+
+// cutOverLater reports whether the local cutover is the later one. After a failback, the other cluster keeps its old
+// points, and truncating at them would discard everything since.
+func cutOverLater(local *metadata.Topic, remote *adminv1.MirroredTopic) bool {
+	here, there := local.Partitions[0].Mirror(), remote.GetPartitions()[0].GetState()
+	if here.GetProgress() == nil || there.GetProgress() == nil { // a cutover did not know its source's epoch
+		return local.Mirror.GetSinceMs() > remote.GetOrigin().GetSinceMs()
+	}
+	return here.GetOwnEpoch() > there.GetOwnEpoch()
+}
+
+func isClosed(p *adminv1.MirroredPartition) bool {
+	return p.GetState().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
+}
+
+// cutoverPoints omits the partitions that were added after the cutover.
+func cutoverPoints(t *adminv1.MirroredTopic) (points []*clusterv1.MirrorPoint) {
+	for _, p := range t.GetPartitions() {
+		if p.GetState().GetPoint() == nil {
+			break
+		}
+		points = append(points, p.GetState().GetPoint())
+	}
+	return points
+}
+
+// reverseMirror returns the new mirror of a failback.
+func reverseMirror(requested *clusterv1.Mirror, other *adminv1.DescribeCutoversResponse) (*clusterv1.Mirror, error) {
+	m := newMirror(requested, other.GetClusterId())
+	model := selectionOf(other)
+	if len(m.Topics) == 0 {
+		m.Topics, m.ExcludeTopics = model.GetTopics(), slices.Concat(model.GetExcludeTopics(), m.ExcludeTopics)
+	}
+	if len(m.Groups) == 0 {
+		m.Groups, m.ExcludeGroups = model.GetGroups(), slices.Concat(model.GetExcludeGroups(), m.ExcludeGroups)
+	}
+	if _, err := mirror.NewSelection(m); err != nil {
+		return nil, invalidf("%v", err)
+	}
+	return m, nil
+}
+
+// selectionOf returns the other cluster's mirror or, unless it has exactly one, a selection of its mirrored topics.
+func selectionOf(other *adminv1.DescribeCutoversResponse) *clusterv1.Mirror {
+	if len(other.GetMirrors()) == 1 {
+		return other.GetMirrors()[0]
+	}
+	m := &clusterv1.Mirror{Groups: []string{".*"}}
+	for _, t := range other.GetTopics() {
+		name := regexp.QuoteMeta(t.GetName())
+		if last := len(m.Topics) - 1; last >= 0 && len(m.Topics[last])+len(name) < maxPatternBytes {
+			m.Topics[last] += "|" + name
+		} else {
+			m.Topics = append(m.Topics, name)
+		}
+	}
+	return m
+}
+
+func addSourceStarts(ctx context.Context, client *source.Client, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.GetName()
+	}
+	starts, err := kadm.NewClient(client.Client).ListStartOffsets(ctx, names...)
+	if err != nil {
+		return err
+	}
+	for _, t := range topics {
+		for i := range t.GetPoints() {
+			start, _ := starts.Lookup(t.GetName(), int32(i))
+			t.SourceStarts = append(t.SourceStarts, start.Offset)
+		}
+	}
+	return starts.Error()
+}

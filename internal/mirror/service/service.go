@@ -1,0 +1,109 @@
+// Package service serves the administration of mirrors: it checks requests against the source, plans the controller
+// commands that the broker submits, and reports the state of mirrors as descriptions, problems and metrics.
+//
+// It starts no goroutine that outlives a request. A mutex guards the clients that read records for verifications.
+package service
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// Cluster is the metadata and the connections to the other nodes.
+type Cluster interface {
+	Image() *metadata.Image
+	// Sync returns once Image has every change that was committed before the call.
+	Sync(ctx context.Context) error
+	Conn(node int32) grpc.ClientConnInterface
+}
+
+// Options are the dependencies of a Service. All are required.
+type Options struct {
+	NodeID  int32
+	Cluster Cluster
+	Sources *source.Sources
+	// Local returns what this node knows of a mirror, without blocking.
+	Local func(mirror string) *mirrorv1.StatusResponse
+	// Gather merges what all nodes know of a mirror.
+	Gather     func(ctx context.Context, img *metadata.Image, mirror string) (status *mirrorv1.StatusResponse, unreachable []int32)
+	Clock      clock.Clock
+	Registerer prometheus.Registerer
+}
+
+// Service implements broker.Mirrors and problem.Source.
+type Service struct {
+	o       Options
+	readers readers
+	reads   *semaphore.Weighted
+}
+
+// New returns a service and registers its metrics.
+func New(o Options) *Service {
+	s := &Service{o: o, readers: readers{bySource: map[string]reader{}}, reads: semaphore.NewWeighted(maxReads)}
+	o.Registerer.MustRegister(collector{s})
+	return s
+}
+
+// Close closes the connections that verifications have opened.
+func (s *Service) Close() { s.readers.close() }
+
+// image returns metadata that is at least as new as the request, because a client's requests reach any broker.
+func (s *Service) image(ctx context.Context) (*metadata.Image, error) {
+	if err := s.o.Cluster.Sync(ctx); err != nil {
+		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "node %d cannot reach the metadata quorum; check 'chronik-server cluster status'", s.o.NodeID)
+	}
+	img := s.o.Cluster.Image()
+	if err := img.RequireMirroring(); err != nil {
+		return nil, err
+	}
+	return img, nil
+}
+
+func findMirror(img *metadata.Image, name string) (*clusterv1.Mirror, error) {
+	if m := img.Mirror(name); m != nil {
+		return m, nil
+	}
+	return nil, metadata.Errorf(metadata.CodeResourceNotFound, "mirror %q does not exist; 'chronik-server mirror list' shows the mirrors", name)
+}
+
+func findTopic(img *metadata.Image, m *clusterv1.Mirror, name string) (*metadata.Topic, error) {
+	if t := img.TopicByName(name); t != nil && t.Mirror.GetMirror() == m.GetName() && t.Mirror.GetSourceClusterId() == m.GetSourceClusterId() {
+		return t, nil
+	}
+	return nil, metadata.Errorf(metadata.CodeResourceNotFound, "mirror %q has no topic %q; 'chronik-server mirror describe' shows its topics", m.GetName(), name)
+}
+
+// connect returns the client of a mirror's source, after it has checked that the source is still the same cluster.
+func (s *Service) connect(ctx context.Context, m *clusterv1.Mirror) (*source.Client, error) {
+	client, id, err := s.identify(ctx, m.GetName())
+	if err != nil {
+		return nil, invalidf("cannot read the source of mirror %s: %v", m.GetName(), err)
+	}
+	return client, checkSourceID(m, id)
+}
+
+func checkSourceID(m *clusterv1.Mirror, id string) error {
+	if id == m.GetSourceClusterId() {
+		return nil
+	}
+	return invalidf("mirror %s copies cluster %s, but its source is now cluster %s; correct its properties file",
+		m.GetName(), m.GetSourceClusterId(), id)
+}
+
+func invalidf(format string, args ...any) error {
+	return metadata.Errorf(metadata.CodeInvalidRequest, format, args...)
+}
+
+// sourceError hides the source's error code, which the client would attribute to this cluster.
+func sourceError(mirror string, err error) error {
+	return invalidf("cannot read the source of mirror %s: %v", mirror, source.Explain(err))
+}

@@ -1,0 +1,100 @@
+package mirrors
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+const (
+	fetchBytes = 4 << 20
+	// fetchWaitMillis gives a broker time to download tiered records.
+	fetchWaitMillis = 500
+	retryPause      = 100 * time.Millisecond
+)
+
+// Log is a partition on one side of a mirror. An empty ID matches any.
+type Log struct {
+	ClusterID string
+	Topic     string
+	TopicID   []byte
+	Partition int32
+}
+
+// Fetch returns the stored batches from an offset on. The last one may be incomplete. It retries elections until ctx ends.
+func (l Log) Fetch(ctx context.Context, cl *kgo.Client, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
+	for {
+		result, err := l.fetchOnce(ctx, cl, offset, readCommitted)
+		if !kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownTopicOrPartition) || ops.Sleep(ctx, retryPause) != nil {
+			return result, err
+		}
+	}
+}
+
+func (l Log) fetchOnce(ctx context.Context, cl *kgo.Client, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
+	topicID, leader, err := l.locate(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = l.Partition, offset, fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, 1, fetchBytes, fetchWaitMillis
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: l.Topic, TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	if readCommitted {
+		req.IsolationLevel = 1
+	}
+	response, err := cl.Broker(int(leader)).RetriableRequest(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	resp := response.(*kmsg.FetchResponse)
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the fetch response lacks the partition"))
+	}
+	p := resp.Topics[0].Partitions[0]
+	result := &adminv1.ReadSourceResponse{Batches: p.RecordBatches, HighWatermark: p.HighWatermark, LastStable: p.LastStableOffset}
+	for _, a := range p.AbortedTransactions {
+		result.Aborted = append(result.Aborted, &adminv1.ReadSourceResponse_Aborted{ProducerId: a.ProducerID, FirstOffset: a.FirstOffset})
+	}
+	return result, kerr.ErrorForCode(p.ErrorCode)
+}
+
+func (l Log) locate(ctx context.Context, cl *kgo.Client) (topicID [16]byte, leader int32, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &l.Topic}}, false
+	resp, err := req.RequestWith(ctx, cl)
+	switch {
+	case err != nil:
+		return topicID, 0, err
+	case l.ClusterID != "" && (resp.ClusterID == nil || *resp.ClusterID != l.ClusterID):
+		return topicID, 0, fmt.Errorf("the broker does not belong to cluster %s", l.ClusterID)
+	case len(resp.Topics) != 1:
+		return topicID, 0, errors.New("the metadata response lacks the topic")
+	}
+	t := resp.Topics[0]
+	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+		return topicID, 0, err
+	}
+	if len(l.TopicID) > 0 && !bytes.Equal(l.TopicID, t.TopicID[:]) {
+		return topicID, 0, fmt.Errorf("topic %s was deleted and created again", l.Topic)
+	}
+	for _, p := range t.Partitions {
+		if p.Partition == l.Partition && p.Leader < 0 {
+			return topicID, 0, kerr.LeaderNotAvailable
+		} else if p.Partition == l.Partition {
+			return t.TopicID, p.Leader, nil
+		}
+	}
+	return topicID, 0, kerr.UnknownTopicOrPartition
+}
