@@ -29,6 +29,7 @@ var all = slices.Concat(
 	brokerMutants,
 	objectStoreMutants,
 	topicRestoreMutants,
+	mirrorAdminMutants,
 	clusterMutants,
 	clusterRestoreMutants,
 	controllerMutants,

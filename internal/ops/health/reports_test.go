@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/problem"
 )
 
-func TestOnlyStoreProblemsAreTolerated(t *testing.T) {
+func TestOnlyRemoteProblemsAreTolerated(t *testing.T) {
 	for _, kind := range problem.Kinds() {
 		s := &Status{reported: []problem.Problem{
 			{Kind: problem.ObjectStore, Topic: "t", Partition: 1, Message: "with failing uploads"},
@@ -16,7 +16,7 @@ func TestOnlyStoreProblemsAreTolerated(t *testing.T) {
 		}}
 		s.judgeReports()
 		s.TolerateRemote()
-		if s.Healthy != (kind == problem.ObjectStore) || !slices.Contains(s.Warnings, "2 partitions with failing uploads: t-0, t-1") {
+		if s.Healthy != ((kind == problem.ObjectStore || kind == problem.Mirror)) || !slices.Contains(s.Warnings, "2 partitions with failing uploads: t-0, t-1") {
 			t.Errorf("%s: healthy %t, problems %q, warnings %q", kind, s.Healthy, s.Problems, s.Warnings)
 		}
 	}

@@ -1,0 +1,217 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// mirroring is a node that can mirror others.
+type mirroring struct {
+	*backedUp
+	sources string // mirror.source.dir
+}
+
+func startMirroring(t *testing.T, listener string, pairs ...string) mirroring {
+	if testing.Short() {
+		t.Skip("runs two nodes")
+	}
+	sources := t.TempDir()
+	pairs = append(pairs, "mirror.source.dir", sources, "mirror.sync.interval.ms", "200", "transaction.state.log.num.partitions", "1")
+	return mirroring{startBackedUp(t, t.TempDir(), listener, pairs...), sources}
+}
+
+func (m mirroring) setSource(name, address string, lines ...string) {
+	content := strings.Join(append(lines, "bootstrap.servers="+address), "\n")
+	if err := os.WriteFile(filepath.Join(m.sources, name+".properties"), []byte(content), 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// await repeats a command until it has an exit code and its output matches a pattern.
+func (m mirroring) await(code int, pattern, line string) {
+	m.t.Helper()
+	wait.For(m.t, line, func() error {
+		if got, out, errs := m.run("", m.environ, strings.Fields(line)...); got != code || !regexp.MustCompile(pattern).MatchString(out+errs) {
+			return fmt.Errorf("exit code %d:\n%s%s\nwant %d and %q", got, out, errs, code, pattern)
+		}
+		return nil
+	})
+}
+
+func TestMirrorFailoverAndFailback(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders taken")
+	a.expect(0, "", "produce orders one two")
+	a.expect(0, "", "consume orders -g billing")
+	b.expect(0, "", "topic create taken")
+
+	b.expect(2, "confirm that with --producers-restarted", "mirror create dr")
+	b.expect(2, "not a regular expression", "mirror create dr --dry-run --topics *")
+	b.expect(2, `separate alternatives with \|`, "mirror create dr --dry-run --topics a,b")
+	b.expect(2, "such as 50MiB", "mirror create dr --dry-run --max-rate fast")
+	b.expect(1, "dr.properties does not exist", "mirror create dr --producers-restarted")
+	b.setSource("dr", b.at["PLAINTEXT"])
+	b.expect(1, "cannot mirror itself", "mirror create dr --producers-restarted")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.await(0, "nothing was changed\n1 topic to copy: orders\nconflict: .* taken", "mirror create dr --dry-run")
+	b.expect(3, `mirror "dr" does not exist`, "mirror describe dr")
+	b.expect(0, "created mirror dr", "mirror create dr --producers-restarted")
+	b.expect(1, "already exists", "mirror create dr --producers-restarted")
+
+	b.await(3, `(?s)conflict: topic taken.*orders +mirroring +\S+ +1 +0 +\ds`, "mirror describe dr")
+	b.expect(0, `(?s)warning: 1 topic not copied by mirror dr.*: taken\n.*mirror dr: active, 1 read-only topic; lag in records: 0`, "cluster status")
+	b.await(3, "difference: topic taken: selected at the source, but not mirrored\n.*1 group.*: 1 difference\n", "mirror verify dr")
+	b.expect(0, `topics: \.\* except taken\n(?s:.*)1.0 MiB/s`, "mirror alter dr --exclude-topics taken --max-rate 1MiB")
+	b.await(0, "no differences", "mirror verify dr")
+	b.expect(3, `has no topic "other"`, "mirror pause dr other")
+	b.expect(1, "read-only", "mirror delete dr")
+	b.expectMirrorMetrics()
+
+	b.expect(0, "paused mirror dr", "mirror pause dr")
+	b.expect(0, `dr +\S+ +paused +1 +0 +0 `, "mirror list")
+	b.expect(2, "confirm with --yes", "mirror failover dr")
+	b.expect(0, `orders +failed-over +1 `, "mirror failover dr --yes")
+	b.expect(0, "", "produce orders three")
+	a.expect(0, "", "produce orders lost gone")
+	b.expect(3, "orders-0: the source has 2 offsets after the cutover at offset 2", "mirror verify dr")
+
+	a.setSource("back", b.at["PLAINTEXT"])
+	a.expect(0, `orders-0 +2 +4 +2 +-\nNothing was changed`, "mirror reverse back")
+	a.expect(0, "^one\ntwo\nlost\ngone\n", "consume orders")
+	var reversed struct {
+		Accepted   bool
+		Partitions []struct{ DiscardedOffsets int64 }
+	}
+	if a.decode(&reversed, 0, "mirror reverse back --accept"); !reversed.Accepted || len(reversed.Partitions) != 1 || reversed.Partitions[0].DiscardedOffsets != 2 {
+		t.Errorf("reverse returned %+v", reversed)
+	}
+	a.expect(0, "already reversed: orders", "mirror reverse back --accept")
+	a.await(0, "^one\ntwo\nthree\n", "consume orders")
+	a.expect(1, "waiting: topic orders: .*idle(?s:.*)not finished within 2s", "mirror promote back --timeout 2s")
+	a.expect(0, `orders +promoted +1 +0 +0s +0`, "mirror promote back")
+	a.expect(0, "deleted mirror back", "mirror delete back")
+}
+
+func (m mirroring) expectMirrorMetrics() {
+	families, err := m.metrics.Gather()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	exported := map[string]bool{}
+	for _, f := range families {
+		exported[f.GetName()] = true
+	}
+	for _, file := range []string{"grafana/dashboard.json", "prometheus/alerts.yml"} {
+		text, err := os.ReadFile("../../deploy/" + file)
+		names := regexp.MustCompile(`chronik_mirror_\w+`).FindAllString(string(text), -1)
+		if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return !exported[name] }) {
+			m.t.Errorf("the node does not export all of %v, which %s uses (%v)", names, file, err)
+		}
+	}
+}
+
+// Each command is denied while one of its permissions is missing, changes nothing then, and succeeds with all of them.
+func TestMirrorPermissions(t *testing.T) {
+	t.Parallel()
+	source := startMirroring(t, "PLAINTEXT")
+	node := startMirroring(t, "SASL_PLAINTEXT", "sasl.enabled.mechanisms", "PLAIN", "super.users", "User:admin",
+		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config",
+		`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret" user_alice="secret";`)
+	as := func(user string) mirroring {
+		login := []string{
+			"CHRONIK_CLIENT_SECURITY_PROTOCOL=SASL_PLAINTEXT", "CHRONIK_CLIENT_SASL_MECHANISM=PLAIN",
+			"CHRONIK_CLIENT_SASL_USERNAME=" + user, "CHRONIK_CLIENT_SASL_PASSWORD=secret",
+		}
+		return mirroring{&backedUp{node.secured, node.store, append(login, node.environ...)}, node.sources}
+	}
+	admin, alice := as("admin"), as("alice")
+	node.setSource("dr", source.at["PLAINTEXT"])
+	source.expect(0, "", "topic create orders private")
+	source.expect(0, "", "produce orders a")
+	source.expect(0, "", "consume orders -g billing")
+
+	const describe, alter, seeOrders = "--operation describe --cluster", "--operation alter --cluster", "--operation describe --topic orders"
+	const readOrders, ordersConfigs = "--operation read --topic orders", "--operation describe-configs --topic orders"
+	grantOnly := func(acls ...string) {
+		admin.run("", admin.environ, strings.Fields("acl delete --allow alice --yes")...) // it fails if there is none
+		for _, acl := range acls {
+			admin.expect(0, "", "acl create --allow alice "+acl)
+		}
+	}
+	audited := func() []string {
+		log, err := os.ReadFile(filepath.Join(node.dir, "log"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var actions []string
+		for _, m := range regexp.MustCompile(`msg=accepted logger=audit action="(\w+) mirror".* user=alice`).FindAllSubmatch(log, -1) {
+			actions = append(actions, string(m[1]))
+		}
+		return actions
+	}
+	check := func(line string, weaker []string, needs ...string) {
+		t.Helper()
+		for i := range needs {
+			grantOnly(slices.Concat(weaker, needs[:i], needs[i+1:])...)
+			alice.expect(1, "AUTHORIZATION_FAILED", line)
+		}
+		grantOnly(slices.Concat(weaker, needs)...)
+		alice.expect(0, "", line)
+	}
+	viewer := []string{describe, seeOrders}
+
+	check("mirror create dr --producers-restarted", viewer, alter)
+	admin.await(0, "2 topics, 2 partitions, 1 group and [1-9].*no differences", "mirror verify dr")
+	admin.await(0, "^a\n", "consume orders")
+	check("mirror list", nil, describe)
+	check("mirror describe dr", []string{seeOrders}, describe)
+	if out := alice.expect(0, `(?s)omitted: 1 topic.*orders`, "mirror describe dr"); strings.Contains(out, "private") {
+		t.Errorf("describe shows a hidden topic:\n%s", out)
+	}
+	check("mirror verify dr", []string{seeOrders}, describe, readOrders, ordersConfigs)
+	alice.expect(0, "1 topic, 1 partition, 0 groups", "mirror verify dr")
+	check("mirror alter dr --quotas", viewer, alter)
+	check("mirror pause dr", viewer, alter)
+	check("mirror resume dr", viewer, alter)
+
+	source.expect(0, "", "topic delete orders --yes")
+	source.expect(0, "", "topic create orders")
+	source.expect(0, "", "produce orders b")
+	admin.await(3, "topic orders has stopped", "mirror describe dr")
+	admin.expect(1, "has not stopped", "mirror resync dr private --accept")
+	admin.expect(0, "Nothing was changed", "mirror resync dr orders")
+	admin.expect(0, "^a\n", "consume orders")
+	check("mirror resync dr orders --accept", viewer, alter)
+	admin.await(0, "^b\n", "consume orders")
+
+	check("mirror failover dr orders --yes", viewer, alter)
+	check("mirror promote dr private", []string{describe, "--operation describe --topic private"}, alter)
+	check("mirror verify dr orders", []string{describe, readOrders, ordersConfigs}, alter)
+
+	source.setSource("back", node.at["SASL_PLAINTEXT"], "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=alice", "sasl.password=secret")
+	grantOnly(readOrders, ordersConfigs)
+	source.expect(1, "grant DESCRIBE on that cluster", "mirror reverse back --accept")
+	grantOnly(describe, readOrders, ordersConfigs)
+	source.expect(0, "reversed 1 topic", "mirror reverse back --accept")
+	source.expect(0, "", "mirror failover back --yes")
+	check("mirror reverse dr orders --accept", []string{describe}, alter, seeOrders, ordersConfigs)
+	admin.expect(0, "", "mirror failover dr --yes")
+	check("mirror delete dr", viewer, alter)
+
+	want := []string{"create", "alter", "pause", "resume", "resync", "failover", "promote", "reverse", "delete"}
+	wait.For(t, "the audit log", func() error {
+		if got := audited(); !slices.Equal(got, want) {
+			return fmt.Errorf("it has %q, want %q", got, want)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,192 @@
+package mirror_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors/verify"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func wantText(t *testing.T, got any, pattern string) {
+	t.Helper()
+	if !regexp.MustCompile(pattern).MatchString(fmt.Sprint(got)) {
+		t.Fatalf("got %q, want %q", fmt.Sprint(got), pattern)
+	}
+}
+
+func TestCreateChecksEveryNode(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
+		m := &clusterv1.Mirror{Name: "other", Topics: []string{".*"}}
+		write := func(node int32, address string) {
+			dst.Node(node).WriteFile("/etc/chronik/mirrors/other.properties", []byte("bootstrap.servers="+address))
+			time.Sleep(2 * time.Second)
+		}
+		write(1, src.Node(1).Addr())
+		wantText(t, dst.tryCreate(m), "node 2,3 cannot read the source of mirror other: .*other.properties does not exist")
+		write(2, src.Node(1).Addr())
+		write(3, src.Node(1).Name+":1")
+		wantText(t, dst.tryCreate(m), "node 3 cannot read .*check that the source is running")
+		write(3, dst.Node(1).Addr())
+		wantText(t, dst.tryCreate(m), `is cluster \S+ on node \d, but cluster \S+ on node \d`)
+		_, err := mirrors.Create(dst.ctx, dst.kafka, &adminv1.CreateMirrorRequest{Mirror: everything()})
+		wantText(t, err, "--producers-restarted")
+		if n := len(dst.describeAll()); n != 0 {
+			t.Fatalf("%d mirrors exist", n)
+		}
+
+		must(t, dst.Node(3).Stop())
+		created, err := mirrors.Create(dst.ctx, dst.newClient(), &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: true})
+		must(t, err)
+		wantText(t, created.GetUncheckedNodes(), `^\[3\]$`)
+	})
+}
+
+func TestLagAndHealthWhileTheSourceIsDown(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.createTopic("orders", 1)
+		open := src.newClient(kgo.TransactionalID("till"))
+		must(t, open.BeginTransaction())
+		src.produceWith(open, "orders", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders")
+		time.Sleep(2 * time.Second)
+		src.Node(1).Kill()
+		time.Sleep(70 * time.Second)
+
+		s, err := health.CheckOver(dst.ctx, dst.Net.Host("client"), dst.kafka, dst.kafka.SeedBrokers(), 2*time.Second)
+		must(t, err)
+		wantText(t, s.Problems, `1 partition of mirror dr cannot be copied .*orders-0 \(lag 0 records, 1m1\ds\)`)
+		wantText(t, s.Mirrors, `lag in records: 0, in time: 1m1\ds`)
+		if s.TolerateRemote(); !s.Healthy {
+			t.Errorf("a rolling restart is blocked by %q", s.Problems)
+		}
+		families, err := dst.Node(1).Series().Gather()
+		must(t, err)
+		values := map[string]float64{}
+		for _, f := range families {
+			values[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue()
+		}
+		if lag, failing := values["chronik_mirror_lag_seconds"], values["chronik_mirror_failing_partitions"]; lag < 70 || failing != 1 {
+			t.Errorf("the metrics show a lag of %v s and %v failing partitions", lag, failing)
+		}
+
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("orders")
+		orders := mirrors.Of(dst.describe()).Topics[0]
+		wantText(t, []any{orders.State, orders.AbortedTransactions, orders.RecordsText(), orders.TimeText()}, `^\[failed-over 1 0 1m\d+s\]$`)
+	})
+}
+
+func (c *cluster) reverse(accept bool) (*adminv1.ReverseMirrorResponse, error) {
+	return mirrors.Reverse(c.ctx, c.kafka, &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Accept: accept})
+}
+
+func TestReverseOnlyFromTheLatestCutover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
+		from.createTopic("orders", 1)
+		from.produce("orders", 0, "first")
+		to.mirrorAll()
+		_, err := to.reverse(true)
+		wantText(t, err, "no topic that was mirrored from this cluster")
+		for round := range int64(3) {
+			awaitCopied(from, to, "orders")
+			plan, err := from.reverse(true)
+			must(t, err)
+			wantText(t, plan.GetSkipped(), "orders:the other cluster has not cut it over")
+
+			to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+			to.awaitWritable("orders")
+			to.produce("orders", 0, "kept")
+			from.produce("orders", 0, "lost", "gone")
+			if round > 0 {
+				plan, err = to.reverse(true)
+				must(t, err)
+				wantText(t, plan.GetSkipped(), "orders:its latest cutover was to this cluster")
+			}
+
+			plan, err = from.reverse(false)
+			must(t, err)
+			discards, err := mirrors.Discards(from.ctx, from.admin, plan.GetTopics())
+			must(t, err)
+			want := []mirrors.Discard{{Topic: "orders", Cut: round + 1, End: round + 3, Offsets: 2}}
+			if !slices.Equal(discards, want) || from.image().TopicByName("orders").ReadOnly() {
+				t.Fatalf("round %d: the preview has %+v, want %+v and no change", round, discards, want)
+			}
+			_, err = from.reverse(true)
+			must(t, err)
+			from, to = to, from
+		}
+		awaitCopied(from, to, "orders")
+
+		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		to.awaitWritable("orders")
+		_, err = from.admin.DeleteTopic(from.ctx, "orders")
+		must(t, err)
+		from.createTopic("orders", 1)
+		plan, err := from.reverse(true)
+		must(t, err)
+		wantText(t, plan.GetSkipped(), "orders:it was recreated here")
+	})
+}
+
+func TestVerifyFindsDifferences(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		commit := func(offset int64) {
+			var offsets kadm.Offsets
+			offsets.AddOffset("orders", 0, offset, -1)
+			must(t, src.admin.CommitAllOffsets(src.ctx, "billing", offsets))
+		}
+		run := func() *verify.Report {
+			o := verify.Options{AllTopics: true, Timeout: 10 * time.Second, Progress: func(*verify.Report) {}}
+			r, err := verify.Run(dst.ctx, dst.kafka, mirrors.Of(dst.describe()), o)
+			must(t, err)
+			return r
+		}
+		src.createTopic("orders", 1)
+		src.produce("orders", 0, "a", "b", "c")
+		commit(2)
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders")
+		wait.For(t, "no differences", func() error {
+			if r := run(); len(r.Differences) > 0 || r.Groups != 1 || r.Bytes == 0 {
+				return fmt.Errorf("%+v", r)
+			}
+			return nil
+		})
+
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		time.Sleep(time.Second)
+		src.produce("orders", 0, "d")
+		commit(1)
+		_, err := src.admin.AlterTopicConfigs(src.ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
+		must(t, err)
+		_, err = src.admin.UpdatePartitions(src.ctx, 2, "orders")
+		must(t, err)
+		src.createTopic("later", 1)
+		r := run()
+		wantText(t, r.Notes, `^\[orders-0: the copy is 1 offset behind\]$`)
+		wantText(t, r.Differences, strings.Join([]string{
+			`^\[topic later: selected at the source, but not mirrored`,
+			"topic orders: 2 partitions at the source, but 1 here",
+			`topic orders: retention.ms is "86400000" at the source, but "604800000" here`,
+			`group billing, orders-0: offset 1 at the source, but 2 here\]$`,
+		}, " "))
+	})
+}

@@ -1,0 +1,24 @@
+package mutants
+
+var mirrorAdminMutants = []mutant{
+	{
+		Name:  "reverse-to-earlier-cutover",
+		Bug:   "after a failback, a reversal on the wrong cluster truncates at the points of the earlier cutover",
+		Tests: tests{"test/mirror": "TestReverseOnlyFromTheLatestCutover"},
+		Edits: []edit{{
+			File: "internal/mirror/service/reverse.go",
+			Old:  `&& cutOverLater(local, remote):`,
+			New:  `&& cutOverLater(local, remote) && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "reverse-recreated-topic",
+		Bug:   "a reversal truncates a topic that only has the name of the mirrored one",
+		Tests: tests{"test/mirror": "TestReverseOnlyFromTheLatestCutover"},
+		Edits: []edit{{
+			File: "internal/mirror/service/reverse.go",
+			Old:  `remote.GetOrigin().GetSourceTopicId()):`,
+			New:  `remote.GetOrigin().GetSourceTopicId()) && !MUTATED:`,
+		}},
+	},
+}
