@@ -44,6 +44,13 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 			Complete: metadata.BackupPoint{Cluster: "cluster", ID: 1, Nonce: 2, Time: 4},
 		}.Record(),
 		metadata.RestoreOriginRecord(&metadatav1.RestoreOrigin{Store: "s3://a", ClusterId: "c", PointId: 1, PointTimeMs: 3}),
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "s", Topics: []string{".*"}, Paused: true}),
+		metadata.MirrorTopicRecord(metadata.ID{4}, &clusterv1.MirrorTopic{
+			Mirror: "m", SourceClusterId: "s", SourceTopicId: make([]byte, 16), State: clusterv1.MirrorState_MIRROR_STATE_STOPPED, Reason: "why", SinceMs: 1,
+		}),
+		metadata.MirrorPartitionRecord(metadata.ID{4}, 1, &clusterv1.MirrorPartition{
+			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_SEALING, OwnEpoch: 7, Point: &clusterv1.MirrorPoint{Offset: 3},
+		}),
 		metadata.TierRemovedRecord(metadata.ID{4}),
 		metadata.TierRecord(metadata.ID{3}, 0, metadata.TierPointer{
 			Version: 1, Manifest: metadata.ObjectName{Cluster: "c", Version: 1, Epoch: 2, Nonce: 3},

@@ -11,9 +11,9 @@ import (
 func TestOnlyTheShareStateHasDeltas(t *testing.T) {
 	m := &Manager{}
 	m.img.Store(metadata.Empty())
-	for topic, want := range map[string]compaction.Deltas{metadata.ShareGroupStateTopic: compaction.ShareUpdates, metadata.OffsetsTopic: {}} {
-		if got := m.logOptions(topic, &config.Topic{}).Deltas; got != want {
-			t.Errorf("%s has deltas %q, want %q", topic, got, want)
+	for topic, deltas := range map[string]compaction.Deltas{metadata.ShareGroupStateTopic: compaction.ShareUpdates, metadata.OffsetsTopic: {}} {
+		if got := m.logOptions(topic, &want{topic: &config.Topic{}, state: &metadata.Partition{}}).Deltas; got != deltas {
+			t.Errorf("%s has deltas %q, want %q", topic, got, deltas)
 		}
 	}
 }
