@@ -30,6 +30,7 @@ var all = slices.Concat(
 	objectStoreMutants,
 	topicRestoreMutants,
 	mirrorAdminMutants,
+	mirrorRecordMutants,
 	clusterMutants,
 	clusterRestoreMutants,
 	controllerMutants,
