@@ -206,6 +206,10 @@ bench-tiered: build java ## 4 min | JDK, Maven | measure cold reads beside Apach
 bench-backup: build ## 6 min | - | measure the cost of continuous backup, on three nodes
 	cd test/bench && $(GO) run ./backup -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
 
+.PHONY: bench-mirror
+bench-mirror: build java ## 5 min | JDK, Maven | measure a mirror beside MirrorMaker 2, on three nodes
+	cd test/bench && $(GO) run ./mirror -bin ../../$(BIN) -write ../../docs/reference/MEASUREMENTS.md
+
 .PHONY: bench-registry
 bench-registry: build ## 3 min | git history | measure schema validation, and a node without a registry beside 0.3.0; BASELINE=its binary
 	cd test/bench && $(GO) run ./registry -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/reference/MEASUREMENTS.md
