@@ -72,7 +72,7 @@ race: ## 10 min | C compiler | run the short tests with the race detector
 	cd test/embedded && CGO_ENABLED=1 $(GO) test -vet=off -race -tags $(TAGS) ./...
 
 # In the folder of the package, so that its summary is shown while it passes too.
-sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1
+sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1
 	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 .PHONY: corruption
@@ -139,7 +139,7 @@ grow: build ## 4 min | - | under load, grow one node to three and replace a disk
 power: build ## 5 min | root | cut the power of a loop-mounted file system, and kill -9 all nodes
 	$(GO) test -count=1 -timeout 30m -tags power -run TestPower -v ./test/chaos
 
-chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry
+chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry, TEST_MIRROR=1
 	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags chaos -run TestChaos -v ./test/chaos
 
 build-all: ## 5 min | - | build the binary for every supported platform

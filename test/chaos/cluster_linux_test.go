@@ -41,6 +41,12 @@ func newMachines(t *testing.T, name string, settings map[string]string) *machine
 // startMachines is newMachines for any number of nodes.
 func startMachines(t *testing.T, name string, size int, settings map[string]string) *machines {
 	t.Helper()
+	return startOn(t, hosts.New, name, size, settings)
+}
+
+// startOn starts a cluster on the hosts that layOut selects.
+func startOn(t *testing.T, layOut func(proctest.Config, int64) (*hosts.Machines, error), name string, size int, settings map[string]string) *machines {
+	t.Helper()
 	bin, err := proctest.Binary()
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +59,7 @@ func startMachines(t *testing.T, name string, size int, settings map[string]stri
 	for name, value := range settings {
 		args = append(args, "-o", name+"="+value)
 	}
-	m, err := hosts.New(proctest.Config{Bin: bin, Dir: logs, Nodes: size, Args: args}, diskSize)
+	m, err := layOut(proctest.Config{Bin: bin, Dir: logs, Nodes: size, Args: args}, diskSize)
 	if err != nil {
 		t.Fatal(err)
 	}

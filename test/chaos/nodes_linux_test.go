@@ -22,6 +22,9 @@ import (
 // TestChaosWithNodeChanges drains and refills the nodes of a cluster of four under the faults of TestChaos, for a
 // quarter of its duration, and then removes one. The controller is killed shortly after each request.
 func TestChaosWithNodeChanges(t *testing.T) {
+	if twoClusters {
+		t.Skip("TEST_MIRROR is set")
+	}
 	first, last := 1, number(t, "TEST_SEEDS", 1)
 	if seed := number(t, "TEST_SEED", 0); seed > 0 {
 		first, last = seed, seed

@@ -29,8 +29,12 @@ func TestChaos(t *testing.T) {
 		first, last = seed, seed
 	}
 	duration := time.Duration(number(t, "TEST_SECONDS", 180)) * time.Second
+	run := schedule
+	if twoClusters {
+		run = mirrorSchedule
+	}
 	for seed := first; seed <= last; seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { schedule(t, seed, duration) })
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { run(t, seed, duration) })
 	}
 }
 

@@ -24,6 +24,9 @@
 // record and commit that was acknowledged before the point, atomic transactions of which none hangs, no group ahead of its data,
 // and the keys that a compacted topic had.
 //
+// With TEST_MIRROR=1, two clusters mirror each other in turn, with faults in both and on the link between them.
+// Package cutover describes that load and its checks.
+//
 // A schedule follows from its seed; the interleaving of goroutines does not, so a
 // red seed is run again several times:
 //

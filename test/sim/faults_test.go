@@ -33,20 +33,25 @@ type plan struct {
 	w         *history.Workload
 	mover     *mover
 	stop      func(*testcluster.Node) // in order
-	weights   []int                   // of kinds
+	kinds     []faultKind
+	weights   []int // of kinds
 	total     int
 	older     *olderDisk // nil: no disk is replaced by an older copy of itself
 	clones    clones
+	remote    *testcluster.Cluster            // the other cluster of a mirror
 	corrupted map[partition][]int64           // the end offsets of the batches that corrupt has hit; nil disables it
 	damaged   map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
 }
 
-// kinds are the kinds of events, each with its maximum weight and whether it takes a node down.
-var kinds = []struct {
+// faultKind is a kind of event, with its maximum weight and whether it takes a node down.
+type faultKind struct {
 	weight int
 	down   bool
 	draw   func(p *plan, a *testcluster.Node) event
-}{
+}
+
+// machineFaults suit any load.
+var machineFaults = []faultKind{
 	{4, true, (*plan).killOne},
 	{4, true, (*plan).powerLossOfOne},
 	{2, true, (*plan).stopOne},
@@ -67,6 +72,9 @@ var kinds = []struct {
 	{2, false, (*plan).slowDisk},
 	{1, false, (*plan).stallDisk},
 	{1, false, (*plan).fullDisk},
+}
+
+var workloadFaults = []faultKind{
 	{4, false, (*plan).move},
 	{3, false, (*plan).goBack},
 	{3, false, (*plan).loseLog},
@@ -78,12 +86,19 @@ var kinds = []struct {
 
 func newPlan(rng *rand.Rand, c *testcluster.Cluster, w *history.Workload, m *mover, stop func(*testcluster.Node)) *plan {
 	p := &plan{rng: rng, c: c, w: w, mover: m, stop: stop, damaged: map[*testcluster.Node]time.Time{}}
-	for _, k := range kinds {
-		w := rng.IntN(k.weight + 1)
-		p.weights = append(p.weights, w)
-		p.total += w
+	p.include(machineFaults)
+	if m != nil {
+		p.include(workloadFaults)
 	}
 	return p
+}
+
+func (p *plan) include(kinds []faultKind) {
+	for _, k := range kinds {
+		w := p.rng.IntN(k.weight + 1)
+		p.kinds, p.weights = append(p.kinds, k), append(p.weights, w)
+		p.total += w
+	}
 }
 
 // repairTime is how long a node with a failed log runs until the schedule restarts it.
@@ -109,7 +124,7 @@ func (p *plan) next() event {
 	}
 	if p.total > 0 && p.rng.IntN(6) > 0 {
 		at := p.rng.IntN(p.total)
-		for i, k := range kinds {
+		for i, k := range p.kinds {
 			if at -= p.weights[i]; at < 0 {
 				if k.down && down == len(p.c.Nodes)-1 {
 					break

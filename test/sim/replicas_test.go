@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // replicas compares the logs and the high watermarks of all replicas with each other, and with what they were before. Each sample may be taken while
@@ -34,6 +35,8 @@ type replicas struct {
 // partitionSeen is what is known of a partition.
 type partitionSeen struct {
 	name string
+	// truncatedIn is the leader epoch of the last failback, which voids all that was seen before.
+	truncatedIn int32
 	// batches are those that any replica had, by leader epoch and base offset. Only one broker writes in an epoch, so there is one content for each.
 	batches map[batchKey]batchSeen
 	// committed are the batches below a high watermark, by their base offsets.
@@ -89,12 +92,13 @@ func (v *replicas) check(t *testing.T) {
 	}
 }
 
-func (v *replicas) seen(p *replica.Partition) *partitionSeen {
+func (v *replicas) seen(p *replica.Partition, truncatedIn int32) *partitionSeen {
 	at := partition{p.TopicID, p.Index}
 	seen := v.parts[at]
-	if seen == nil {
+	if seen == nil || seen.truncatedIn < truncatedIn {
 		seen = &partitionSeen{
-			name: fmt.Sprintf("%s-%d", p.Topic, p.Index), batches: map[batchKey]batchSeen{}, committed: map[int64]batchSeen{},
+			truncatedIn: truncatedIn,
+			name:        fmt.Sprintf("%s-%d", p.Topic, p.Index), batches: map[batchKey]batchSeen{}, committed: map[int64]batchSeen{},
 			watermarks: map[int32]int64{}, at: map[*node.Node]*replicaSeen{},
 		}
 		v.parts[at] = seen
@@ -114,7 +118,14 @@ func (v *replicas) sample(t *testing.T, n *testcluster.Node, process *node.Node,
 	if _, after := p.LeaderEpoch(); after != epoch || leads && p.CheckLeader(epoch) != nil {
 		return // it changes: the next sample tells
 	}
-	seen := v.seen(p)
+	state := img.Partition(p.TopicID, p.Index)
+	if state == nil || state.LeaderEpoch != epoch || state.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		return
+	}
+	seen := v.seen(p, state.Mirror().GetTruncatedEpoch())
+	if epoch < seen.truncatedIn {
+		return
+	}
 	at := seen.at[process]
 	if at == nil {
 		at = &replicaSeen{leads: -1, scanned: log.LocalStart()}

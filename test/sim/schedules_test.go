@@ -56,8 +56,10 @@ func TestSchedules(t *testing.T) {
 			all += n
 		}
 		fmt.Printf("%d seeds, %.1f CPU-seconds each\n", all, (cputime.Used()-before).Seconds()/float64(max(1, all)))
-		checkReached(t, len(runs))
-		totals.check(t, len(runs))
+		if !twoClusters {
+			checkReached(t, len(runs))
+			totals.check(t, len(runs))
+		}
 		for _, seed := range slices.Sorted(maps.Keys(red)) {
 			fmt.Printf("seed %d was red %d of %d times; to run it again: TEST_SEED=%d TEST_TIMES=%d make sim\n", seed, red[seed], runs[seed], seed, timesOfRed)
 		}
@@ -65,6 +67,10 @@ func TestSchedules(t *testing.T) {
 	// run runs a seed once, and reports whether it is to be run again.
 	run := func(t *testing.T, seed int) (again bool) {
 		green := t.Run("run", func(t *testing.T) {
+			if twoClusters {
+				bubble(t, func(t *testing.T) { mirrorSchedule(t, uint64(seed), duration) })
+				return
+			}
 			bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
 			if changesNodes(seed) && !registryOnly {
 				bubble(t, func(t *testing.T) { nodeSchedule(t, uint64(seed), duration) })

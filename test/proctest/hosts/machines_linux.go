@@ -15,6 +15,7 @@ type Machines struct {
 	*proctest.Cluster
 	Net   *Network
 	disks []*Disk // of Nodes[i]
+	after int     // the last host of the clusters beside this one
 }
 
 // Clients is the number of the host where the clients are: this program.
@@ -27,7 +28,14 @@ var (
 )
 
 // New lays out a cluster on machines with disks of so many bytes. Its Config names no places.
-func New(c proctest.Config, diskSize int64) (_ *Machines, err error) {
+func New(c proctest.Config, diskSize int64) (*Machines, error) { return layOut(c, diskSize, Clients) }
+
+// Beside lays out a second cluster, on further hosts of the same network.
+func (m *Machines) Beside(c proctest.Config, diskSize int64) (*Machines, error) {
+	return layOut(c, diskSize, m.after+len(m.Nodes))
+}
+
+func layOut(c proctest.Config, diskSize int64, after int) (_ *Machines, err error) {
 	networkMu.Lock()
 	defer networkMu.Unlock()
 	if network == nil {
@@ -35,13 +43,13 @@ func New(c proctest.Config, diskSize int64) (_ *Machines, err error) {
 			return nil, err
 		}
 	}
-	m := &Machines{Net: network}
+	m := &Machines{Net: network, after: after}
 	defer func() {
 		if err != nil {
 			_ = m.Close()
 		}
 	}()
-	for id := 1; id <= c.Nodes; id++ {
+	for id := after + 1; id <= after+c.Nodes; id++ {
 		if err := network.addHost(id); err != nil {
 			return nil, err
 		}
@@ -61,7 +69,7 @@ func New(c proctest.Config, diskSize int64) (_ *Machines, err error) {
 }
 
 // Host is the number of a node's host.
-func (m *Machines) Host(n *proctest.Node) int { return n.ID }
+func (m *Machines) Host(n *proctest.Node) int { return m.after + n.ID }
 
 // Disk is that of a node.
 func (m *Machines) Disk(n *proctest.Node) *Disk { return m.disks[n.ID-1] }
