@@ -12,7 +12,7 @@ import (
 // Each of several requests that came together has the answer that it would have alone.
 func TestProducesThatComeTogether(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
-		r, single := b.replicated("orders"), b.topicOf("single", 1)
+		single, r := b.topicOf("single", 1), b.replicated("orders")
 		c := b.dial()
 		code := func(read func() kmsg.Response) int16 {
 			return read().(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
