@@ -20,6 +20,8 @@ import (
 // changesPerCommand keeps the records of a command within one metadata entry.
 const changesPerCommand = 200
 
+var errDenied = errors.New("the source denies the listing")
+
 // syncEntries copies ACLs and quotas. A failed listing changes nothing.
 func (p *pass) syncEntries(ctx context.Context) {
 	if p.mirror.GetAcls() {
@@ -45,7 +47,7 @@ func (p *pass) notCopied(messages ...string) {
 // listingError names the permission on the cluster that a denied listing needs.
 func listingError(code int16, permission string) error {
 	if code == kerr.ClusterAuthorizationFailed.Code {
-		return fmt.Errorf("the source denies the listing; grant %s on the cluster", permission)
+		return fmt.Errorf("%w; grant %s on the cluster", errDenied, permission)
 	}
 	return codeError(code)
 }

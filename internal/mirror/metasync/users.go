@@ -3,6 +3,7 @@ package metasync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// deniedUsersRetry is the pause after a failed listing of users. The source may log each denial.
-const deniedUsersRetry = 5 * time.Minute
+// deniedUsersRetry is the pause after a denied listing of users. The source may log each denial.
+const deniedUsersRetry = time.Minute
 
 // sourceUsers is the state of the listing of the source's SCRAM users.
 type sourceUsers struct {
@@ -26,7 +27,7 @@ type sourceUsers struct {
 // be copied. Only a mirror that copies ACLs needs the permission for the listing, so others do not report its failure.
 func (p *pass) listMissingUsers(ctx context.Context) {
 	if !time.Now().Before(p.users.notBefore) {
-		if p.users.err = p.noteMissingUsers(ctx); p.users.err != nil {
+		if p.users.err = p.noteMissingUsers(ctx); errors.Is(p.users.err, errDenied) {
 			p.users.notBefore = time.Now().Add(deniedUsersRetry)
 		}
 	}
@@ -51,7 +52,7 @@ func (p *pass) noteMissingUsers(ctx context.Context) error {
 		}
 		if len(missing) > 0 {
 			p.notes.add(note{kind: kindMissingUser, message: fmt.Sprintf(
-				"user %q has no %s password here; passwords cannot be copied, so set it with 'chronik-server user'", user.User, strings.Join(missing, " or "))})
+				"user %q has no %s password here; passwords cannot be copied, so set it with 'chronik-server user create' or 'user passwd'", user.User, strings.Join(missing, " or "))})
 		}
 	}
 	return listingError(resp.ErrorCode, "DESCRIBE")

@@ -197,6 +197,11 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	for _, err := range r.groups.errs {
 		p.notes.fail(err)
 	}
+	for _, t := range topics {
+		if err := r.groups.topicErrs[t.Name]; err != nil {
+			p.notes.add(note{kind: kindError, topic: t.Name, message: err.Error()})
+		}
+	}
 	for _, f := range p.copyOffsets(ctx, r) {
 		p.notes.add(f.note())
 	}
