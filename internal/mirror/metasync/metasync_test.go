@@ -85,6 +85,13 @@ func TestATopicIsNotCreatedWithoutItsConfiguration(t *testing.T) {
 	}, kfake.SeedTopics(1, "a", "b"))
 }
 
+func TestInternalTopicsAreNotMirrored(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.wantNote(r.pass(), "NOT_COPIED __schema_registry: schemas are not mirrored; copy them with 'chronik-server schema copy'")
+		r.want(names(r.w.topics(stateMirroring)), "[_schemas]")
+	}, kfake.SeedTopics(1, "_schemas", metadata.SchemaRegistryTopic, metadata.TransactionStateTopic))
+}
+
 func TestPromotionWaits(t *testing.T) {
 	stable := func(r *rig, f func(*kmsg.OffsetFetchRequest) kmsg.Response) {
 		on(r, func(req *kmsg.OffsetFetchRequest) kmsg.Response {
