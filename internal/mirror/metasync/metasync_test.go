@@ -217,6 +217,9 @@ func TestAFailedListingRemovesNothing(t *testing.T) {
 }
 
 func TestRequestsAreBatched(t *testing.T) {
+	if testing.Short() {
+		t.Skip("creates thousands of topics")
+	}
 	const size = 2000
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
 		var groups []kmsg.ListGroupsResponseGroup
