@@ -31,6 +31,7 @@ var all = slices.Concat(
 	topicRestoreMutants,
 	mirrorAdminMutants,
 	mirrorRecordMutants,
+	mirrorCopyMutants,
 	clusterMutants,
 	clusterRestoreMutants,
 	controllerMutants,
