@@ -46,6 +46,7 @@ type Drill struct {
 	trimmedTo int64
 
 	compared, verified int // batches and writes
+	lost, aborts       int // writes and transactions, by failovers
 }
 
 // New returns a drill that starts with its load at a. It must be closed.
@@ -67,7 +68,8 @@ func (d *Drill) Close() {
 
 // String summarizes what was checked.
 func (d *Drill) String() string {
-	return fmt.Sprintf("%d batches compared, %d writes verified, trimmed to offset %d", d.compared, d.verified, d.trimmedTo)
+	return fmt.Sprintf("%d batches compared, %d writes verified, trimmed to offset %d; failovers lost %d writes and aborted %d transactions",
+		d.compared, d.verified, d.trimmedTo, d.lost, d.aborts)
 }
 
 // Steps returns the steps, which must run in order.
@@ -165,13 +167,14 @@ func (d *Drill) compare(ctx context.Context, p partition, below int64) (*log, er
 }
 
 // cutOver starts the next load while the target is still read-only.
-func (d *Drill) cutOver(ctx context.Context, action clusterv1.ChangeMirror_Action) (err error) {
+func (d *Drill) cutOver(ctx context.Context, action clusterv1.ChangeMirror_Action) error {
 	d.previous, d.load = d.load, startLoad(d.mirror.target, d.load.name+"+", d.o.Pace)
 	d.awaitFaults(ctx)
 	if action == clusterv1.ChangeMirror_ACTION_PROMOTE {
 		d.previous.stop()
 	}
-	d.points, err = d.mirror.cutOver(ctx, action)
+	points, aborts, err := d.mirror.cutOver(ctx, action)
+	d.points, d.aborts = points, d.aborts+aborts
 	return err
 }
 
@@ -214,6 +217,7 @@ func (d *Drill) survivors(writes []write) (kept []write) {
 			kept = append(kept, w)
 		}
 	}
+	d.lost += len(writes) - len(kept)
 	return kept
 }
 

@@ -95,8 +95,6 @@ func (s *Site) createTopics(ctx context.Context) error {
 // mirror is the mirror of one site at the other.
 type mirror struct{ source, target *Site }
 
-func (m mirror) String() string { return m.source.Name + " -> " + m.target.Name }
-
 // describe returns the state of every partition. A stopped topic is a violation, because no fault loses records.
 func (m mirror) describe(ctx context.Context) (map[partition]*clusterv1.MirrorPartition, error) {
 	resp, err := envelope.Call(ctx, m.target.k, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
@@ -154,16 +152,17 @@ func (m mirror) create(ctx context.Context) error {
 	return err
 }
 
-// cutOver returns the end of the mirrored records in each partition.
-func (m mirror) cutOver(ctx context.Context, action clusterv1.ChangeMirror_Action) (map[partition]int64, error) {
+// cutOver returns the end of the mirrored records in each partition, and the sum of their aborted transactions.
+func (m mirror) cutOver(ctx context.Context, action clusterv1.ChangeMirror_Action) (points map[partition]int64, aborts int, _ error) {
 	states, err := m.reach(ctx, clusterv1.MirrorPhase_MIRROR_PHASE_OPEN, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
 		ChangeMirror: &adminv1.ChangeMirrorRequest{Mirror: m.source.Name, Action: action},
 	}})
-	points := map[partition]int64{}
+	points = map[partition]int64{}
 	for p, state := range states {
 		points[p] = state.GetPoint().GetOffset()
+		aborts += int(state.GetAbortedCount())
 	}
-	return points, err
+	return points, aborts, err
 }
 
 // reverse turns the target, which was the source, into the mirror.
