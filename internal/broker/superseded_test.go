@@ -10,8 +10,8 @@ import (
 // begin anew, is answered so that it asks the leader.
 func TestAnswersOfALeaderThatMayBeSuperseded(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
+		alone := b.topicOf("alone", 1) // before the second broker registers
 		r := b.replicated("orders")
-		alone := b.topicOf("alone", 1)
 		c := b.dial()
 		ask := func(topic topicRef) (codes []int16) {
 			produced := do[*kmsg.ProduceResponse](c, produceOf(topic, acksLeader, batchOf(t, producer(7, 0, 5), "x")), 9)

@@ -57,6 +57,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expect(2, "not a regular expression", "mirror create dr --dry-run --topics *")
 	b.expect(2, `separate alternatives with \|`, "mirror create dr --dry-run --topics a,b")
 	b.expect(2, "such as 50MiB", "mirror create dr --dry-run --max-rate fast")
+	b.expect(1, "lowercase letters", "mirror create DR --dry-run")
 	b.expect(1, "dr.properties does not exist", "mirror create dr --producers-restarted")
 	b.setSource("dr", b.at["PLAINTEXT"])
 	b.expect(1, "cannot mirror itself", "mirror create dr --producers-restarted")
@@ -95,7 +96,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	}
 	a.expect(0, "already reversed: orders", "mirror reverse back --accept")
 	a.await(0, "^one\ntwo\nthree\n", "consume orders")
-	a.expect(1, "waiting: topic orders: .*idle(?s:.*)not finished within 2s", "mirror promote back --timeout 2s")
+	a.expect(1, "waiting: topic orders: .*idle(?s:.*)not finished within 3s", "mirror promote back --timeout 3s")
 	a.expect(0, `orders +promoted +1 +0 +0s +0`, "mirror promote back")
 	a.expect(0, "deleted mirror back", "mirror delete back")
 }

@@ -48,11 +48,20 @@ func (d *decision) putMirror(c *clusterv1.PutMirror) (*clusterv1.Answer, *metada
 	return d.ok(), nil
 }
 
+// CheckMirrorName returns why a name is invalid for a new mirror, or nil.
+func CheckMirrorName(name string) *metadata.Error {
+	if mirrorName.MatchString(name) {
+		return nil
+	}
+	return metadata.Errorf(metadata.CodeInvalidRequest,
+		"the mirror name %q is invalid; use up to 63 lowercase letters, digits, '-' and '_', and start with a letter or digit", name)
+}
+
 func (d *decision) checkNewMirror(m *clusterv1.Mirror) *metadata.Error {
+	if err := CheckMirrorName(m.GetName()); err != nil {
+		return err
+	}
 	switch {
-	case !mirrorName.MatchString(m.GetName()):
-		return metadata.Errorf(metadata.CodeInvalidRequest,
-			"the mirror name %q is invalid; use up to 63 lowercase letters, digits, '-' and '_', and start with a letter or digit", m.GetName())
 	case d.img.Mirror(m.GetName()) != nil:
 		return metadata.Errorf(metadata.CodeDuplicateResource, "mirror %q already exists", m.GetName())
 	case m.GetSourceClusterId() == "":

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	"github.com/chronik-stream/chronik/internal/ops/mirrors/verify"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -145,6 +147,47 @@ func TestReverseOnlyFromTheLatestCutover(t *testing.T) {
 	})
 }
 
+func (c *cluster) verify() *verify.Report {
+	c.t.Helper()
+	o := verify.Options{AllTopics: true, Timeout: 10 * time.Second, Progress: func(*verify.Report) {}}
+	r, err := verify.Run(c.ctx, c.kafka, mirrors.Of(c.describe()), o)
+	must(c.t, err)
+	return r
+}
+
+func TestVerifyAcceptsCompactionOnOneSide(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.createTopic("state", 1, "cleanup.policy=compact", "min.compaction.lag.ms=86400000")
+		aborted := src.newClient(kgo.TransactionalID("till"))
+		src.produce("state", 0, "a", "b", "a", "c")
+		must(t, aborted.BeginTransaction())
+		src.produceWith(aborted, "state", 0, "b")
+		must(t, aborted.EndTransaction(src.ctx, kgo.TryAbort))
+		src.produce("state", 0, "d")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "state")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("state")
+
+		eager := []kadm.AlterConfig{{Name: "min.compaction.lag.ms", Value: new("0")}, {Name: "max.compaction.lag.ms", Value: new("1000")}}
+		_, err := dst.admin.AlterTopicConfigs(dst.ctx, eager, "state")
+		must(t, err)
+		dst.produce("state", 0, "c")
+		wait.For(t, "the compaction of the copy", func() error {
+			time.Sleep(5 * time.Second)
+			l, err := readLog(dst.Node(1), "state", 0)
+			if err == nil && slices.ContainsFunc(l.batches, func(b record.Batch) bool { return b.BaseOffset() == 3 && b.Count() > 0 }) {
+				return errors.New("it has the replaced record")
+			}
+			return err
+		})
+		if r := dst.verify(); len(r.Differences) > 0 || r.Partitions != 1 {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
 func TestVerifyFindsDifferences(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
@@ -153,19 +196,13 @@ func TestVerifyFindsDifferences(t *testing.T) {
 			offsets.AddOffset("orders", 0, offset, -1)
 			must(t, src.admin.CommitAllOffsets(src.ctx, "billing", offsets))
 		}
-		run := func() *verify.Report {
-			o := verify.Options{AllTopics: true, Timeout: 10 * time.Second, Progress: func(*verify.Report) {}}
-			r, err := verify.Run(dst.ctx, dst.kafka, mirrors.Of(dst.describe()), o)
-			must(t, err)
-			return r
-		}
 		src.createTopic("orders", 1)
 		src.produce("orders", 0, "a", "b", "c")
 		commit(2)
 		dst.mirrorAll()
 		awaitCopied(src, dst, "orders")
 		wait.For(t, "no differences", func() error {
-			if r := run(); len(r.Differences) > 0 || r.Groups != 1 || r.Bytes == 0 {
+			if r := dst.verify(); len(r.Differences) > 0 || r.Groups != 1 || r.Bytes == 0 {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil
@@ -180,7 +217,7 @@ func TestVerifyFindsDifferences(t *testing.T) {
 		_, err = src.admin.UpdatePartitions(src.ctx, 2, "orders")
 		must(t, err)
 		src.createTopic("later", 1)
-		r := run()
+		r := dst.verify()
 		wantText(t, r.Notes, `^\[orders-0: the copy is 1 offset behind\]$`)
 		wantText(t, r.Differences, strings.Join([]string{
 			`^\[topic later: selected at the source, but not mirrored`,

@@ -101,7 +101,7 @@ func (c *client) await(ctx context.Context, name string, topics []string, transi
 	progress := c.NewProgress()
 	defer progress.Erase()
 	var reasons []string
-	var explained time.Time
+	explainAt := time.Now().Add(time.Second) // a step that takes a moment needs no reason
 	for {
 		m, err := c.state(ctx, name, topics)
 		switch {
@@ -117,9 +117,9 @@ func (c *client) await(ctx context.Context, name string, topics []string, transi
 		case ctx.Err() == nil:
 			reasons = []string{"the cluster does not respond: " + ops.ErrorText(err, "")}
 		}
-		if len(reasons) > 0 && time.Since(explained) >= reasonInterval {
+		if len(reasons) > 0 && time.Now().After(explainAt) {
 			progress.Explain(reasons...)
-			explained = time.Now()
+			explainAt = time.Now().Add(reasonInterval)
 		}
 		if err := ops.Sleep(ctx, pollInterval); err != nil {
 			return m, c.unfinished(ctx, reasons)

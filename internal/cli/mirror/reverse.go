@@ -97,6 +97,9 @@ func (c *client) previewReversal(ctx context.Context, req *adminv1.ReverseMirror
 		Name: req.GetMirror().GetName(), SourceClusterID: plan.GetMirror().GetSourceClusterId(), Settings: mirrors.SettingsOf(plan.GetMirror()),
 		Topics: []string{}, AlreadyReversed: ops.NonNil(plan.GetReversed()), Skipped: map[string]string{},
 	}
+	if plan.GetMirror().GetPaused() {
+		c.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", r.Name))
+	}
 	maps.Copy(r.Skipped, plan.GetSkipped())
 	for _, t := range plan.GetTopics() {
 		r.Topics = append(r.Topics, t.GetName())

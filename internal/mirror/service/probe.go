@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/ops"
@@ -65,6 +66,9 @@ func (s *Service) probeNode(ctx context.Context, node int32, req *adminv1.ProbeS
 // probeAll returns the ID of a source that every running node reaches. Any node may come to lead a mirrored partition
 // or to copy the metadata.
 func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror string) (clusterID string, unchecked []int32, err error) {
+	if err := controller.CheckMirrorName(mirror); err != nil {
+		return "", nil, err
+	}
 	nodes := []int32{s.o.NodeID}
 	for _, b := range img.Brokers() {
 		switch {
