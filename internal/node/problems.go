@@ -26,6 +26,7 @@ func (n *Node) problems() (all []problem.Problem) {
 		n.backup,
 		n.schemas,
 		n.mirrorService,
+		n.mirrorSources,
 	} {
 		all = append(all, source.Problems()...)
 	}

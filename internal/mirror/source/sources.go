@@ -14,11 +14,14 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config/properties"
+	"github.com/chronik-stream/chronik/internal/problem"
 )
 
 const (
@@ -152,6 +155,19 @@ func (s *Sources) install(mirror string, seen, built *Client, fingerprint [sha25
 	}
 	s.entries[mirror] = &entry{client: built, fingerprint: fingerprint, checked: time.Now()}
 	return built, seen, nil
+}
+
+// Problems implements problem.Source. It warns of unusable files, which would stall their mirror after a restart.
+func (s *Sources) Problems() (problems []problem.Problem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, mirror := range slices.Sorted(maps.Keys(s.entries)) {
+		if err := s.entries[mirror].broken; err != nil {
+			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
+				"node %d cannot reload the source of mirror %s, and uses the previous properties until it restarts: %v", s.o.NodeID, mirror, err)})
+		}
+	}
+	return problems
 }
 
 // Run closes idle clients, and all clients when ctx ends.
