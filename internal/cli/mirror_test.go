@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -39,6 +40,7 @@ func (m mirroring) await(code int, pattern, line string) {
 	m.t.Helper()
 	wait.For(m.t, line, func() error {
 		if got, out, errs := m.run("", m.environ, strings.Fields(line)...); got != code || !regexp.MustCompile(pattern).MatchString(out+errs) {
+			time.Sleep(250 * time.Millisecond) // a command is costly, and a topic takes ten seconds to stop
 			return fmt.Errorf("exit code %d:\n%s%s\nwant %d and %q", got, out, errs, code, pattern)
 		}
 		return nil
