@@ -16,7 +16,7 @@ func TestOnlyRemoteProblemsAreTolerated(t *testing.T) {
 		}}
 		s.judgeReports()
 		s.TolerateRemote()
-		if s.Healthy != ((kind == problem.ObjectStore || kind == problem.Mirror)) || !slices.Contains(s.Warnings, "2 partitions with failing uploads: t-0, t-1") {
+		if s.Healthy != (kind == problem.ObjectStore || kind == problem.Mirror) || !slices.Contains(s.Warnings, "2 partitions with failing uploads: t-0, t-1") {
 			t.Errorf("%s: healthy %t, problems %q, warnings %q", kind, s.Healthy, s.Problems, s.Warnings)
 		}
 	}
