@@ -16,7 +16,7 @@ func (n *Node) buildMirrorSync() {
 	n.mirrorStatus = mirrorrpc.New(n.cfg.NodeID, n.cluster, mirrorrpc.Local{
 		Partitions:  func(mirror string) []*mirrorv1.PartitionStatus { return n.mirrorFetch.Status(mirror) },
 		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrorSync.Status(mirror) },
-		CopyOffsets: n.groups.CopyOffsets,
+		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets,
 	})
 	n.mirrorSync = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrorSources.Client, Nodes: n.mirrorStatus, Submit: n.cluster.Submit,

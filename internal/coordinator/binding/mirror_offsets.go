@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -154,4 +155,45 @@ func (g *Groups) markStored(ctx context.Context, groupID string, offsets []group
 		})
 	}
 	return reads.Wait()
+}
+
+// RewindOffsets lowers the committed offsets of the partitions that a failback is truncating to their points. It covers
+// the groups in some partitions of __consumer_offsets, which this broker must lead. Share groups need no such step,
+// because their leaders compare their state with the log.
+func (g *Groups) RewindOffsets(ctx context.Context, partitions []int32) error {
+	if err := g.o.Quorum.Sync(ctx); err != nil { // the image must have the caller's failbacks
+		return err
+	}
+	var shards errgroup.Group
+	for _, partition := range partitions {
+		shards.Go(func() error { return g.rewindShard(ctx, partition) })
+	}
+	return shards.Wait()
+}
+
+func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
+	submit := func(partition int32, run func(*group.Machine, coordinator.Now) coordinator.Result, fail func(error)) {
+		g.shards.Submit(partition, coordinator.Event[*group.Machine]{Run: run, Fail: fail})
+	}
+	err := g.shards.Await(ctx, partition)
+	for more := true; more && err == nil; {
+		more, err = await(ctx, submit, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
+			img := g.Image() // read on the shard, so that a delayed request finds the failback finished
+			return m.Rewind(func(c *group.Committed) (int64, int32) { return truncationPoint(img, c) }, done)
+		})
+	}
+	return err
+}
+
+// truncationPoint returns where the partition of an offset is being truncated, or the highest offset if it is not.
+func truncationPoint(img *metadata.Image, c *group.Committed) (offset int64, leaderEpoch int32) {
+	t := img.TopicByName(c.Topic)
+	if t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) {
+		return math.MaxInt64, -1
+	}
+	state := t.Partitions[c.Partition].Mirror()
+	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		return math.MaxInt64, -1
+	}
+	return state.GetPoint().GetOffset(), state.GetPoint().GetLeaderEpoch()
 }

@@ -100,6 +100,28 @@ func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []Cop
 	return m.ResetShare(now, id, starts, reply)
 }
 
+// Rewind lowers the committed offsets that exceed their limits, whether or not their groups have members. It writes one
+// batch, and answers whether it must be repeated.
+func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32), answer func(more bool, err error)) coordinator.Result {
+	size := 0
+	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
+	beyond := func(c *Committed) bool {
+		offset, _ := limit(c)
+		return c.Offset > offset
+	}
+	for _, id := range m.sorted() {
+		for _, c := range m.groups[id].sortedOffsets(beyond) {
+			c.Offset, c.LeaderEpoch = limit(&c)
+			rec := offsetRecord(id, c)
+			if size += coordinator.Size([]coordinator.Record{rec}); m.full(size) {
+				return res
+			}
+			res.Records = append(res.Records, rec)
+		}
+	}
+	return res
+}
+
 // copyReply returns the reply to a copy of offsets that differ from those of g, which may be nil.
 func copyReply(g *group, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Reply {
 	var consumed map[string]struct{}

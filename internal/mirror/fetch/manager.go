@@ -46,6 +46,8 @@ type Options struct {
 	Sources  *source.Sources
 	// Memory is charged for the responses.
 	Memory *memory.Account
+	// RewindOffsets lowers the offsets of all groups to the points of the partitions that are truncating.
+	RewindOffsets func(context.Context) error
 
 	Registerer prometheus.Registerer
 	Clock      clock.Clock

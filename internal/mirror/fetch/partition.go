@@ -54,6 +54,8 @@ type partition struct {
 	connects    uint64 // source.Client.Connects when the logs were compared
 	window      window
 
+	rewound bool // no group has an offset beyond the point of the truncation; the reporter's alone
+
 	mu       sync.Mutex
 	origin   *clusterv1.MirrorTopic
 	stored   *clusterv1.MirrorPartition

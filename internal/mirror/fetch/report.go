@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -57,6 +58,7 @@ func (m *Manager) report(ctx context.Context) {
 
 // reportOnce reports whether it should be repeated soon.
 func (m *Manager) reportOnce(ctx context.Context, periodic bool) (busy bool) {
+	defer m.rewindOffsets(ctx) // last, so that an unavailable coordinator does not hold back these reports
 	var reports []*report
 	for _, p := range *m.partitions.Load() {
 		var r *report
@@ -88,6 +90,32 @@ func (m *Manager) reportOnce(ctx context.Context, periodic bool) (busy bool) {
 		}
 	}
 	return busy
+}
+
+// rewindOffsets takes groups back from the records that a failback discards. The source's records get the same offsets,
+// so a group whose offsets the mirror does not overwrite would skip them.
+func (m *Manager) rewindOffsets(ctx context.Context) {
+	var due []*partition
+	for _, p := range *m.partitions.Load() {
+		if p.phase == truncating && !p.rewound {
+			due = append(due, p)
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	err := m.o.RewindOffsets(ctx)
+	for _, p := range due {
+		if p.rewound = err == nil; err != nil {
+			p.fail(fmt.Errorf("cannot rewind the offsets of consumer groups: %w", err))
+			continue
+		}
+		p.mu.Lock()
+		p.trouble = trouble{}
+		p.mu.Unlock()
+	}
 }
 
 func (p *partition) copyReport(periodic bool) *report {
@@ -155,7 +183,7 @@ func (p *partition) truncationReport() *report {
 	p.mu.Lock()
 	due := p.leads || slices.Contains(p.stored.GetUnconfirmed(), p.m.o.NodeID)
 	p.mu.Unlock()
-	if r, err := p.m.o.Replicas.ByID(p.topic, p.index); !due || err != nil || !r.Truncated(p.epoch) {
+	if r, err := p.m.o.Replicas.ByID(p.topic, p.index); !due || !p.rewound || err != nil || !r.Truncated(p.epoch) {
 		return nil
 	}
 	return &report{Request: &clusterv1.ReportMirror_Partition_Truncated{Truncated: true}}

@@ -3,11 +3,13 @@ package mirrorrpc
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -25,6 +27,8 @@ type Local struct {
 	Sync func(mirror string) *mirrorv1.SyncStatus
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
+	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
+	RewindOffsets func(ctx context.Context, partitions []int32) error
 }
 
 // Network connects the nodes. cluster.Cluster implements it.
@@ -106,6 +110,36 @@ func (g *Gatherer) CopyOffsets(ctx context.Context, node int32, req *mirrorv1.Co
 	return mirrorv1.NewOffsetsClient(g.network.Conn(node)).Copy(ctx, req)
 }
 
+// RewindOffsets returns nil when no group has an offset beyond the point of a partition that is truncating in img.
+func (g *Gatherer) RewindOffsets(ctx context.Context, img *metadata.Image) error {
+	t := img.TopicByName(metadata.OffsetsTopic)
+	if t == nil {
+		return nil
+	}
+	led := map[int32][]int32{}
+	for _, p := range t.Partitions {
+		if p.Leader == metadata.NoLeader {
+			return fmt.Errorf("partition %d of %s has no leader", p.Index, t.Name)
+		}
+		led[p.Leader] = append(led[p.Leader], p.Index)
+	}
+	var calls errgroup.Group
+	for node, partitions := range led {
+		calls.Go(func() (err error) {
+			if req := (&mirrorv1.RewindRequest{Partitions: partitions}); node == g.self {
+				_, err = g.local.Rewind(ctx, req)
+			} else {
+				_, err = mirrorv1.NewOffsetsClient(g.network.Conn(node)).Rewind(ctx, req)
+			}
+			if err != nil {
+				return fmt.Errorf("node %d: %w", node, err)
+			}
+			return nil
+		})
+	}
+	return calls.Wait()
+}
+
 type server struct {
 	mirrorv1.UnimplementedMirrorsServer
 	mirrorv1.UnimplementedOffsetsServer
@@ -120,4 +154,9 @@ func (s *server) Status(_ context.Context, req *mirrorv1.StatusRequest) (*mirror
 // Copy implements mirrorv1.OffsetsServer.
 func (s *server) Copy(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
 	return s.local.CopyOffsets(ctx, req)
+}
+
+// Rewind implements mirrorv1.OffsetsServer.
+func (s *server) Rewind(ctx context.Context, req *mirrorv1.RewindRequest) (*mirrorv1.RewindResponse, error) {
+	return &mirrorv1.RewindResponse{}, s.local.RewindOffsets(ctx, req.GetPartitions())
 }

@@ -21,6 +21,87 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RewindRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Partitions of __consumer_offsets that the receiving node leads.
+	Partitions    []int32 `protobuf:"varint,1,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RewindRequest) Reset() {
+	*x = RewindRequest{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RewindRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RewindRequest) ProtoMessage() {}
+
+func (x *RewindRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RewindRequest.ProtoReflect.Descriptor instead.
+func (*RewindRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RewindRequest) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type RewindResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RewindResponse) Reset() {
+	*x = RewindResponse{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RewindResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RewindResponse) ProtoMessage() {}
+
+func (x *RewindResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RewindResponse.ProtoReflect.Descriptor instead.
+func (*RewindResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1}
+}
+
 type CopyRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -35,7 +116,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +128,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +141,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CopyRequest) GetMirror() string {
@@ -105,7 +186,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -117,7 +198,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -130,7 +211,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Group) GetId() []byte {
@@ -175,7 +256,7 @@ type Offset struct {
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -187,7 +268,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -200,7 +281,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Offset) GetTopicId() []byte {
@@ -247,7 +328,7 @@ type CopyResponse struct {
 
 func (x *CopyResponse) Reset() {
 	*x = CopyResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -259,7 +340,7 @@ func (x *CopyResponse) String() string {
 func (*CopyResponse) ProtoMessage() {}
 
 func (x *CopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -272,7 +353,7 @@ func (x *CopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
 func (*CopyResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CopyResponse) GetFailures() []*CopyResponse_Failure {
@@ -297,7 +378,7 @@ type CopyResponse_Failure struct {
 
 func (x *CopyResponse_Failure) Reset() {
 	*x = CopyResponse_Failure{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -309,7 +390,7 @@ func (x *CopyResponse_Failure) String() string {
 func (*CopyResponse_Failure) ProtoMessage() {}
 
 func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -322,7 +403,7 @@ func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse_Failure.ProtoReflect.Descriptor instead.
 func (*CopyResponse_Failure) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3, 0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *CopyResponse_Failure) GetIndex() int32 {
@@ -357,7 +438,12 @@ var File_chronik_mirror_v1_offsets_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\n" +
-	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"\x87\x01\n" +
+	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"/\n" +
+	"\rRewindRequest\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\x05R\n" +
+	"partitions\"\x10\n" +
+	"\x0eRewindResponse\"\x87\x01\n" +
 	"\vCopyRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1a\n" +
@@ -380,9 +466,10 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x18\n" +
 	"\askipped\x18\x03 \x01(\bR\askipped\x12\x1b\n" +
-	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2R\n" +
+	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\xa1\x01\n" +
 	"\aOffsets\x12G\n" +
-	"\x04Copy\x12\x1e.chronik.mirror.v1.CopyRequest\x1a\x1f.chronik.mirror.v1.CopyResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x04Copy\x12\x1e.chronik.mirror.v1.CopyRequest\x1a\x1f.chronik.mirror.v1.CopyResponse\x12M\n" +
+	"\x06Rewind\x12 .chronik.mirror.v1.RewindRequest\x1a!.chronik.mirror.v1.RewindResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_offsets_proto_rawDescOnce sync.Once
@@ -396,22 +483,26 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
-	(*CopyRequest)(nil),          // 0: chronik.mirror.v1.CopyRequest
-	(*Group)(nil),                // 1: chronik.mirror.v1.Group
-	(*Offset)(nil),               // 2: chronik.mirror.v1.Offset
-	(*CopyResponse)(nil),         // 3: chronik.mirror.v1.CopyResponse
-	(*CopyResponse_Failure)(nil), // 4: chronik.mirror.v1.CopyResponse.Failure
+	(*RewindRequest)(nil),        // 0: chronik.mirror.v1.RewindRequest
+	(*RewindResponse)(nil),       // 1: chronik.mirror.v1.RewindResponse
+	(*CopyRequest)(nil),          // 2: chronik.mirror.v1.CopyRequest
+	(*Group)(nil),                // 3: chronik.mirror.v1.Group
+	(*Offset)(nil),               // 4: chronik.mirror.v1.Offset
+	(*CopyResponse)(nil),         // 5: chronik.mirror.v1.CopyResponse
+	(*CopyResponse_Failure)(nil), // 6: chronik.mirror.v1.CopyResponse.Failure
 }
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
-	1, // 0: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
-	2, // 1: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	4, // 2: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
-	0, // 3: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	3, // 4: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
+	3, // 0: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
+	4, // 1: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
+	6, // 2: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	2, // 3: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	0, // 4: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	5, // 5: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	1, // 6: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	5, // [5:7] is the sub-list for method output_type
+	3, // [3:5] is the sub-list for method input_type
 	3, // [3:3] is the sub-list for extension type_name
 	3, // [3:3] is the sub-list for extension extendee
 	0, // [0:3] is the sub-list for field type_name
@@ -428,7 +519,7 @@ func file_chronik_mirror_v1_offsets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_offsets_proto_rawDesc), len(file_chronik_mirror_v1_offsets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

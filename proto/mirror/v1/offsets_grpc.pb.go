@@ -19,7 +19,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Offsets_Copy_FullMethodName = "/chronik.mirror.v1.Offsets/Copy"
+	Offsets_Copy_FullMethodName   = "/chronik.mirror.v1.Offsets/Copy"
+	Offsets_Rewind_FullMethodName = "/chronik.mirror.v1.Offsets/Rewind"
 )
 
 // OffsetsClient is the client API for Offsets service.
@@ -30,6 +31,8 @@ const (
 type OffsetsClient interface {
 	// Copy stores the source's offsets of groups that the receiving node coordinates.
 	Copy(ctx context.Context, in *CopyRequest, opts ...grpc.CallOption) (*CopyResponse, error)
+	// Rewind lowers the committed offsets that refer to records which a failback is discarding.
+	Rewind(ctx context.Context, in *RewindRequest, opts ...grpc.CallOption) (*RewindResponse, error)
 }
 
 type offsetsClient struct {
@@ -50,6 +53,16 @@ func (c *offsetsClient) Copy(ctx context.Context, in *CopyRequest, opts ...grpc.
 	return out, nil
 }
 
+func (c *offsetsClient) Rewind(ctx context.Context, in *RewindRequest, opts ...grpc.CallOption) (*RewindResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RewindResponse)
+	err := c.cc.Invoke(ctx, Offsets_Rewind_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OffsetsServer is the server API for Offsets service.
 // All implementations must embed UnimplementedOffsetsServer
 // for forward compatibility.
@@ -58,6 +71,8 @@ func (c *offsetsClient) Copy(ctx context.Context, in *CopyRequest, opts ...grpc.
 type OffsetsServer interface {
 	// Copy stores the source's offsets of groups that the receiving node coordinates.
 	Copy(context.Context, *CopyRequest) (*CopyResponse, error)
+	// Rewind lowers the committed offsets that refer to records which a failback is discarding.
+	Rewind(context.Context, *RewindRequest) (*RewindResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
 }
 
@@ -70,6 +85,9 @@ type UnimplementedOffsetsServer struct{}
 
 func (UnimplementedOffsetsServer) Copy(context.Context, *CopyRequest) (*CopyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Copy not implemented")
+}
+func (UnimplementedOffsetsServer) Rewind(context.Context, *RewindRequest) (*RewindResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Rewind not implemented")
 }
 func (UnimplementedOffsetsServer) mustEmbedUnimplementedOffsetsServer() {}
 func (UnimplementedOffsetsServer) testEmbeddedByValue()                 {}
@@ -110,6 +128,24 @@ func _Offsets_Copy_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Offsets_Rewind_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RewindRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OffsetsServer).Rewind(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Offsets_Rewind_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OffsetsServer).Rewind(ctx, req.(*RewindRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Offsets_ServiceDesc is the grpc.ServiceDesc for Offsets service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -120,6 +156,10 @@ var Offsets_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Copy",
 			Handler:    _Offsets_Copy_Handler,
+		},
+		{
+			MethodName: "Rewind",
+			Handler:    _Offsets_Rewind_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
