@@ -85,8 +85,15 @@ func (c *client) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequ
 		} else {
 			t.Line("mirror %s of cluster %s can be created; nothing was changed", r.Name, r.SourceClusterID)
 		}
-		if len(r.Topics) > 0 {
-			t.Line("%s to copy: %s", ops.Plural(len(r.Topics), "topic"), ops.Some(r.Topics))
+		switch count := ops.Plural(len(r.Topics), "topic"); {
+		case len(r.Topics) == 0:
+		case r.Created:
+			t.Line("%s to copy: %s", count, ops.Some(r.Topics))
+		default: // a dry run is for checking the selection
+			t.Line("%s to copy:", count)
+			for _, name := range r.Topics {
+				t.Line("  %s", name)
+			}
 		}
 		for _, name := range r.Conflicts {
 			t.Line("conflict: the name of topic %s is in use here; delete the local topic, or exclude it", name)

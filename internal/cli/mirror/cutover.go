@@ -33,7 +33,7 @@ func (c *client) promote() *cobra.Command {
 			"copied, and has no open transaction and no active group on it. Meanwhile, producers get a retriable error here.\n\n" +
 			"The command names what it waits for, until it is interrupted or an explicit --timeout expires. The promotion then\n" +
 			"continues; repeat the command to wait again, or cancel it with 'mirror resume'.\n\n" +
-			"The exit code is 3 if a topic is not promoted because it is paused or has stopped.",
+			"The exit code is 3 if a topic is not promoted because it is paused, has stopped, or is selected but not mirrored.",
 		Example: "  chronik-server mirror promote legacy orders payments\n  chronik-server mirror promote legacy --timeout 10m",
 		Args:    nameTopicsArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,12 +78,20 @@ func (c *client) cutOver(cmd *cobra.Command, name string, topics []string, actio
 		}
 		ctx, cancel := c.Limit(ctx, cmd)
 		defer cancel()
-		m, err := c.await(ctx, name, topics, mirrors.Promoting, mirrors.Opening)
+		var omitted []mirrors.Note
+		m, err := c.await(ctx, name, topics, func(m mirrors.Mirror) {
+			if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.Promoting }) {
+				omitted = m.Unmirrored() // these notes end with the last promotion
+			}
+		}, mirrors.Promoting, mirrors.Opening)
 		if err != nil {
 			return err
 		}
 		if err := c.Print(command.Result{Value: m, Names: topicNames(m.Topics), Table: func(t *command.Table) { cutoverTable(t, m) }}); err != nil {
 			return err
+		}
+		for _, note := range omitted {
+			c.Warn(text.Printable(note.String()))
 		}
 		if left := slices.DeleteFunc(m.Topics, mirrors.Topic.Writable); len(left) > 0 {
 			return command.NotFoundf("still read-only: %s; resume and promote, or fail over", ops.Some(topicNames(left)))
@@ -92,12 +100,17 @@ func (c *client) cutOver(cmd *cobra.Command, name string, topics []string, actio
 			return command.NotFoundf("still read-only: %s on which you lack DESCRIBE permission; repeat the command to check again",
 				ops.Plural(m.HiddenReadOnlyTopics, "topic"))
 		}
+		if len(omitted) > 0 {
+			return command.NotFoundf("not mirrored: %s of the source; to copy them, resolve any conflict, and delete the mirror and create it again",
+				ops.Plural(len(omitted), "selected topic"))
+		}
 		return nil
 	})
 }
 
 // await returns the state of a mirror once none of the topics is in a transient state. It outlasts broker failures.
-func (c *client) await(ctx context.Context, name string, topics []string, transient ...string) (mirrors.Mirror, error) {
+// observe receives each state.
+func (c *client) await(ctx context.Context, name string, topics []string, observe func(mirrors.Mirror), transient ...string) (mirrors.Mirror, error) {
 	progress := c.NewProgress()
 	defer progress.Erase()
 	var reasons []string
@@ -108,6 +121,7 @@ func (c *client) await(ctx context.Context, name string, topics []string, transi
 		case ops.Denied(err) || errors.Is(err, kerr.ResourceNotFound):
 			return m, err
 		case err == nil:
+			observe(m)
 			pending := slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return !slices.Contains(transient, t.State) })
 			if len(pending) == 0 {
 				return m, nil

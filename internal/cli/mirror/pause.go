@@ -57,8 +57,12 @@ func (c *client) change(action clusterv1.ChangeMirror_Action, done string) func(
 
 // start requests a change. It first describes the topics, for a clear error if one does not exist.
 func (c *client) start(ctx context.Context, name string, action clusterv1.ChangeMirror_Action, topics []string) error {
-	if _, err := c.state(ctx, name, topics); err != nil {
+	m, err := c.state(ctx, name, topics)
+	if err != nil {
 		return err
+	}
+	if action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(m.Topics) == 0 && m.HiddenTopics == 0 { // it would close the mirror
+		return command.NotFoundf("mirror %s has no topics to promote; see 'chronik-server mirror describe %s'", name, name)
 	}
 	return c.request(ctx, func(ctx context.Context) error { return mirrors.Change(ctx, c.Kafka, name, action, topics...) })
 }

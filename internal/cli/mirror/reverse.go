@@ -73,7 +73,7 @@ func (c *client) reverse() *cobra.Command {
 			if reversed := slices.Concat(r.Topics, r.AlreadyReversed); accept && len(reversed) > 0 {
 				ctx, cancel := c.Limit(ctx, cmd)
 				defer cancel()
-				if _, err := c.await(ctx, r.Name, reversed, mirrors.Truncating); err != nil {
+				if _, err := c.await(ctx, r.Name, reversed, func(mirrors.Mirror) {}, mirrors.Truncating); err != nil {
 					return err
 				}
 			}

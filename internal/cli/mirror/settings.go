@@ -2,6 +2,9 @@ package mirror
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,12 +62,8 @@ func (f *settingsFlags) apply(m *clusterv1.Mirror) error {
 		{"exclude-groups", f.excludeGroups, &m.ExcludeGroups},
 	} {
 		for _, p := range list.patterns {
-			if !utf8.ValidString(p) {
-				return command.Usagef("--%s %q: the pattern is not valid UTF-8", list.flag, p)
-			}
-			// No topic has a comma, so a list would silently match nothing.
-			if strings.HasSuffix(list.flag, "topics") && strings.Contains(p, ",") && !strings.ContainsAny(p, "{[") {
-				return command.Usagef("--%s %q: separate alternatives with |, or repeat the flag", list.flag, p)
+			if err := checkPattern(p); err != nil {
+				return command.Usagef("--%s %q: %v", list.flag, p, err)
 			}
 		}
 		if changed(list.flag) {
@@ -87,6 +86,22 @@ func (f *settingsFlags) apply(m *clusterv1.Mirror) error {
 	}
 	if _, err := mirror.NewSelection(m); err != nil {
 		return command.WithCode(command.ExitUsage, err)
+	}
+	return nil
+}
+
+// globStar matches a star that repeats a single character of a name.
+var globStar = regexp.MustCompile(`((?:^|[^\\])[\w-])\*`)
+
+// checkPattern rejects lists and globs. They are valid regular expressions, and would silently match the wrong names.
+func checkPattern(p string) error {
+	switch {
+	case !utf8.ValidString(p):
+		return errors.New("the pattern is not valid UTF-8")
+	case strings.Contains(p, ",") && !strings.ContainsAny(p, "{["):
+		return errors.New("separate alternatives with |, or repeat the flag; [,] matches a comma")
+	case globStar.MatchString(p):
+		return fmt.Errorf("a pattern is a regular expression, not a glob; use '%s', or {0,} to repeat a character", globStar.ReplaceAllString(p, "${1}.*"))
 	}
 	return nil
 }

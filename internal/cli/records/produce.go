@@ -416,6 +416,10 @@ func writeError(c *command.Client, topic string, err error, size int) error {
 		return fmt.Errorf("cannot write to %s: a batch with a record of %d bytes exceeds the topic's size limit (%s); 'chronik-server config get max.message.bytes --topic %s' shows the limit, and 'chronik-server topic alter %s -c max.message.bytes=N' changes it",
 			topic, size, kerr.MessageTooLarge.Message, topic, topic)
 	}
+	if errors.Is(err, kerr.PolicyViolation) {
+		return fmt.Errorf("cannot write to %s: %s; a mirrored topic is read-only until its cutover, so check 'chronik-server mirror list'",
+			topic, c.KafkaErrorText(err, ""))
+	}
 	if errors.As(err, &ke) {
 		return fmt.Errorf("cannot write to %s: %s%s", topic, c.KafkaErrorText(err, ""), ops.Remedy(ke))
 	}

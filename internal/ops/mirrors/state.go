@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -190,7 +191,7 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 		partition.End = new(state.GetPoint().GetOffset())
 	case !open && p.GetLeader() < 0:
 		partition.Error = "no leader; check 'chronik-server cluster status'"
-	case len(state.GetUnconfirmed()) > 0:
+	case len(state.GetUnconfirmed()) > 0 && partition.Error == "":
 		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", ops.IDs(state.GetUnconfirmed()))
 	}
 	for _, a := range state.GetAborted() {
@@ -225,6 +226,20 @@ func Errors(topics []Topic) (lines []string) {
 // Healthy reports whether nothing is stopped, failing, in conflict or written to after its promotion.
 func (m Mirror) Healthy() bool {
 	return len(Errors(m.Topics)) == 0 && !slices.ContainsFunc(m.Notes, Note.Serious)
+}
+
+// Unmirrored returns a note for each selected topic of the source that has no copy.
+func (m Mirror) Unmirrored() (notes []Note) {
+	seen := map[string]bool{"": true, metadata.SchemaRegistryTopic: true} // "schema copy" copies that
+	for _, t := range m.Topics {
+		seen[t.Name] = true
+	}
+	for _, n := range m.Notes {
+		if !seen[n.Topic] {
+			seen[n.Topic], notes = true, append(notes, n)
+		}
+	}
+	return notes
 }
 
 // Serious reports whether records or metadata are missing from the copy because of the note's cause.
