@@ -137,8 +137,8 @@ func offsetFor(ctx context.Context, p *replica.Partition, timestamp int64, commi
 	}
 	switch timestamp {
 	case latestTimestamp:
-		r.LeaderEpoch = epoch
 		r.Offset, err = latest()
+		r.LeaderEpoch = p.NextEpoch(epoch, r.Offset)
 		return err
 	case earliestTimestamp:
 		r.Offset, r.LeaderEpoch = offsets.Start, p.EpochAt(offsets.Start)

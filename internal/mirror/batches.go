@@ -47,7 +47,9 @@ func (r Response) Batches(start, end int64) (batches []record.Batch, err error) 
 		}
 		// No checksum covers the offset and the epoch, so an earlier batch may be the wrong one.
 		spansStart := len(batches) == 0 && start == end && b.BaseOffset() >= 0
-		if b.BaseOffset() < next && !spansStart || b.BaseOffset()-next > maxGap || b.BaseOffset() >= min(r.HighWatermark, math.MaxInt64-math.MaxInt32) {
+		// Kafka reads the high watermark before the records, so it may be too low. Only a gap needs its confirmation.
+		unconfirmed := b.BaseOffset() > next && (b.LastOffset() >= r.HighWatermark || b.BaseOffset()-next > maxGap)
+		if b.BaseOffset() < next && !spansStart || unconfirmed || b.BaseOffset() >= math.MaxInt64-math.MaxInt32 {
 			return nil, fmt.Errorf("%w: a batch starts at offset %d, but the previous one ends at %d and the high watermark is %d",
 				ErrCorrupt, b.BaseOffset(), next, r.HighWatermark)
 		}

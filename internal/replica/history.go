@@ -26,6 +26,16 @@ func lastEpoch(log history) int32 {
 	return -1
 }
 
+// epochEnd is history.EpochEnd for another log or a client. The empty log of a mirrored partition may have no epoch at
+// all, because its leader starts none. Every epoch then ends where that log does.
+func epochEnd(log history, requested int32) (epoch int32, end int64) {
+	start := log.Start()
+	if epoch, end = log.EpochEnd(requested); epoch < 0 && requested >= 0 && start == log.End() {
+		return requested, start
+	}
+	return epoch, end
+}
+
 // diverging compares a reader's log, which ends at offset with a record of epoch last, with this one. If the reader's has left this one's history,
 // it returns the epoch that both may have, and where that ends here: the reader truncates and asks again. Epochs alone decide that, never a high
 // watermark (KIP-101, KIP-279).
@@ -33,7 +43,7 @@ func diverging(log history, last int32, offset int64) (epoch int32, end int64, d
 	if last < 0 {
 		return -1, -1, false, nil
 	}
-	epoch, end = log.EpochEnd(last)
+	epoch, end = epochEnd(log, last)
 	if epoch < 0 {
 		return -1, -1, false, storage.ErrOutOfRange
 	}

@@ -70,24 +70,33 @@ func (c *Copy) State() CopyState {
 	return s
 }
 
-// MoveTo makes an empty log start and end at an offset.
-func (c *Copy) MoveTo(offset int64) error {
-	p := c.p
-	cut := []storage.Truncation{{Log: c.log, Offset: offset, Anew: true, LeaderEpoch: c.epoch}}
-	if p.m.dir.TruncateTo(cut); cut[0].Err != nil {
-		return cut[0].Err
+// Move is a request to make an empty log start and end at an offset.
+type Move struct {
+	Copy   *Copy
+	Offset int64
+	Err    error
+}
+
+// MoveCopies moves different logs. They share the writes of the directory's checkpoints.
+func (m *Manager) MoveCopies(moves []Move) {
+	cuts := make([]storage.Truncation, len(moves))
+	for i, move := range moves {
+		cuts[i] = storage.Truncation{Log: move.Copy.log, Offset: move.Offset, Anew: true, LeaderEpoch: move.Copy.epoch}
 	}
+	m.dir.TruncateTo(cuts)
 	var n Notifications
-	p.mu.Lock()
-	if p.want.epoch == c.epoch {
-		p.hw.Store(offset)
-		c.log.SetRetentionBound(offset)
-		n.moved(p.tails, Everything)
-		n.moved(p.subs, Everything)
+	defer n.Send()
+	for i, cut := range cuts {
+		p := moves[i].Copy.p
+		p.mu.Lock()
+		if moves[i].Err = cut.Err; cut.Err == nil && p.want.epoch == cut.LeaderEpoch {
+			p.hw.Store(cut.Offset)
+			cut.Log.SetRetentionBound(cut.Offset)
+			n.moved(p.tails, Everything)
+			n.moved(p.subs, Everything)
+		}
+		p.mu.Unlock()
 	}
-	p.mu.Unlock()
-	n.Send()
-	return nil
 }
 
 // FollowStart deletes the committed records below an offset, in the background.
@@ -132,22 +141,39 @@ func (p *Partition) Truncated(epoch int32) bool {
 	return p.truncated && p.want.epoch == epoch
 }
 
-// truncateForFailback removes the records that the new source lacks. Comparing leader epochs with the leader could miss
-// them later, because both clusters may have used the same epochs. It runs before the replica leads or follows.
-func (m *Manager) truncateForFailback(p *Partition, log *storage.Log, w *want) error {
-	if w.state.Mirror().GetPhase() != phaseTruncating || w.state.Restoring || p.Truncated(w.epoch) {
-		return nil
+// truncateForFailback removes the records that the new source lacks from the open logs that need it, and fails a
+// partition if it cannot. Comparing leader epochs with the leader could miss those records later, because both clusters
+// may have used the same epochs. It runs before a replica leads or follows.
+func (m *Manager) truncateForFailback(partitions ...*Partition) {
+	var cuts []storage.Truncation
+	var of []*Partition
+	for _, p := range partitions {
+		p.mu.Lock()
+		w, log, done := p.want, p.log, p.truncated || p.failed != nil
+		p.mu.Unlock()
+		if w.state.Mirror().GetPhase() == phaseTruncating && !w.state.Restoring && !w.deleted && log != nil && !done {
+			log.Follow(w.epoch) // ends the appends of earlier epochs
+			cuts, of = append(cuts, failbackCut(log, &w)), append(of, p)
+		}
 	}
-	cut := []storage.Truncation{failbackCut(log, w)}
-	if m.dir.TruncateTo(cut); cut[0].Err != nil {
-		return fmt.Errorf("cannot truncate %s-%d for a failback: %w", p.Topic, p.Index, cut[0].Err)
+	if len(cuts) == 0 {
+		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.hw.Store(min(p.hw.Load(), log.End()))
-	log.SetRetentionBound(p.hw.Load())
-	p.truncated = p.want.epoch == w.epoch
-	return nil
+	m.dir.TruncateTo(cuts)
+	for i, cut := range cuts {
+		p := of[i]
+		if cut.Err != nil {
+			err := fmt.Errorf("cannot truncate %s-%d for a failback: %w", p.Topic, p.Index, cut.Err)
+			m.o.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
+			p.fail(err)
+			continue
+		}
+		p.mu.Lock()
+		p.hw.Store(min(p.hw.Load(), cut.Log.End()))
+		cut.Log.SetRetentionBound(p.hw.Load())
+		p.truncated = p.want.epoch == cut.LeaderEpoch
+		p.mu.Unlock()
+	}
 }
 
 func failbackCut(log *storage.Log, w *want) storage.Truncation {

@@ -69,6 +69,15 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	return v.epoch
 }
 
+// NextEpoch returns the leader epoch that clients may pair with the latest offset. That is the current one, except in a
+// mirrored partition: clients compare positions by epoch first, and would regard its next records as older.
+func (p *Partition) NextEpoch(current int32, latest int64) int32 {
+	if p.view.Load().phase == phaseCopying {
+		return p.EpochAt(latest)
+	}
+	return current
+}
+
 // EpochEnd returns the greatest leader epoch at or below the requested one, and its end offset. Both are -1 if
 // the epoch is unknown. current is the leader epoch that the client knows, or -1.
 func (p *Partition) EpochEnd(current, requested int32) (epoch int32, end int64, err error) {
@@ -82,7 +91,7 @@ func (p *Partition) EpochEnd(current, requested int32) (epoch int32, end int64, 
 		}
 		return -1, -1, nil // the topic was deleted and created again
 	}
-	epoch, end = v.log.EpochEnd(requested)
+	epoch, end = epochEnd(v.log, requested)
 	return epoch, end, nil
 }
 

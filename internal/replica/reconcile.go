@@ -109,7 +109,9 @@ func (m *Manager) pass(ctx context.Context) bool {
 
 // reconcileOpen reconciles the partitions whose logs are open, and returns the others.
 func (m *Manager) reconcileOpen(dirty map[*Partition]struct{}) (closed []*Partition) {
-	for _, p := range slices.SortedFunc(maps.Keys(dirty), comparePartitions) {
+	sorted := slices.SortedFunc(maps.Keys(dirty), comparePartitions)
+	m.truncateForFailback(sorted...) // together, because each truncation rewrites the checkpoints of all logs
+	for _, p := range sorted {
 		if p.hasLog() {
 			m.reconcile(p)
 		} else {
@@ -214,10 +216,10 @@ func (m *Manager) reconcile(p *Partition) {
 		p.fail(err)
 		return
 	}
-	if err := m.truncateForFailback(p, log, &w); err != nil {
-		m.o.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
-		p.fail(err)
-		return
+	if w.state.Mirror().GetPhase() == phaseTruncating && !w.state.Restoring {
+		if m.truncateForFailback(p); !p.Truncated(w.epoch) {
+			return // it has failed, or is queued again
+		}
 	}
 	if p.aligned(log, &w) {
 		p.publish(&w, log)

@@ -1,11 +1,14 @@
 package mirror_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -37,6 +40,8 @@ func TestALossAtTheSourceStopsTheTopic(t *testing.T) {
 		regrow := func(l *scriptedLog, epoch int32, batches ...record.Batch) {
 			l.epoch, l.batches = epoch, append([]record.Batch{copied[0]}, batches...)
 		}
+		// Kafka returns nothing of a batch that exceeds the limit, except in the first partition.
+		restoreLarger := func(l *scriptedLog) { regrow(l, 5, batch(1, 5, "longer", "values"), batch(3, 5, "z")) }
 		losses := map[string]struct {
 			reason    string
 			reconnect bool
@@ -48,6 +53,8 @@ func TestALossAtTheSourceStopsTheTopic(t *testing.T) {
 			"restored": {reason: "truncated", reconnect: true, lose: func(l *scriptedLog) {
 				regrow(l, 5, batch(1, 5, "x", "y"), batch(3, 5, "z"))
 			}},
+			"larger-1":  {reason: "truncated", reconnect: true, lose: restoreLarger},
+			"larger-2":  {reason: "truncated", reconnect: true, lose: restoreLarger},
 			"deleted":   {reason: "has deleted the topic", lose: func(*scriptedLog) { delete(src.topics, "deleted") }},
 			"recreated": {reason: "recreated", lose: func(l *scriptedLog) { l.id[15]++; l.batches = append(l.batches, batch(3, 5, "x")) }},
 			"expired":   {reason: "expired offsets 3 to 4", lose: func(l *scriptedLog) { l.start, l.batches = 5, []record.Batch{batch(5, 5, "x")} }},
@@ -141,14 +148,20 @@ func TestCorruptResponsesAreReportedAndRepeated(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		log := src.create("t", batch(0, 5, "a"))
 		dst.mirrorAll()
-		for _, at := range []int{3 /* offset */, 9 /* length */, 13 /* epoch */, 16 /* format */, record.HeaderSize + 3} {
+		const logStart = -1 // a field of the response
+		for _, at := range []int{3 /* offset */, 9 /* length */, 13 /* epoch */, 16 /* format */, record.HeaderSize + 3, logStart} {
 			dst.awaitLog("t", 0, log.batches...)
 			copied, next := slices.Clone(log.batches), batch(log.end(), 5, "next")
 			src.edit(func() {
 				log.batches = append(log.batches, next)
-				log.garble = func(records []byte) []byte {
-					records[len(records)-len(next)+at] ^= 0x10
-					return records
+				log.garble = func(r *kmsg.FetchResponseTopicPartition) {
+					switch {
+					case !bytes.HasSuffix(r.RecordBatches, next):
+					case at == logStart:
+						r.LogStartOffset |= 1 << 20
+					default:
+						r.RecordBatches[len(r.RecordBatches)-len(next)+at] ^= 0x10
+					}
 				}
 			})
 			wait.For(t, fmt.Sprint("an error for a flip in byte ", at), func() error {

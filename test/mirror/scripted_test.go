@@ -25,6 +25,10 @@ type scripted struct {
 	cluster string
 	topics  map[string]*scriptedLog
 	conns   []net.Conn
+
+	fetches   int  // requests so far
+	throttles bool // every other fetch exceeds a quota
+	slow      bool // the link carries 10 KB per second
 }
 
 // scriptedLog is a topic with one partition.
@@ -34,7 +38,7 @@ type scriptedLog struct {
 	start   int64
 	batches []record.Batch
 	configs map[string]string
-	garble  func(records []byte) []byte // changes what a fetch returns
+	garble  func(*kmsg.FetchResponseTopicPartition) // changes a response that has records
 }
 
 // startScripted starts a destination whose mirror reads from a scripted source.
@@ -131,8 +135,15 @@ func (s *scripted) serve(conn net.Conn) {
 		if fetch, ok := req.(*kmsg.FetchRequest); ok {
 			time.Sleep(time.Duration(fetch.MaxWaitMillis) * time.Millisecond)
 		}
-		s.edit(func() { out = s.respond(req).AppendTo(out) })
+		var slow bool
+		s.edit(func() { out, slow = s.respond(req).AppendTo(out), s.slow })
 		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+		for ; slow && len(out) > 10_000; out = out[10_000:] {
+			if _, err := conn.Write(out[:10_000]); err != nil {
+				return
+			}
+			time.Sleep(time.Second)
+		}
 		if _, err := conn.Write(out); err != nil {
 			return
 		}
@@ -162,10 +173,15 @@ func (s *scripted) respond(req kmsg.Request) kmsg.Response {
 			resp.Resources = append(resp.Resources, described)
 		}
 	case *kmsg.FetchResponse:
+		if s.fetches++; s.throttles && s.fetches%2 == 0 {
+			resp.ThrottleMillis = 1000
+			break
+		}
+		first := true
 		for _, t := range req.(*kmsg.FetchRequest).Topics {
-			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{
-				Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{s.fetch(t)},
-			})
+			p := s.fetch(t, first)
+			first = first && len(p.RecordBatches) == 0
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
 		}
 	case *kmsg.ListOffsetsResponse:
 		for _, t := range req.(*kmsg.ListOffsetsRequest).Topics {
@@ -213,7 +229,8 @@ func (s *scripted) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRespon
 	}
 }
 
-func (s *scripted) fetch(t kmsg.FetchRequestTopic) kmsg.FetchResponseTopicPartition {
+// fetch returns whole batches. As in Kafka, only the first batch of a response may exceed the partition's limit.
+func (s *scripted) fetch(t kmsg.FetchRequestTopic, first bool) kmsg.FetchResponseTopicPartition {
 	l, asked, resp := s.topics[t.Topic], t.Partitions[0], kmsg.NewFetchResponseTopicPartition()
 	for _, other := range s.topics {
 		if t.Topic == "" && other.id == t.TopicID {
@@ -230,12 +247,16 @@ func (s *scripted) fetch(t kmsg.FetchRequestTopic) kmsg.FetchResponseTopicPartit
 	default:
 		resp.HighWatermark, resp.LogStartOffset = l.end(), l.start
 		for _, b := range l.batches {
-			if b.LastOffset() >= asked.FetchOffset {
-				resp.RecordBatches = append(resp.RecordBatches, b...)
+			if b.LastOffset() < asked.FetchOffset {
+				continue
 			}
+			if len(resp.RecordBatches)+len(b) > int(asked.PartitionMaxBytes) && !first {
+				break
+			}
+			resp.RecordBatches, first = append(resp.RecordBatches, b...), false
 		}
 		if l.garble != nil && len(resp.RecordBatches) > 0 {
-			resp.RecordBatches = l.garble(resp.RecordBatches)
+			l.garble(&resp)
 		}
 	}
 	return resp

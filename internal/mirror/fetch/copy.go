@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/replica"
 )
 
 // earliest is the timestamp with which ListOffsets returns the log start offset.
@@ -26,7 +27,7 @@ func (w *worker) fetch(connects uint64) error {
 		if log := p.copy.State(); p.window.full(log.HighWatermark) {
 			req.MaxWaitMillis = int32(busyWait.Milliseconds())
 		} else {
-			req.add(p, log.End, max(w.size/min(len(w.partitions), 4), smallestFetch))
+			req.add(p, log.End, max(w.size/min(len(w.partitions), shares), smallestFetch))
 			asked = append(asked, p)
 		}
 	}
@@ -35,7 +36,8 @@ func (w *worker) fetch(connects uint64) error {
 	}
 	sent := w.l.m.o.Clock.NowMillis()
 	return w.send(req, func(resp *fetchResponse) (err error) {
-		w.size = min(max(4*resp.bytes, w.size/2, smallestFetch), largestFetch)
+		// The size also rises if only one partition has records, and they fill more than half of its share.
+		w.size = min(max(2*shares*resp.bytes, w.size/2, smallestFetch), largestFetch)
 		if resp.named && resp.bytes > 0 { // the topic may have been recreated, with the same leader epoch
 			if asked, err = w.identify(asked); err != nil {
 				return err
@@ -74,8 +76,9 @@ func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) er
 // take appends the batches of a response that was requested at a time, and follows the source's log start.
 func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent int64) error {
 	log := p.copy.State()
-	if r.HighWatermark < 0 {
-		return fmt.Errorf("%w: the high watermark is %d", mirror.ErrCorrupt, r.HighWatermark)
+	if r.HighWatermark < 0 || r.LogStartOffset > log.End { // following such a start would delete the copy
+		return fmt.Errorf("%w: the response for offset %d has log start offset %d and high watermark %d",
+			mirror.ErrCorrupt, log.End, r.LogStartOffset, r.HighWatermark)
 	}
 	response := mirror.Response{Records: r.RecordBatches, HighWatermark: r.HighWatermark, LeaderEpoch: p.sourceEpoch, First: first}
 	batches, invalid := response.Batches(log.Start, log.End)
@@ -159,27 +162,34 @@ func (w *worker) relocate(partitions []*partition) error {
 			starts[sourcePartition{t.Topic, p.Partition}] = p
 		}
 	}
-	w.keep(partitions, func(p *partition) error {
+	var moves []replica.Move
+	moved := w.keep(partitions, func(p *partition) error {
 		switch start, found := starts[p.atSource()]; {
 		case !found:
 			return errOmitted
 		case start.ErrorCode != 0:
 			return kerr.ErrorForCode(start.ErrorCode)
+		case !p.mayStartAt(start.Offset):
+			return mirror.OutOfRange(p.copy.End(), start.Offset)
 		default:
-			return p.startAt(start.Offset)
+			moves = append(moves, replica.Move{Copy: p.copy, Offset: start.Offset})
+			return nil
 		}
 	})
+	w.l.m.o.Replicas.MoveCopies(moves)
+	errs := map[*partition]error{}
+	for i, p := range moved {
+		errs[p] = moves[i].Err
+	}
+	w.keep(moved, func(p *partition) error { return errs[p] })
 	return nil
 }
 
-// startAt moves a copy that has not begun to the source's log start. For any other copy it returns the loss.
-func (p *partition) startAt(sourceStart int64) error {
+// mayStartAt reports whether the copy has not begun, and is below the source's log start.
+func (p *partition) mayStartAt(sourceStart int64) bool {
 	log := p.copy.State()
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	begun := log.Start < log.End || p.progress.SourceEnd >= 0 && sourceStart > p.progress.Began.Offset
-	p.mu.Unlock()
-	if begun || sourceStart <= log.End {
-		return mirror.OutOfRange(log.End, sourceStart)
-	}
-	return p.copy.MoveTo(sourceStart)
+	return !begun && sourceStart > log.End
 }

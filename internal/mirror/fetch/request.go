@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -59,7 +60,7 @@ func (w *worker) send(r *fetchRequest, use func(*fetchResponse) error) error {
 	if _, unnamed := r.names[metadata.ID{}]; unnamed {
 		req = namedFetch{r.FetchRequest}
 	}
-	resp, err := request[*kmsg.FetchResponse](w, req)
+	resp, err := w.requestUnthrottled(req)
 	if err != nil {
 		return err
 	}
@@ -86,6 +87,17 @@ func (w *worker) send(r *fetchRequest, use func(*fetchResponse) error) error {
 	}
 	w.l.throttle.Charge(result.bytes)
 	return use(result)
+}
+
+// requestUnthrottled repeats a fetch that exceeds a quota, to which Kafka responds without any partition. The client
+// waits for the throttle time.
+func (w *worker) requestUnthrottled(req kmsg.Request) (*kmsg.FetchResponse, error) {
+	for began := time.Now(); time.Since(began) < requestTimeout; {
+		if resp, err := request[*kmsg.FetchResponse](w, req); err != nil || resp.ThrottleMillis <= 0 || len(resp.Topics) > 0 {
+			return resp, err
+		}
+	}
+	return nil, errors.New("the source throttles every fetch; raise its quotas for the mirror's user")
 }
 
 // request sends a request to the worker's broker, without retries.

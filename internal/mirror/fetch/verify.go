@@ -19,6 +19,7 @@ type comparison struct {
 	tail    mirror.Tail
 	history mirror.History
 	err     error
+	crowded bool // the source's batch may have been left out of a response for several partitions
 }
 
 // verify checks that the source's logs continue the copies.
@@ -39,10 +40,8 @@ func (w *worker) verify(partitions []*partition) error {
 	if err := w.requestEpochEnds(list); err != nil {
 		return err
 	}
-	for len(list) > 0 {
-		if list, err = w.requestLastBatches(list); err != nil {
-			return err
-		}
+	if err := w.requestLastBatches(list); err != nil {
+		return err
 	}
 	connects := w.client.Connects(w.broker)
 	w.keep(partitions, func(p *partition) (err error) {
@@ -116,9 +115,22 @@ func (w *worker) requestEpochEnds(list []*comparison) error {
 	return nil
 }
 
-// requestLastBatches fetches the last copied batches again, as many as fit into one response, and returns the rest of
-// the list. It needs only their headers, but Kafka returns nothing of a batch that exceeds the limit.
-func (w *worker) requestLastBatches(list []*comparison) (rest []*comparison, _ error) {
+// requestLastBatches fetches the last copied batches again. It needs only their headers, but Kafka returns nothing of a
+// batch that exceeds the limit, unless that is the first of the response. A larger batch may have replaced the copied one.
+func (w *worker) requestLastBatches(list []*comparison) (err error) {
+	for rest := list; len(rest) > 0 && err == nil; {
+		rest, err = w.requestTogether(rest)
+	}
+	for i := 0; i < len(list) && err == nil; i++ {
+		if list[i].crowded {
+			_, err = w.requestTogether(list[i : i+1])
+		}
+	}
+	return err
+}
+
+// requestTogether requests as many last batches as fit into one response, and returns the rest of the list.
+func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ error) {
 	req := newFetchRequest(0)
 	var asked []*comparison
 	for rest = list; len(rest) > 0 && int(req.MaxBytes) < w.sizeLimit(); rest = rest[1:] {
@@ -141,6 +153,7 @@ func (w *worker) requestLastBatches(list []*comparison) (rest []*comparison, _ e
 				c.err = kerr.ErrorForCode(r.ErrorCode)
 			default:
 				c.history.Batch, c.err = firstHeader(r.RecordBatches)
+				c.crowded = c.history.Batch == nil && len(asked) > 1
 			}
 		}
 		return nil

@@ -17,6 +17,8 @@ const (
 	// The size of a fetch follows that of the responses, so that an idle worker reserves little memory.
 	smallestFetch = 64 << 10
 	largestFetch  = 8 << 20
+	// shares is the number of partitions that can fill a fetch together.
+	shares = 4
 )
 
 // worker fetches the partitions that one broker of the source leads.

@@ -76,8 +76,11 @@ func secured(dial dialer, config *tls.Config) dialer {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
 		conn, err := dial(ctx, network, address)
-		if err != nil || config == nil {
-			return conn, err
+		if err != nil {
+			return nil, err
+		}
+		if conn = (&patientConn{Conn: conn}); config == nil {
+			return conn, nil
 		}
 		host, _, _ := net.SplitHostPort(address)
 		encrypted := tls.Client(conn, certs.ForHost(config, host))

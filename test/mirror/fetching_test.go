@@ -1,0 +1,127 @@
+package mirror_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Kafka sends both responses in normal operation. An error would also suspend the copying of group offsets.
+func TestThrottledResponsesAndOutdatedWatermarksAreNoErrors(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		log := src.create("t", batch(0, 5, "a"))
+		dst.mirrorAll()
+		dst.awaitLog("t", 0, log.batches...)
+		for what, change := range map[string]func(){
+			"a quota":               func() { src.throttles = true },
+			"an outdated watermark": func() { log.garble = func(r *kmsg.FetchResponseTopicPartition) { r.HighWatermark-- } },
+		} {
+			src.restart(func() { change(); log.batches = append(log.batches, batch(log.end(), 5, "more")) })
+			dst.awaitLog("t", 0, log.batches...)
+			for range 100 {
+				if got := dst.describe().GetTopics()[0].GetPartitions()[0].GetStatus().GetError(); got != "" {
+					t.Fatalf("with %s: %s", what, got)
+				}
+				time.Sleep(40 * time.Millisecond)
+			}
+			src.edit(func() { src.throttles, log.garble = false, nil })
+		}
+	})
+}
+
+func TestFetchesGrowForOneBusyPartition(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		for _, idle := range []string{"a", "b", "c"} {
+			src.create(idle, batch(0, 5, "x"))
+		}
+		busy := src.create("busy")
+		dst.mirrorAll()
+		time.Sleep(10 * time.Second)
+		src.edit(func() {
+			for offset := range int64(100) {
+				busy.batches = append(busy.batches, batch(offset, 5, strings.Repeat("x", 30_000)))
+			}
+			src.fetches = 0
+		})
+		dst.awaitLog("busy", 0, busy.batches...)
+		src.edit(func() {
+			if src.fetches > 15 {
+				t.Errorf("3 MB took %d fetches", src.fetches)
+			}
+		})
+	})
+}
+
+func TestALargeBatchCrossesASlowLink(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		log := src.create("t", batch(0, 5, strings.Repeat("x", 200_000)))
+		src.edit(func() { src.slow = true })
+		dst.mirrorAll()
+		dst.awaitLog("t", 0, log.batches...)
+		src.edit(func() { src.slow = false })
+		time.Sleep(2 * time.Second)
+	})
+}
+
+// The log of a mirroring leader has only the source's leader epochs, and none if it is empty.
+func TestClientsSeeTheSourcesEpochs(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		log := src.create("t", batch(0, 5, "a", "b"))
+		src.create("empty").start = 70
+		dst.mirrorAll()
+		dst.awaitLog("t", 0, log.batches...)
+		dst.awaitLog("empty", 70)
+		if ends, err := dst.admin.ListEndOffsets(dst.ctx, "t"); err != nil || ends["t"][0].LeaderEpoch != 5 {
+			t.Errorf("the latest offset must not have a later epoch than the next records: %v, %v", ends, err)
+		}
+		ends, err := dst.admin.OffsetForLeaderEpoch(dst.ctx, kadm.OffsetForLeaderEpochRequest{"empty": {0: 5}})
+		if end := ends["empty"][0]; err != nil || end.Err != nil || end.LeaderEpoch != 5 || end.EndOffset != 70 {
+			t.Errorf("a consumer at the log end cannot validate its position: %+v, %v", end, err)
+		}
+	})
+}
+
+// Each truncation rewrites the recovery points of all logs.
+func TestLogsAreMovedAndTruncatedTogether(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const partitions = 30
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.createTopic("t", partitions)
+		var starts kadm.Offsets
+		for i := range int32(partitions) {
+			src.produce("t", i, "deleted")
+			starts.AddOffset("t", i, 1, -1)
+		}
+		_, err := src.admin.DeleteRecords(src.ctx, starts)
+		must(t, err)
+		countRewrites := func(what string, c *cluster, do func()) {
+			rewrites := c.Nodes[0].Disk().Inject(vfs.Rule{Ops: vfs.OpRename, Path: "recovery-point*"})
+			if do(); rewrites.Fired() == 0 || rewrites.Fired() >= partitions {
+				t.Errorf("%s has rewritten the recovery points %d times", what, rewrites.Fired())
+			}
+		}
+		countRewrites("the first copy", dst, func() {
+			dst.mirrorAll()
+			awaitCopied(src, dst, "t")
+		})
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("t")
+		countRewrites("the failback", src, func() {
+			_, err = src.reverse(true)
+			must(t, err)
+			time.Sleep(time.Second)
+			awaitCopied(dst, src, "t")
+		})
+	})
+}
