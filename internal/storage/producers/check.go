@@ -137,7 +137,7 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 		err = s.checkUnknown(b, rules)
 	default:
 		err = p.checkSequence(b)
-		if err != nil && p.lastDataOffset() < rules.MirroredEnd && rules.MirroredEnd > 0 { // a failover may have lost its later batches
+		if err != nil && max(p.lastDataOffset(), p.marker) < rules.MirroredEnd && rules.MirroredEnd > 0 { // a failover may have lost its later batches
 			err = s.checkUnknown(b, rules)
 		}
 	}

@@ -203,3 +203,18 @@ func TestTheFirstBatchOfAnEmptyLog(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyMirroredProducersMaySkipSequences(t *testing.T) {
+	const mirrored, local = 7, 8
+	l := &log{State: New()}
+	l.append(t, produced(t, mirrored, 0, 0, 1))
+	rules := Rules{MirroredEnd: l.end}
+	l.append(t, record.NewMarker(local, 0, record.Marker{}, 0))
+	for id, accepted := range map[int64]bool{mirrored: true, local: false} {
+		b := produced(t, id, 1, 5, 1)
+		_, _, _ = l.Check(b, rules) // a gap is accepted only at the second attempt
+		if _, _, err := l.Check(b, rules); (err == nil) != accepted {
+			t.Errorf("producer %d: %v", id, err)
+		}
+	}
+}
