@@ -227,3 +227,27 @@ func TestVerifyFindsDifferences(t *testing.T) {
 		}, " "))
 	})
 }
+
+// Otherwise the topic would discard its records, and then stop because the source lacks a partition.
+func TestReverseNeedsEveryPartitionOnTheOtherCluster(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
+		from.createTopic("orders", 1)
+		to.mirrorAll()
+		awaitCopied(from, to, "orders")
+		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		to.awaitWritable("orders")
+		_, err := from.admin.UpdatePartitions(from.ctx, 2, "orders")
+		must(t, err)
+		plan, err := from.reverse(true)
+		must(t, err)
+		wantText(t, plan.GetSkipped(), "orders:it has 2 partitions here, but 1 on the other cluster")
+
+		_, err = to.admin.UpdatePartitions(to.ctx, 2, "orders")
+		must(t, err)
+		to.produceWith(to.newClient(), "orders", 1, "new")
+		_, err = from.reverse(true)
+		must(t, err)
+		awaitCopied(to, from, "orders")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -157,6 +158,9 @@ func obstacle(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID stri
 		return "the other cluster has mirrored more partitions than it has here"
 	case local.Mirror.GetSourceClusterId() == otherID && cutOverLater(local, remote):
 		return "its latest cutover was to this cluster; run the command on the other cluster"
+	case len(local.Partitions) > len(remote.GetPartitions()):
+		return fmt.Sprintf("it has %d partitions here, but %d on the other cluster; add the missing ones there",
+			len(local.Partitions), len(remote.GetPartitions()))
 	case local.Tiered():
 		return "it uses tiered storage; delete it to copy it from the start"
 	}
