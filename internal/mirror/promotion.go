@@ -35,6 +35,9 @@ type Promotion struct {
 	last      Usage
 	changedAt time.Time
 	change    string // what was last seen to use the topic
+
+	copied   int64 // the sum of the local high watermarks
+	copiedAt time.Time
 }
 
 // Observe records the usage of the source topic, and returns what blocks the promotion. local has the status of each
@@ -50,12 +53,25 @@ func (p *Promotion) Observe(now time.Time, u Usage, local []*mirrorv1.PartitionS
 	if len(u.Ends) != len(local) {
 		return append(blockers, fmt.Sprintf("the topic has %d partitions on the source, but %d here", len(u.Ends), len(local)))
 	}
+	stalled := p.stalled(now, local)
 	for i, s := range local {
-		if why := uncopied(u.Ends[i].GetOffset(), s); why != "" {
+		if why := uncopied(u.Ends[i].GetOffset(), s, stalled); why != "" {
 			return append(blockers, fmt.Sprintf("partition %d %s", i, why))
 		}
 	}
 	return blockers
+}
+
+// stalled reports whether nothing has been copied for the quiet period.
+func (p *Promotion) stalled(now time.Time, local []*mirrorv1.PartitionStatus) bool {
+	var copied int64
+	for _, s := range local {
+		copied += s.GetHighWatermark()
+	}
+	if copied != p.copied || p.copiedAt.IsZero() {
+		p.copied, p.copiedAt = copied, now
+	}
+	return now.Sub(p.copiedAt) >= QuietPeriod
 }
 
 // track restarts the quiet period if the topic was used. Consumers that assign their own partitions are not members
@@ -89,7 +105,7 @@ func changedKey(a, b map[string]uint64) (key string, found bool) {
 }
 
 // uncopied returns why a partition is not a complete copy of a log that ends at end, or "".
-func uncopied(end int64, s *mirrorv1.PartitionStatus) string {
+func uncopied(end int64, s *mirrorv1.PartitionStatus, stalled bool) string {
 	switch copied := s.GetHighWatermark(); {
 	case s == nil:
 		return "has no available leader in this cluster"
@@ -97,6 +113,11 @@ func uncopied(end int64, s *mirrorv1.PartitionStatus) string {
 		return "makes no progress: " + s.GetError()
 	case !Verified(s):
 		return "has not been compared with the source yet"
+	case copied < end && stalled:
+		// The logs of Redpanda and of older Kafka releases can end in a gap. A response without records does not prove
+		// that, because a slow object store causes the same.
+		return fmt.Sprintf("is %d offsets behind the source, and receives no records; if the source has none from offset %d on, "+
+			"write one record to that partition there", end-copied, copied)
 	case copied < end:
 		return fmt.Sprintf("is %d offsets behind the source", end-copied)
 	case copied > end:

@@ -136,6 +136,24 @@ func TestMirroredTopicsAreReadOnly(t *testing.T) {
 	})
 }
 
+func TestProducersWaitForAPromotion(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.createTopic("t", 1)
+		open := src.beginTransaction("txn", "t", "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		written := make(chan error, 1)
+		dst.kafka.Produce(dst.ctx, &kgo.Record{Topic: "t", Value: []byte("b")}, func(_ *kgo.Record, err error) { written <- err })
+		dst.awaitSyncNote("has an open transaction at offset 0", true)
+		time.Sleep(10 * time.Second)
+		must(t, open.EndTransaction(src.ctx, kgo.TryCommit))
+		must(t, <-written)
+		dst.expectCommitted("t", "a", "b")
+	})
+}
+
 func TestFailoverAbortsTransactionsAndKeepsProducers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})

@@ -102,12 +102,12 @@ func TestPromotionWaits(t *testing.T) {
 		})
 	}
 	for want, obstruct := range map[string]func(*rig){
-		"the source has received records":        func(r *rig) { r.produce("a", 1) },
-		`group "g" has committed offsets`:        func(r *rig) { r.commit("g", "a", r.w.o.Clock.NowMillis()/1000%2) },
-		"partition 0 is 1 offsets behind":        func(r *rig) { r.behind = 1 },
-		"partition 0 ends at offset 3, but at 2": func(r *rig) { r.behind = -1 },
-		"partition 0 has an open transaction":    func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.LastStable = 0 } },
-		"partition 0 has no available leader":    func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.TopicId = nil } },
+		"the source has received records":                                     func(r *rig) { r.produce("a", 1) },
+		`group "g" has committed offsets`:                                     func(r *rig) { r.commit("g", "a", r.w.o.Clock.NowMillis()/1000%2) },
+		"partition 0 is 1 offsets behind the source, and receives no records": func(r *rig) { r.behind = 1 },
+		"partition 0 ends at offset 3, but at 2":                              func(r *rig) { r.behind = -1 },
+		"partition 0 has an open transaction":                                 func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.LastStable = 0 } },
+		"partition 0 has no available leader":                                 func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.TopicId = nil } },
 		`the offsets of group "g" are not copied`: func(r *rig) {
 			r.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("timed out")}
 		},
