@@ -1,6 +1,9 @@
 package mirror_test
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -123,5 +128,50 @@ func TestLogsAreMovedAndTruncatedTogether(t *testing.T) {
 			time.Sleep(time.Second)
 			awaitCopied(dst, src, "t")
 		})
+	})
+}
+
+func TestFetchesReserveMemory(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		src.create("t", batch(0, 5, "a"))
+		awaitReservation := func(want bool) {
+			wait.For(t, fmt.Sprint("a reservation: ", want), func() error {
+				families, err := dst.Node(1).Series().Gather()
+				for _, f := range families {
+					if used := f.GetMetric()[0].GetGauge().GetValue(); f.GetName() == "chronik_client_memory_bytes" && (used >= 64<<10) == want {
+						return nil
+					}
+				}
+				return cmp.Or(err, errors.New("the account does not show it"))
+			})
+		}
+		dst.mirrorAll()
+		time.Sleep(10 * time.Second)
+		awaitReservation(true)
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		awaitReservation(false)
+	})
+}
+
+// A ZooKeeper cluster with an old inter.broker.protocol.version has no topic IDs, whatever its version of Fetch.
+func TestASourceWithoutTopicIDs(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		logs := map[string]*scriptedLog{}
+		for _, topic := range []string{"kept", "recreated"} {
+			log := src.create(topic, batch(0, 5, topic))
+			src.edit(func() { logs[topic], log.id = log, [16]byte{} })
+		}
+		dst.mirrorAll()
+		copied := logs["recreated"].batches
+		dst.awaitLog("recreated", 0, copied...)
+		src.edit(func() {
+			logs["recreated"].epoch, logs["recreated"].batches = 0, []record.Batch{batch(0, 0, "x"), batch(1, 0, "y")}
+			logs["kept"].batches = append(logs["kept"].batches, batch(1, 5, "more"))
+		})
+		wantText(t, dst.awaitState("recreated", clusterv1.MirrorState_MIRROR_STATE_STOPPED), "recreated the topic")
+		dst.awaitLog("recreated", 0, copied...)
+		dst.awaitLog("kept", 0, logs["kept"].batches...)
 	})
 }
