@@ -9,7 +9,7 @@ import (
 // buildMirrorService creates the part that administers mirrors.
 func (n *Node) buildMirrorService() {
 	n.mirrorService = service.New(service.Options{
-		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrorSources,
+		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrorSources, Resolve: n.live.Topic,
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrorFetch.Status(mirror), Sync: n.mirrorSync.Status(mirror)}
 		},

@@ -251,3 +251,23 @@ func TestReverseNeedsEveryPartitionOnTheOtherCluster(t *testing.T) {
 		awaitCopied(to, from, "orders")
 	})
 }
+
+// Otherwise the local log would keep values whose tombstones the other cluster has purged.
+func TestReverseOfATopicThatIsCompactedSinceTheCutover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
+		from.createTopic("orders", 1)
+		to.mirrorAll()
+		awaitCopied(from, to, "orders")
+		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		to.awaitWritable("orders")
+		compactAndReverse := func(c *cluster) error {
+			_, err := c.admin.AlterTopicConfigs(c.ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "orders")
+			must(t, err)
+			_, err = from.reverse(true)
+			return err
+		}
+		wantText(t, compactAndReverse(to), "orders is compacted only on the other cluster")
+		must(t, compactAndReverse(from))
+	})
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/envelope"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -56,7 +57,32 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
 		return nil, nil, sourceError(name, err)
 	}
+	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
+		return nil, nil, err
+	}
 	return commands, result, nil
+}
+
+// checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the
+// replicas here copy a log from the start only if it is compacted here.
+func (s *Service) checkCompaction(ctx context.Context, client *source.Client, img *metadata.Image, name string, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	var kept []string
+	for _, t := range topics {
+		if c := s.o.Resolve(img.TopicByName(t.GetName()).Configs); !c.Compacted() {
+			kept = append(kept, t.GetName())
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	compacted, err := mirrors.CompactedTopics(ctx, kadm.NewClient(client.Client), kept...)
+	if err != nil {
+		return sourceError(name, err)
+	}
+	if i := slices.IndexFunc(kept, func(topic string) bool { return compacted[topic] }); i >= 0 {
+		return invalidf("topic %s is compacted only on the other cluster; set the same cleanup.policy here, so that it is copied from the start", kept[i])
+	}
+	return nil
 }
 
 func requestCutovers(ctx context.Context, client *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -31,6 +32,8 @@ type Options struct {
 	NodeID  int32
 	Cluster Cluster
 	Sources *source.Sources
+	// Resolve returns the effective settings of a topic with these properties.
+	Resolve func(configs map[string]string) config.Topic
 	// Local returns what this node knows of a mirror, without blocking.
 	Local func(mirror string) *mirrorv1.StatusResponse
 	// Gather merges what all nodes know of a mirror.

@@ -42,7 +42,7 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 	}
 	starts, err1 := admin.ListStartOffsets(ctx, names...)
 	ends, err2 := admin.ListEndOffsets(ctx, names...)
-	compacted, err3 := compactedTopics(ctx, admin, names...)
+	compacted, err3 := CompactedTopics(ctx, admin, names...)
 	if err := cmp.Or(err1, err2, err3, starts.Error(), ends.Error()); err != nil {
 		return nil, fmt.Errorf("cannot determine what would be discarded: %w", err)
 	}
@@ -73,7 +73,8 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 	return list, nil
 }
 
-func compactedTopics(ctx context.Context, admin *kadm.Client, topics ...string) (map[string]bool, error) {
+// CompactedTopics reports for each topic whether it is compacted.
+func CompactedTopics(ctx context.Context, admin *kadm.Client, topics ...string) (map[string]bool, error) {
 	described, err := admin.DescribeTopicConfigs(ctx, topics...)
 	compacted := map[string]bool{}
 	for _, t := range described {
