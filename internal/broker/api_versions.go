@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +26,10 @@ const apiVersionsKey = 18
 // maxSoftwareBytes bounds the software name and version that a connection retains.
 const maxSoftwareBytes = 256
 
+// errMisrouted closes a connection after REBOOTSTRAP_REQUIRED. Java 4.4 does not close its connection to a coordinator,
+// and would wait on it instead of finding the new coordinator.
+var errMisrouted = errors.New("broker: the client expects another cluster or node")
+
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Response {
@@ -32,6 +37,7 @@ func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Respons
 	if resp.ErrorCode = b.checkApiVersions(c, req); resp.ErrorCode == codeInvalidRequest {
 		return resp
 	}
+	c.session.misrouted = resp.ErrorCode == codeRebootstrapRequired
 	if c.version >= 3 && len(req.ClientSoftwareName)+len(req.ClientSoftwareVersion) <= maxSoftwareBytes {
 		c.session.softwareName, c.session.softwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 	}

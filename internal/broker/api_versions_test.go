@@ -152,8 +152,12 @@ func TestTrap17_SoftwareNamesAndMisroutedClients(t *testing.T) {
 			{&cluster, 2, codeRebootstrapRequired},
 			{kmsg.StringPtr("another"), 1, codeRebootstrapRequired},
 		} {
+			c := b.dial()
 			resp := askVersions(c, 5, func(q *kmsg.ApiVersionsRequest) { q.ClusterID, q.NodeID = x.cluster, x.node })
 			wantEqual(t, fmt.Sprint(x.cluster != nil, x.node), resp.ErrorCode, x.code)
+			if x.code == codeRebootstrapRequired && !c.closed() {
+				t.Error("a misrouted connection stays open")
+			}
 		}
 	})
 }

@@ -40,8 +40,10 @@ type session struct {
 	servedMetadata atomic.Bool
 	stranded       atomic.Bool // see noteIsolation
 
-	softwareName, softwareVersion string             // from ApiVersions
-	telemetry                     *telemetry.Session // nil until the first telemetry request
+	softwareName, softwareVersion string // from ApiVersions
+
+	misrouted bool               // the connection closes once the response is written
+	telemetry *telemetry.Session // nil until the first telemetry request
 
 	// These are of the request that is being served.
 	call        call  // not of one whose handler is blocking
@@ -336,6 +338,9 @@ func (s *session) Written() {
 	}
 	if s.login != nil && s.login.failed != nil {
 		s.client.Close(s.login.failed)
+	}
+	if s.misrouted {
+		s.client.Close(errMisrouted)
 	}
 }
 
