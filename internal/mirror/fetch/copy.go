@@ -10,12 +10,16 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
 // earliest is the timestamp with which ListOffsets returns the log start offset.
 const earliest = -2
+
+// errDiskFull has its own remedy, because neither local retention nor DeleteRecords applies to a mirrored topic.
+var errDiskFull = errors.New("the local disk is full; add space, or lower the retention at the source, which the copy follows")
 
 // fetch requests the records after the ends of the copies, and appends them.
 func (w *worker) fetch(connects uint64) error {
@@ -97,10 +101,12 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 			return err
 		}
 	}
+	if invalid == nil {
+		p.copy.FollowStart(r.LogStartOffset) // also if the append fails: nothing else frees a full disk
+	}
 	if err := errors.Join(p.append(batches), invalid); err != nil {
 		return err
 	}
-	p.copy.FollowStart(r.LogStartOffset)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -123,7 +129,9 @@ func (p *partition) append(batches []record.Batch) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	if _, err := p.copy.Append(batches); err != nil {
+	if _, err := p.copy.Append(batches); vfs.OutOfSpace(err) {
+		return errDiskFull
+	} else if err != nil {
 		return fmt.Errorf("cannot append to the local log: %w", err)
 	}
 	size := 0
@@ -191,5 +199,8 @@ func (p *partition) mayStartAt(sourceStart int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	begun := log.Start < log.End || p.progress.SourceEnd >= 0 && sourceStart > p.progress.Began.Offset
+	if begun { // at least the expired records are missing, which the lag and the report of a failover must show
+		p.progress.SourceEnd = max(p.progress.SourceEnd, sourceStart)
+	}
 	return !begun && sourceStart > log.End
 }
