@@ -21,6 +21,8 @@ const (
 	// fetchWaitMillis gives a broker time to download tiered records.
 	fetchWaitMillis = 500
 	retryPause      = 100 * time.Millisecond
+	// metadataAge lets the partitions of a topic share a Metadata response, which lists all of them.
+	metadataAge = 5 * time.Second
 )
 
 // Log is a partition on one side of a mirror. An empty ID matches any.
@@ -33,16 +35,16 @@ type Log struct {
 
 // Fetch returns the stored batches from an offset on. The last one may be incomplete. It retries elections until ctx ends.
 func (l Log) Fetch(ctx context.Context, cl *kgo.Client, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
-	for {
-		result, err := l.fetchOnce(ctx, cl, offset, readCommitted)
+	for age := metadataAge; ; age = retryPause {
+		result, err := l.fetchOnce(ctx, cl, age, offset, readCommitted)
 		if !kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownTopicOrPartition) || ops.Sleep(ctx, retryPause) != nil {
 			return result, err
 		}
 	}
 }
 
-func (l Log) fetchOnce(ctx context.Context, cl *kgo.Client, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
-	topicID, leader, err := l.locate(ctx, cl)
+func (l Log) fetchOnce(ctx context.Context, cl *kgo.Client, age time.Duration, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
+	topicID, leader, err := l.locate(ctx, cl, age)
 	if err != nil {
 		return nil, err
 	}
@@ -70,10 +72,11 @@ func (l Log) fetchOnce(ctx context.Context, cl *kgo.Client, offset int64, readCo
 	return result, kerr.ErrorForCode(p.ErrorCode)
 }
 
-func (l Log) locate(ctx context.Context, cl *kgo.Client) (topicID [16]byte, leader int32, err error) {
+// locate uses metadata of at most the given age.
+func (l Log) locate(ctx context.Context, cl *kgo.Client, age time.Duration) (topicID [16]byte, leader int32, err error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &l.Topic}}, false
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := cl.RequestCachedMetadata(ctx, req, age)
 	switch {
 	case err != nil:
 		return topicID, 0, err
@@ -87,6 +90,9 @@ func (l Log) locate(ctx context.Context, cl *kgo.Client) (topicID [16]byte, lead
 		return topicID, 0, err
 	}
 	if len(l.TopicID) > 0 && !bytes.Equal(l.TopicID, t.TopicID[:]) {
+		if age > retryPause { // the cache may predate a resync
+			return topicID, 0, kerr.UnknownTopicID
+		}
 		return topicID, 0, fmt.Errorf("topic %s was deleted and created again", l.Topic)
 	}
 	for _, p := range t.Partitions {
