@@ -57,6 +57,14 @@ var remedies = map[*kerr.Error]string{
 // Remedy says, after a semicolon, how to mend an error of the broker whose text does not say that; "" if there is nothing to add.
 func Remedy(err *kerr.Error) string { return remedies[err] }
 
+// MirrorRemedy is Remedy for a change to a topic's records, whose response has no message.
+func MirrorRemedy(err error) string {
+	if !errors.Is(err, kerr.PolicyViolation) {
+		return ""
+	}
+	return "; a mirrored topic is read-only until its cutover, so check 'chronik-server mirror list'"
+}
+
 // ErrorText words an error of the broker: its own message if it sent one, else the code's.
 func ErrorText(err error, message string) string {
 	var ke *kerr.Error

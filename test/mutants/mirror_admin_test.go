@@ -21,4 +21,14 @@ var mirrorAdminMutants = []mutant{
 			New:  `remote.GetOrigin().GetSourceTopicId()) && !MUTATED:`,
 		}},
 	},
+	{
+		Name:  "reverse-keeps-group-offsets",
+		Bug:   "after a failback, a group keeps an offset beyond the cut and skips the new records",
+		Tests: tests{"test/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},
+		Edits: []edit{{
+			File: "internal/coordinator/group/mirror.go",
+			Old:  `return c.Offset > offset`,
+			New:  `return c.Offset > offset && !MUTATED`,
+		}},
+	},
 }

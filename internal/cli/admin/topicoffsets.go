@@ -174,7 +174,7 @@ func (c *client) truncate(ctx context.Context, plan []topicops.Truncation) error
 			err = a.Err
 		}
 		if err != nil {
-			failed = c.Failf("cannot truncate %s-%d: %s", p.Topic, p.Partition, c.KafkaErrorText(err, ""))
+			failed = c.Failf("cannot truncate %s-%d: %s", p.Topic, p.Partition, c.KafkaErrorText(err, "")+ops.MirrorRemedy(err))
 			continue
 		}
 		p.NewStart = a.LowWatermark

@@ -417,8 +417,7 @@ func writeError(c *command.Client, topic string, err error, size int) error {
 			topic, size, kerr.MessageTooLarge.Message, topic, topic)
 	}
 	if errors.Is(err, kerr.PolicyViolation) {
-		return fmt.Errorf("cannot write to %s: %s; a mirrored topic is read-only until its cutover, so check 'chronik-server mirror list'",
-			topic, c.KafkaErrorText(err, ""))
+		return fmt.Errorf("cannot write to %s: %s", topic, c.KafkaErrorText(err, "")+ops.MirrorRemedy(err))
 	}
 	if errors.As(err, &ke) {
 		return fmt.Errorf("cannot write to %s: %s%s", topic, c.KafkaErrorText(err, ""), ops.Remedy(ke))

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.GetTimeoutMs())*time.Millisecond)
 	defer cancel()
 	_, id, err := s.identify(ctx, req.GetMirror())
-	if err != nil {
+	if err = cmp.Or(s.o.Sources.Broken(req.GetMirror()), err); err != nil { // the client of an earlier check does not survive a restart
 		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}

@@ -157,6 +157,16 @@ func (s *Sources) install(mirror string, seen, built *Client, fingerprint [sha25
 	return built, seen, nil
 }
 
+// Broken returns why Client returned a client of earlier files, or nil.
+func (s *Sources) Broken(mirror string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[mirror]; e != nil {
+		return e.broken
+	}
+	return nil
+}
+
 // Problems implements problem.Source. It warns of unusable files, which would stall their mirror after a restart.
 func (s *Sources) Problems() (problems []problem.Problem) {
 	s.mu.Lock()
