@@ -27,6 +27,9 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 	for _, r := range c.GetResources() {
 		result := &clusterv1.AlterConfigsAnswer_Resource{Type: r.GetType(), Name: validUTF8(r.GetName())}
 		rec, err := d.alterResource(r)
+		if err == nil {
+			err = d.checkMirroredProperties(rec.GetConfig())
+		}
 		switch {
 		case err != nil:
 			result.Code, result.Message = int32(err.Code), err.Message

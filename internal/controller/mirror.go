@@ -6,8 +6,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const (
@@ -115,6 +117,20 @@ func (d *decision) deleteMirror(c *clusterv1.DeleteMirror) (*clusterv1.Answer, *
 func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *metadata.Error {
 	if t := d.img.TopicByName(topic); t != nil && t.ReadOnly() && metadata.Tiered(after) {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "the mirrored topic %q cannot be tiered; set remote.storage.enable after its cutover", topic)
+	}
+	return nil
+}
+
+// checkMirroredProperties rejects a client's change that the mirror would revert, and that could remove records until then.
+func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error {
+	t := d.img.TopicByName(c.GetName())
+	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || !t.Mirroring() {
+		return nil
+	}
+	for _, e := range c.GetEntries() {
+		if slices.Contains(config.MirroredProperties, e.GetName()) {
+			return metadata.Errorf(metadata.CodePolicyViolation, "topic %q is mirrored; change %s at its source, or after the cutover", t.Name, e.GetName())
+		}
 	}
 	return nil
 }

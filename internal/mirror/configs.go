@@ -27,13 +27,7 @@ type Setting struct {
 }
 
 var (
-	// semanticProperties decide which records a topic accepts and keeps. They are set on the copy even if the source
-	// uses its default, because the defaults of this cluster may differ or change.
-	semanticProperties = []string{
-		"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-		"max.message.bytes", "compression.type", "message.timestamp.type", timestampBefore, timestampAfter,
-	}
-	// tuningProperties are copied if the source's topic or broker sets them. All other properties stay local.
+	// tuningProperties are copied if the source's topic or broker sets them. The others, except config.MirroredProperties, stay local.
 	tuningProperties = []string{
 		"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate",
 		"file.delete.delay.ms", "min.cleanable.dirty.ratio", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
@@ -65,7 +59,7 @@ func Configs(source map[string]Setting) (values map[string]*string, notes []stri
 		switch tuning := slices.Contains(tuningProperties, name); {
 		case tuning && s.Origin == OriginDefault:
 			values[name] = nil
-		case tuning || slices.Contains(semanticProperties, name):
+		case tuning || slices.Contains(config.MirroredProperties, name):
 			value := nearestValue(name, s.Value)
 			if err := config.CheckTopicConfig(name, value); err != nil {
 				notes = append(notes, fmt.Sprintf("a property is not copied: %v", err))

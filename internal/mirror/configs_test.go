@@ -53,7 +53,7 @@ func TestConfigs(t *testing.T) {
 }
 
 func TestCopiedPropertiesExist(t *testing.T) {
-	for _, name := range slices.Concat(semanticProperties, tuningProperties, localFeatures) {
+	for _, name := range slices.Concat(config.MirroredProperties, tuningProperties, localFeatures) {
 		if config.TopicProperty(name) == nil {
 			t.Errorf("%s is no topic property", name)
 		}

@@ -115,7 +115,11 @@ func TestMirroredTopicsAreReadOnly(t *testing.T) {
 		_, produced := dst.produceSequence("t", 7, 0, "x")
 		added, err := dst.admin.UpdatePartitions(dst.ctx, 2, "t")
 		must(t, err)
-		for what, err := range map[string]error{"Produce": produced, "DeleteRecords": dst.deleteBefore("t", 1), "CreatePartitions": added.Error()} {
+		altered, err := dst.admin.AlterTopicConfigs(dst.ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "t")
+		must(t, err)
+		for what, err := range map[string]error{
+			"Produce": produced, "DeleteRecords": dst.deleteBefore("t", 1), "CreatePartitions": added.Error(), "AlterConfigs": altered[0].Err,
+		} {
 			if !errors.Is(err, kerr.PolicyViolation) {
 				t.Errorf("%s: %v", what, err)
 			}

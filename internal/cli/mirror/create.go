@@ -96,7 +96,7 @@ func (c *client) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequ
 			}
 		}
 		for _, name := range r.Conflicts {
-			t.Line("conflict: the name of topic %s is in use here; delete the local topic, or exclude it", name)
+			t.Line("conflict: the name of topic %s is in use here; exclude it, or delete it here if you do not need its records", name)
 		}
 	}})
 }

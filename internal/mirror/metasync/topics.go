@@ -83,7 +83,7 @@ func (p *pass) missingTopics(listed map[string]*sourceTopic) (missing []string) 
 		case t == nil && !kerr.IsRetriable(s.err):
 			p.notes.add(note{kind: kindError, topic: name, message: fmt.Sprintf("cannot describe the source's topic: %v", s.err)})
 		case t != nil && (t.Mirror.GetMirror() != p.name || t.Mirror.GetSourceClusterId() != p.clusterID):
-			p.notes.add(note{kind: kindConflict, topic: name, message: "a topic of this name already exists here; delete it, or exclude it from the mirror"})
+			p.notes.add(note{kind: kindConflict, topic: name, message: "a topic of this name already exists here; exclude it from the mirror, or delete it if you do not need its records"})
 		}
 	}
 	return missing
