@@ -108,7 +108,11 @@ schema-conformance: ## 1 min | JDK, Maven | compare Avro verdicts with Apache Av
 
 .PHONY: migration
 migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -v ./test/migration
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -skip '^TestMirror' -v ./test/migration
+
+.PHONY: mirror
+mirror: build ## 10 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote and fail over with real clients (also needs pip)
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -run '^TestMirror' -v ./test/migration
 
 suites: java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama
 	cd test/suites && $(GO) test -count=1 -timeout 40m -v ./...

@@ -40,10 +40,9 @@ type session struct {
 	servedMetadata atomic.Bool
 	stranded       atomic.Bool // see noteIsolation
 
-	softwareName, softwareVersion string // from ApiVersions
-
-	misrouted bool               // the connection closes once the response is written
-	telemetry *telemetry.Session // nil until the first telemetry request
+	softwareName, softwareVersion string             // from ApiVersions
+	misrouted                     bool               // the connection closes once the response is written
+	telemetry                     *telemetry.Session // nil until the first telemetry request
 
 	// These are of the request that is being served.
 	call        call  // not of one whose handler is blocking

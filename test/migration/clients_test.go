@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -22,16 +21,25 @@ import (
 // franz-go. A loss or duplicate at any stage breaks the sequence.
 type pipeline struct {
 	*cluster
-	relays   []*process
-	consumer *kgo.Client
-	produced atomic.Int64
-	consumed int64
+	kcatConsumer, kcatProducer, java *process
+
+	producer, consumer *kgo.Client
+	stopProducing      func()
+	produced           atomic.Int64
+	consumed           int64
 }
 
 func startPipeline(c *cluster) *pipeline {
 	for _, topic := range []string{"to-librdkafka", "to-java", "to-streams", "results"} {
 		c.workload("").create(topic, 1)
 	}
+	p := &pipeline{}
+	p.connect(c)
+	return p
+}
+
+// connect starts all clients on a cluster. The sequence continues.
+func (p *pipeline) connect(c *cluster) {
 	addr, protocol := c.nodes[0].addr, "classic"
 	opts := []kgo.Opt{kgo.ConsumerGroup("franz"), kgo.ConsumeTopics("results"), kgo.FetchIsolationLevel(kgo.ReadCommitted())}
 	if c.release.hasNewGroups() {
@@ -43,20 +51,32 @@ func startPipeline(c *cluster) *pipeline {
 	pipe, err := consume.StdoutPipe()
 	check(c.t, err)
 	produce.Stdin = pipe
-	p := &pipeline{cluster: c, consumer: c.client(opts...), relays: []*process{
-		start(c.t, "kcat-consumer", consume), start(c.t, "kcat-producer", produce),
-		start(c.t, "java", java(c.t, "applications", "Relays", addr, protocol)),
-	}}
+	p.cluster, p.consumer = c, c.client(opts...)
+	p.kcatConsumer, p.kcatProducer = start(c.t, "kcat-consumer", consume), start(c.t, "kcat-producer", produce)
+	p.java = start(c.t, "java", java(c.t, "applications", "Relays", addr, protocol))
 
-	producer := c.client(kgo.DefaultProduceTopic("to-librdkafka"))
+	p.producer = c.client(kgo.DefaultProduceTopic("to-librdkafka"))
+	p.stopProducing = repeat(c.t, p.produce)
+}
+
+func (p *pipeline) produce() {
+	p.producer.Produce(p.ctx, kgo.StringRecord(fmt.Sprintf("%0200d", p.produced.Add(1))), nil) // long, to fill kcat's buffer
+}
+
+// repeat calls do every 20 ms, until stop is called or the test ends.
+func repeat(t *testing.T, do func()) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	c.t.Cleanup(running.Wait)
+	t.Cleanup(running.Wait)
 	running.Go(func() {
-		for tick := time.Tick(20 * time.Millisecond); c.ctx.Err() == nil; <-tick {
-			producer.Produce(c.ctx, kgo.StringRecord(fmt.Sprintf("%0200d", p.produced.Add(1))), nil) // long, to fill kcat's buffer
+		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
+			do()
 		}
 	})
-	return p
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // advance verifies the results up to a number that has not been produced yet.
@@ -64,7 +84,7 @@ func (p *pipeline) advance() {
 	p.t.Helper()
 	target := p.produced.Load() + 100
 	wait.For(p.t, "the pipeline", func() error {
-		if slices.ContainsFunc(p.relays, (*process).exited) {
+		if p.kcatConsumer.exited() || p.kcatProducer.exited() || p.java.exited() {
 			p.t.Fatal("a client has exited")
 		}
 		ctx, cancel := context.WithTimeout(p.ctx, time.Second)

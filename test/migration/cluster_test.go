@@ -29,18 +29,16 @@ const latest release = "4.4.0"
 
 var releases = []release{"3.3.2", "3.9.1", latest}
 
-func (r release) hasSCRAM() bool     { return r >= "3.5" }
+func (r release) hasZooKeeper() bool { return r < "3" }
+func (r release) hasSCRAM() bool     { return r >= "3.5" || r.hasZooKeeper() }
 func (r release) hasNewGroups() bool { return r >= "4.2" }
 
 // settings are common to all nodes. The internal topics have partition counts that are nobody's default, and
 // sessions and transactions outlast a test.
-const settings = `process.roles=broker,controller
-controller.listener.names=CONTROLLER
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT
+const settings = `listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT
 sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
 listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 log.dirs=data
 log.cleaner.backoff.ms=500
@@ -53,6 +51,15 @@ transaction.state.log.num.partitions=5
 transaction.state.log.min.isr=1
 transaction.max.timeout.ms=86400000
 group.initial.rebalance.delay.ms=0
+`
+
+const kraftSettings = `process.roles=broker,controller
+controller.listener.names=CONTROLLER
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+`
+
+const zooKeeperSettings = `authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+zookeeper.connection.timeout.ms=120000
 `
 
 const newGroupSettings = `share.coordinator.state.topic.num.partitions=3
@@ -99,7 +106,10 @@ func newCluster(t *testing.T, r release, size int) *cluster {
 	}
 	for _, n := range c.nodes {
 		own := fmt.Sprintf("node.id=%d\nlisteners=PLAINTEXT://%s,SASL://%s,CONTROLLER://%s\ncontroller.quorum.voters=%s\n",
-			n.id, n.addr, n.sasl, n.controller, strings.Join(voters, ","))
+			n.id, n.addr, n.sasl, n.controller, strings.Join(voters, ",")) + kraftSettings
+		if r.hasZooKeeper() {
+			own = fmt.Sprintf("broker.id=%d\nlisteners=PLAINTEXT://%s,SASL://%s\nzookeeper.connect=%s\n", n.id, n.addr, n.sasl, c.nodes[0].controller) + zooKeeperSettings
+		}
 		check(t, os.WriteFile(filepath.Join(n.dir, "server.properties"), []byte(own+common), 0o644))
 	}
 	return c
@@ -119,6 +129,15 @@ func (c *cluster) format() {
 	}
 }
 
+// startZooKeeper runs a server at the first node's controller address.
+func (c *cluster) startZooKeeper() {
+	n := c.nodes[0]
+	host, port, _ := strings.Cut(n.controller, ":")
+	config := fmt.Sprintf("dataDir=zookeeper\nclientPortAddress=%s\nclientPort=%s\nadmin.enableServer=false\n", host, port)
+	check(c.t, os.WriteFile(filepath.Join(n.dir, "zookeeper.properties"), []byte(config), 0o644))
+	start(c.t, "zookeeper", n.command(java(c.t, string(c.release), "org.apache.zookeeper.server.ZooKeeperServerMain", "zookeeper.properties")))
+}
+
 func (c *cluster) startKafka() {
 	c.t.Helper()
 	for _, n := range c.nodes {
@@ -131,11 +150,15 @@ func (c *cluster) startKafka() {
 func (c *cluster) startChronik(flags ...string) {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		cmd := chronik(c.t, append([]string{"--config", "server.properties", "--admin-addr", n.admin}, flags...)...)
-		n.process = start(c.t, fmt.Sprint("chronik-", n.id), n.command(cmd))
+		c.startChronikNode(n, flags...)
 	}
 	c.awaitReplicas()
 	c.t.Log("Chronik is serving")
+}
+
+func (c *cluster) startChronikNode(n *node, flags ...string) {
+	cmd := chronik(c.t, append([]string{"--config", "server.properties", "--admin-addr", n.admin}, flags...)...)
+	n.process = start(c.t, fmt.Sprint("chronik-", n.id), n.command(cmd))
 }
 
 func (c *cluster) startImport() {

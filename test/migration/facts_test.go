@@ -42,7 +42,8 @@ func (c *cluster) observe() (last facts) {
 		o.configs(kmsg.ConfigResourceTypeBroker, "1")
 		o.groups()
 		o.transactions()
-		o.access()
+		o.aclsAndQuotas()
+		o.users()
 		if o.err == nil && !maps.Equal(last, o.facts) {
 			o.err = fmt.Errorf("still changing: %v", last.differences(o.facts))
 		}
@@ -246,12 +247,16 @@ func (o *observer) groups() {
 			o.shareOffsets(name)
 			continue
 		}
-		offsets, err := o.adm.FetchOffsets(o.ctx, name)
-		o.ok(err, offsets.Error())
-		offsets.Each(func(r kadm.OffsetResponse) {
-			o.add([]any{r.At, r.LeaderEpoch, r.Metadata}, "group/%s/offset/%s/%d", name, r.Topic, r.Partition)
-		})
+		o.groupOffsets(name)
 	}
+}
+
+func (o *observer) groupOffsets(group string) {
+	offsets, err := o.adm.FetchOffsets(o.ctx, group)
+	o.ok(err, offsets.Error())
+	offsets.Each(func(r kadm.OffsetResponse) {
+		o.add([]any{r.At, r.LeaderEpoch, r.Metadata}, "group/%s/offset/%s/%d", group, r.Topic, r.Partition)
+	})
 }
 
 func (o *observer) shareOffsets(group string) {
@@ -283,7 +288,7 @@ func (o *observer) transactions() {
 	})
 }
 
-func (o *observer) access() {
+func (o *observer) aclsAndQuotas() {
 	filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts()
 	results, err := o.adm.DescribeACLs(o.ctx, filter)
 	o.ok(err)
@@ -299,6 +304,9 @@ func (o *observer) access() {
 		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
 		o.add(q.Values, "quota/%s", q.Entity)
 	}
+}
+
+func (o *observer) users() {
 	if !o.release.hasSCRAM() {
 		return
 	}

@@ -29,6 +29,8 @@ const (
 	password = "correct horse"
 )
 
+var codecs = []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+
 // origin is the first record timestamp. Only a dynamic broker default keeps retention from deleting such records.
 var origin = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
@@ -103,8 +105,11 @@ func (w *workload) create(topic string, partitions int32, settings ...string) {
 		name, value, _ := strings.Cut(setting, "=")
 		configs[name] = &value
 	}
-	created, err := w.adm.CreateTopic(w.ctx, partitions, int16(len(w.nodes)), configs, w.prefix+topic)
-	check(w.t, err)
+	var created kadm.CreateTopicResponse
+	wait.For(w.t, "the creation of "+topic, func() (err error) { // with ZooKeeper, a deletion is asynchronous
+		created, err = w.adm.CreateTopic(w.ctx, partitions, int16(len(w.nodes)), configs, w.prefix+topic)
+		return err
+	})
 	wait.For(w.t, "topic "+topic, func() error {
 		if topics, err := w.adm.ListTopics(w.ctx, created.Topic); err != nil || topics[created.Topic].ID != created.ID {
 			return fmt.Errorf("topics %v, error %v", topics, err)
@@ -116,7 +121,6 @@ func (w *workload) create(topic string, partitions int32, settings ...string) {
 // produce writes one batch from a new producer, dated the given minute after origin. The key "deleted" receives
 // a tombstone.
 func (w *workload) produce(topic string, partition int32, minute int, keys ...string) {
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
 	k := w.client(kgo.ManualFlushing(), kgo.ProducerBatchCompression(codecs[minute%len(codecs)]))
 	defer k.Close()
 	produced := kgo.AbortingFirstErrPromise(k)

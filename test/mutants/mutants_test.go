@@ -32,6 +32,7 @@ var all = slices.Concat(
 	mirrorAdminMutants,
 	mirrorRecordMutants,
 	mirrorCopyMutants,
+	mirrorSourceMutants,
 	clusterMutants,
 	clusterRestoreMutants,
 	controllerMutants,

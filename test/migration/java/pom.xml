@@ -24,6 +24,10 @@
   </dependencies>
   <profiles>
     <profile>
+      <id>2.8.2</id>
+      <properties><kafka.version>2.8.2</kafka.version></properties>
+    </profile>
+    <profile>
       <id>3.3.2</id>
       <properties><kafka.version>3.3.2</kafka.version></properties>
     </profile>
