@@ -1,0 +1,68 @@
+package mirror_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// The mirror gets the permissions of the manual one by one. Each missing one holds back its part, with a reason.
+func TestEachPermissionOnTheSource(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{Properties: map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+		}}, testcluster.Options{})
+		allow := func(host string, on *kadm.ACLBuilder, operation kadm.ACLOperation) {
+			_, err := src.admin.CreateACLs(src.ctx, on.Allow("User:ANONYMOUS").AllowHosts(host).ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
+			must(t, err)
+		}
+		allow(src.Net.Host("client").IP().String(), kadm.NewACLs().Topics("*").Groups("*").Clusters(), kadm.OpAll)
+		src.createTopic("t", 1)
+		src.produce("t", 0, "a")
+		src.commitOffset("g", "t", 1)
+		_, err := src.admin.AlterClientQuotas(src.ctx, []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("ann")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+		}})
+		must(t, err)
+
+		allow("*", kadm.NewACLs().Topics("t"), kadm.OpDescribe)
+		m := everything()
+		m.Acls, m.Quotas = true, true
+		must(t, dst.tryCreate(m))
+		dst.awaitSyncNote("grant DESCRIBE_CONFIGS on the topic", true)
+		if dst.image().TopicByName("t") != nil {
+			t.Fatal("the topic was created without its configuration")
+		}
+
+		allow("*", kadm.NewACLs().Topics("t"), kadm.OpDescribeConfigs)
+		dst.awaitImage("the topic", func(img *metadata.Image) bool { return img.TopicByName("t") != nil })
+		wait.For(t, "an error that names READ", func() error {
+			if got := dst.describe().GetTopics()[0].GetPartitions()[0].GetStatus().GetError(); !strings.Contains(got, "READ") {
+				return fmt.Errorf("the error is %q", got)
+			}
+			return nil
+		})
+		allow("*", kadm.NewACLs().Topics("t"), kadm.OpRead)
+		awaitCopied(src, dst, "t")
+
+		dst.awaitSyncNote("grant DESCRIBE_CONFIGS on the cluster", true)
+		allow("*", kadm.NewACLs().Clusters(), kadm.OpDescribeConfigs)
+		dst.awaitImage("the quota", func(img *metadata.Image) bool { return len(img.ClientQuotas()) == 1 })
+		offsets, _ := dst.admin.FetchOffsets(dst.ctx, "g")
+		if len(offsets) > 0 || dst.image().ACLs().Len() > 0 {
+			t.Fatal("offsets or ACLs were copied without their permissions")
+		}
+		allow("*", kadm.NewACLs().Clusters(), kadm.OpDescribe)
+		dst.awaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() > 0 })
+		dst.awaitSyncNote("DESCRIBE on the group", true)
+		allow("*", kadm.NewACLs().Groups("g"), kadm.OpDescribe)
+		dst.awaitOffset("g", "t", 1)
+		dst.awaitSyncNote("grant", false)
+	})
+}
