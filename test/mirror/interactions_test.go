@@ -130,10 +130,11 @@ func TestReadsOfATopicShareItsMetadata(t *testing.T) {
 		const partitions = 10
 		c.createTopic("t", partitions)
 		var requests metadataCounter
+		var fetcher mirrors.Fetcher
 		client := c.newClient(kgo.WithHooks(&requests))
 		for p := range int32(partitions) {
 			c.produce("t", p, "x")
-			_, err := mirrors.Log{ClusterID: c.image().ClusterID(), Topic: "t", Partition: p}.Fetch(c.ctx, client, 0, false)
+			_, err := fetcher.Fetch(c.ctx, client, mirrors.Log{ClusterID: c.image().ClusterID(), Topic: "t", Partition: p}, 0, false)
 			must(t, err)
 		}
 		if n := requests.Load(); n >= partitions {

@@ -153,7 +153,7 @@ func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*ad
 		return nil, sourceError(req.GetMirror(), err)
 	}
 	log := mirrors.Log{ClusterID: t.Mirror.GetSourceClusterId(), Topic: t.Name, TopicID: t.Mirror.GetSourceTopicId(), Partition: req.GetPartition()}
-	result, err := log.Fetch(ctx, client, req.GetOffset(), req.GetReadCommitted())
+	result, err := s.fetcher.Fetch(ctx, client, log, req.GetOffset(), req.GetReadCommitted())
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return nil, metadata.Errorf(kerr.OffsetOutOfRange.Code, "the source has no offset %d", req.GetOffset())

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -46,6 +47,7 @@ type Options struct {
 type Service struct {
 	o       Options
 	readers readers
+	fetcher mirrors.Fetcher
 	reads   *semaphore.Weighted
 }
 

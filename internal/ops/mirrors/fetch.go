@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,18 +34,32 @@ type Log struct {
 	Partition int32
 }
 
+// Fetcher reads logs. It keeps the metadata of the last topic, because the client's cache copies all partitions for
+// each lookup. The zero value is ready for concurrent use.
+type Fetcher struct{ last atomic.Pointer[topicMetadata] }
+
+type topicMetadata struct {
+	*kmsg.MetadataResponse
+	client  *kgo.Client
+	topic   string
+	at      time.Time
+	leaders map[int32]int32
+}
+
 // Fetch returns the stored batches from an offset on. The last one may be incomplete. It retries elections until ctx ends.
-func (l Log) Fetch(ctx context.Context, cl *kgo.Client, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
+func (f *Fetcher) Fetch(ctx context.Context, cl *kgo.Client, l Log, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
 	for age := metadataAge; ; age = retryPause {
-		result, err := l.fetchOnce(ctx, cl, age, offset, readCommitted)
+		result, err := f.fetchOnce(ctx, cl, l, age, offset, readCommitted)
 		if !kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownTopicOrPartition) || ops.Sleep(ctx, retryPause) != nil {
 			return result, err
 		}
 	}
 }
 
-func (l Log) fetchOnce(ctx context.Context, cl *kgo.Client, age time.Duration, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
-	topicID, leader, err := l.locate(ctx, cl, age)
+func (f *Fetcher) fetchOnce(
+	ctx context.Context, cl *kgo.Client, l Log, age time.Duration, offset int64, readCommitted bool,
+) (*adminv1.ReadSourceResponse, error) {
+	topicID, leader, err := f.locate(ctx, cl, l, age)
 	if err != nil {
 		return nil, err
 	}
@@ -72,11 +87,31 @@ func (l Log) fetchOnce(ctx context.Context, cl *kgo.Client, age time.Duration, o
 	return result, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// locate uses metadata of at most the given age.
-func (l Log) locate(ctx context.Context, cl *kgo.Client, age time.Duration) (topicID [16]byte, leader int32, err error) {
+// metadata returns a response of at most the given age.
+func (f *Fetcher) metadata(ctx context.Context, cl *kgo.Client, topic string, age time.Duration) (*topicMetadata, error) {
+	if m := f.last.Load(); m != nil && m.client == cl && m.topic == topic && time.Since(m.at) < age {
+		return m, nil
+	}
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &l.Topic}}, false
-	resp, err := cl.RequestCachedMetadata(ctx, req, age)
+	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, false
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	m := &topicMetadata{MetadataResponse: resp, client: cl, topic: topic, at: time.Now(), leaders: map[int32]int32{}}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			m.leaders[p.Partition] = p.Leader
+		}
+	}
+	if len(m.leaders) > 0 {
+		f.last.Store(m)
+	}
+	return m, nil
+}
+
+func (f *Fetcher) locate(ctx context.Context, cl *kgo.Client, l Log, age time.Duration) (topicID [16]byte, leader int32, err error) {
+	resp, err := f.metadata(ctx, cl, l.Topic, age)
 	switch {
 	case err != nil:
 		return topicID, 0, err
@@ -95,12 +130,14 @@ func (l Log) locate(ctx context.Context, cl *kgo.Client, age time.Duration) (top
 		}
 		return topicID, 0, fmt.Errorf("topic %s was deleted and created again", l.Topic)
 	}
-	for _, p := range t.Partitions {
-		if p.Partition == l.Partition && p.Leader < 0 {
-			return topicID, 0, kerr.LeaderNotAvailable
-		} else if p.Partition == l.Partition {
-			return t.TopicID, p.Leader, nil
-		}
+	leader, exists := resp.leaders[l.Partition]
+	switch {
+	case !exists && age > retryPause: // the cache may predate the partition
+		return topicID, 0, kerr.LeaderNotAvailable
+	case !exists:
+		return topicID, 0, kerr.UnknownTopicOrPartition
+	case leader < 0:
+		return topicID, 0, kerr.LeaderNotAvailable
 	}
-	return topicID, 0, kerr.UnknownTopicOrPartition
+	return t.TopicID, leader, nil
 }

@@ -78,16 +78,20 @@ func (r *Report) DifferentTopics() (names []string) {
 
 type verifier struct {
 	Options
-	kafka  *kgo.Client
-	admin  *kadm.Client
-	mirror string
-	report *Report
-	ends   map[string][]int64 // the copy's high watermarks, of the topics before their cutover
+	kafka   *kgo.Client
+	admin   *kadm.Client
+	fetcher mirrors.Fetcher
+	mirror  string
+	report  *Report
+	ends    map[string][]int64 // the copy's high watermarks, of the topics before their cutover
 }
 
 // Run compares the topics of m. An error means that the comparison is incomplete.
 func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Report, error) {
-	v := &verifier{o, cl, kadm.NewClient(cl), m.Name, &Report{Differences: []Finding{}, Notes: []Finding{}}, map[string][]int64{}}
+	v := &verifier{
+		Options: o, kafka: cl, admin: kadm.NewClient(cl), mirror: m.Name,
+		report: &Report{Differences: []Finding{}, Notes: []Finding{}}, ends: map[string][]int64{},
+	}
 	listing, err := v.inspect(ctx, &adminv1.InspectSourceRequest{})
 	if err != nil {
 		return nil, err
@@ -287,6 +291,6 @@ func (v *verifier) copyReader(topic string, partition int32) reader {
 	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
 		defer cancel()
-		return mirrors.Log{Topic: topic, Partition: partition}.Fetch(ctx, v.kafka, offset, committed)
+		return v.fetcher.Fetch(ctx, v.kafka, mirrors.Log{Topic: topic, Partition: partition}, offset, committed)
 	}
 }
