@@ -41,8 +41,8 @@ demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster und
 lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compilation
 	@out=$$($(TOOL) gofumpt -l chroniktest cmd internal test tools); if [ -n "$$out" ]; then echo "gofumpt: $$out"; exit 1; fi
 	$(GO) vet -tags $(TAGS),$(OPTIONAL) ./...
-	cd test/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
-	cd test/suites && $(GO) vet ./...
+	cd test/interop/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
+	cd test/interop/suites && $(GO) vet ./...
 	cd test/bench && $(GO) vet ./...
 	cd test/console && $(GO) vet ./...
 	cd test/embedded && $(GO) vet -tags $(TAGS) ./...
@@ -73,33 +73,33 @@ race: ## 10 min | C compiler | run the short tests with the race detector
 
 # In the folder of the package, so that its summary is shown while it passes too.
 sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1
-	cd test/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
+	cd test/fake/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
 
 .PHONY: corruption
 corruption: ## 15 min | - | corrupt every field of every file in a data directory; ROWS=file/fault/role/stop
-	TEST_SWEEP=1 $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSweep/$(ROWS)' ./test/corruption
+	TEST_SWEEP=1 $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSweep/$(ROWS)' ./test/fake/corruption
 
 clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); after make java also the Java client and Kafka's tools
-	cd test/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
+	cd test/interop/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
 
 .PHONY: schema-clients
 schema-clients: build ## 2 min | cc, npm, JDK | test the schema registry with third-party serializers and clients (also needs pip and Maven)
-	cd test/schemas && TEST_BIN=$(CURDIR)/$(BIN) CGO_ENABLED=1 $(GO) test -count=1 -vet=all $(TESTFLAGS) .
+	cd test/interop/schemas && TEST_BIN=$(CURDIR)/$(BIN) CGO_ENABLED=1 $(GO) test -count=1 -vet=all $(TESTFLAGS) .
 
 .PHONY: stores
 stores: build ## 2 min | store servers | test object stores with minio, weed and azurite-blob on the PATH; TEST_STORES=minio,...
-	TEST_STORES=$${TEST_STORES:-minio,seaweedfs,azurite} TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -tags $(TAGS) -run TestStores ./test/stores
+	TEST_STORES=$${TEST_STORES:-minio,seaweedfs,azurite} TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -tags $(TAGS) -run TestStores ./test/process/stores
 
 .PHONY: console bench-console
 console: build ## 1 min | Chromium, npm | type-check the web console's script, and test its pages in a browser; TEST_SCREENSHOTS=dir
 	npx --yes --package typescript@5.9.3 tsc --project test/console
 	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 $(TESTFLAGS) .
 
-java: ## 1 min | JDK, Maven | download the dependencies in test/clients/java/pom.xml
-	cd test/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .
+java: ## 1 min | JDK, Maven | download the dependencies in test/interop/clients/java/pom.xml
+	cd test/interop/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .
 
 eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags eos -v ./test/eos
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags eos -v ./test/interop/eos
 
 .PHONY: schema-conformance
 schema-conformance: ## 1 min | JDK, Maven | compare Avro verdicts with Apache Avro; also Confluent's examples in the checkout TEST_CONFLUENT_SOURCE, and TEST_JSON_SCHEMA_SUITE
@@ -108,14 +108,14 @@ schema-conformance: ## 1 min | JDK, Maven | compare Avro verdicts with Apache Av
 
 .PHONY: migration
 migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -skip '^TestMirror' -v ./test/migration
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -skip '^TestMirror' -v ./test/interop/migration
 
 .PHONY: mirror
 mirror: build ## 10 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote and fail over with real clients (also needs pip)
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -run '^TestMirror' -v ./test/migration
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -run '^TestMirror' -v ./test/interop/migration
 
 suites: java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama
-	cd test/suites && $(GO) test -count=1 -timeout 40m -v ./...
+	cd test/interop/suites && $(GO) test -count=1 -timeout 40m -v ./...
 
 mutants: ## 15 min | - | check that the tests catch deliberate bugs; CHRONIK_MUTANTS=name,...
 	CHRONIK_MUTANTS=$${CHRONIK_MUTANTS:-1} $(GO) test -count=1 -timeout 45m -run 'TestMutantsAreCaught' -v ./test/mutants
@@ -135,16 +135,16 @@ fuzz: ## 10 min | - | run every fuzz target in FUZZDIRS for FUZZTIME (10s)
 	    ! grep -q 'Failing input' bin/fuzz.log && grep -qxE 'PASS|    context deadline exceeded' bin/fuzz.log || exit 1; done; done
 
 upgrade: build ## 3 min | git history | run rolling upgrades from every release under load
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS|TestPropertiesOfTheEarlierVersion' -v ./test/upgrade
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS|TestPropertiesOfTheEarlierVersion' -v ./test/process/upgrade
 
 grow: build ## 4 min | - | under load, grow one node to three and replace a disk, then three to six and back; TEST_MIB (1024)
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestASingleNodeGrows|TestAClusterGrowsAndShrinks' -v ./test/upgrade
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestASingleNodeGrows|TestAClusterGrowsAndShrinks' -v ./test/process/upgrade
 
 power: build ## 5 min | root | cut the power of a loop-mounted file system, and kill -9 all nodes
-	$(GO) test -count=1 -timeout 30m -tags power -run TestPower -v ./test/chaos
+	$(GO) test -count=1 -timeout 30m -tags power -run TestPower -v ./test/process/chaos
 
 chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry, TEST_MIRROR=1
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags chaos -run TestChaos -v ./test/chaos
+	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags chaos -run TestChaos -v ./test/process/chaos
 
 build-all: ## 5 min | - | build the binary for every supported platform
 	for t in $(SYSTEMS); do \

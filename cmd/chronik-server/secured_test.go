@@ -16,7 +16,7 @@ import (
 var hereDocument = regexp.MustCompile(`(?s)<<'END'\n.*?\nEND\n`)
 
 // The commands of docs/SECURITY.md lead from an empty directory to a cluster that lets in nobody but its users, and those as far as their rights go. The
-// other examples of the page work there. test/clients takes those for an open cluster.
+// other examples of the page work there. test/interop/clients takes those for an open cluster.
 func TestFromNothingToASecuredCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs whole nodes: not with -short")

@@ -78,7 +78,7 @@ var trapTest = regexp.MustCompile(`(?m)^func TestTrap(\d\d)_\w+\(t \*testing\.T\
 // TestEveryTrapHasATest holds the list against the tests there are.
 func TestEveryTrapHasATest(t *testing.T) {
 	tests := map[int]int{}
-	for _, dir := range []string{"../../internal", "../../test/sim"} {
+	for _, dir := range []string{"../../internal", "../../test/fake/sim"} {
 		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, "_test.go") {
 				return err

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// test/stores compares the rules for topics with Apache Kafka's.
+// test/process/stores compares the rules for topics with Apache Kafka's.
 
 func TestStoreSettings(t *testing.T) {
 	for given, want := range map[string]string{

@@ -29,7 +29,7 @@ const (
 var ordersID = kraft.UUID{7, 7, 7}
 
 // fixture is a Kafka directory with the replicated partition orders-0. It can hold states that are hard to obtain
-// from Kafka; test/migration imports directories that Kafka has written.
+// from Kafka; test/interop/migration imports directories that Kafka has written.
 type fixture struct {
 	*testing.T
 	fs        vfs.FS

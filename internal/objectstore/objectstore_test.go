@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// The behavior that all stores share is tested in test/stores.
+// The behavior that all stores share is tested in test/process/stores.
 
 func TestAnUploadSurvivesAPowerLoss(t *testing.T) {
 	disk := vfs.NewMem()

@@ -22,7 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 )
 
-// compactedStore runs the state machine on a log that commits and compacts immediately. test/sim has the real log.
+// compactedStore runs the state machine on a log that commits and compacts immediately. test/fake/sim has the real log.
 type compactedStore struct {
 	mu       sync.Mutex
 	maxBytes int64

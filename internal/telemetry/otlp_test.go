@@ -14,7 +14,7 @@ func metricsData(scope string, attributes map[string]string) []byte {
 	return appendField(nil, 1, appendField(appendField(nil, 1, encodeAttributes(attributes)), 2, []byte(scope)))
 }
 
-// outline lists the attributes and then the scopes of each resource. test/clients checks the field numbers against
+// outline lists the attributes and then the scopes of each resource. test/interop/clients checks the field numbers against
 // the generated OTLP types.
 func outline(t *testing.T, request []byte) (resources [][]string) {
 	t.Helper()

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/proctest/hosts"
+	"github.com/chronik-stream/chronik/test/harness/proctest/hosts"
 )
 
 const (

@@ -4,7 +4,7 @@ var balancerMutants = []mutant{
 	{
 		Name:  "balancer-ignores-pause",
 		Bug:   "a rebalance continues while a node is down",
-		Tests: tests{"test/replication": "TestANewNodeTakesItsShare"},
+		Tests: tests{"test/fake/replication": "TestANewNodeTakesItsShare"},
 		Edits: []edit{{
 			File: "internal/controller/balancer/moves.go",
 			Old:  `case len(a.pauses) > 0 && !repairs(m, p):`,
@@ -14,7 +14,7 @@ var balancerMutants = []mutant{
 	{
 		Name:  "balancer-refills-emptied-node",
 		Bug:   "the balancer refills a node that an operator has emptied",
-		Tests: tests{"test/replication": "TestTheBalancerKeepsAnOperatorsWork"},
+		Tests: tests{"test/fake/replication": "TestTheBalancerKeepsAnOperatorsWork"},
 		Edits: []edit{{
 			File: "internal/controller/balancer/cluster.go",
 			Old:  `case state == metadata.NodeActive && img.AcceptsReplicas(b):`,
@@ -24,7 +24,7 @@ var balancerMutants = []mutant{
 	{
 		Name:  "controller-drains-last-copy",
 		Bug:   "the removal of a dead node with the last copy of a partition is accepted",
-		Tests: tests{"test/replication": "TestImpossibleDrainsAreRejected"},
+		Tests: tests{"test/fake/replication": "TestImpossibleDrainsAreRejected"},
 		Edits: []edit{{
 			File: "internal/controller/node_states.go",
 			Old:  `if last := d.strandedPartitions(ids); len(last) > 0 {`,
@@ -34,7 +34,7 @@ var balancerMutants = []mutant{
 	{
 		Name:  "balancer-fills-destination",
 		Bug:   "a copy that no longer fits continues until its destination is full",
-		Tests: tests{"test/replication": "TestADrainReplansWhenItsCopyNoLongerFits"},
+		Tests: tests{"test/fake/replication": "TestADrainReplansWhenItsCopyNoLongerFits"},
 		Edits: []edit{{
 			File: "internal/controller/balancer/copies.go",
 			Old:  `if c.Balancing && (`,
@@ -44,7 +44,7 @@ var balancerMutants = []mutant{
 	{
 		Name:  "controller-elects-partial-copy",
 		Bug:   "an unclean election prefers a replica that is still being added to waiting for the original",
-		Tests: tests{"test/replication": "TestAPartialCopyDoesNotReplaceARestartingLeader"},
+		Tests: tests{"test/fake/replication": "TestAPartialCopyDoesNotReplaceARestartingLeader"},
 		Edits: []edit{{
 			File: "internal/controller/partition.go",
 			Old:  `if e.requested ||`,

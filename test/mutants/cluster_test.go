@@ -131,7 +131,7 @@ var clusterMutants = []mutant{
 	{
 		Name:  "cluster-voters-ignore-racks",
 		Bug:   "a vacant vote goes to a node in a rack that has one already",
-		Tests: tests{"test/replication": "TestTheVoteOfARemovedNodeStaysInItsRack"},
+		Tests: tests{"test/fake/replication": "TestTheVoteOfARemovedNodeStaysInItsRack"},
 		Edits: []edit{{
 			File: "internal/cluster/voting.go",
 			Old:  `n.Rack, roles = b.Rack, b.Roles`,

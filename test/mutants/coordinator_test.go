@@ -58,7 +58,7 @@ var coordinatorMutants = []mutant{
 		Bug:  "OffsetFetch returns offsets above the high watermark while the log does not commit",
 		Tests: tests{
 			"internal/coordinator/group": "TestReadsReturnCommittedState",
-			"test/replication":           "TestUncommittedOffsetsAreNotReturned",
+			"test/fake/replication":      "TestUncommittedOffsetsAreNotReturned",
 		},
 		Edits: []edit{{
 			File: "internal/coordinator/group/committed.go",
@@ -71,7 +71,7 @@ var coordinatorMutants = []mutant{
 		Bug:  "a new coordinator treats records above its high watermark as committed",
 		Tests: tests{
 			"internal/coordinator/binding": "TestRecordsAboveTheHighWatermarkAreInherited",
-			"test/replication":             "TestInheritedOffsetsAreNotReturned",
+			"test/fake/replication":        "TestInheritedOffsetsAreNotReturned",
 		},
 		Edits: []edit{{
 			File: "internal/coordinator/binding/log.go",
@@ -106,7 +106,7 @@ var coordinatorMutants = []mutant{
 	{
 		Name:  "txn-offsets-aborted-record-hides-commit",
 		Bug:   "loading keeps only the last record of a key, even if its transaction is aborted",
-		Tests: tests{"test/replication": "TestPendingOffsetsSurviveTheirCoordinator"},
+		Tests: tests{"test/fake/replication": "TestPendingOffsetsSurviveTheirCoordinator"},
 		Edits: []edit{{
 			File: "internal/coordinator/binding/latest.go",
 			Old:  `if r.Key == nil || r.Transaction != nil ||`,
@@ -130,7 +130,7 @@ var coordinatorMutants = []mutant{
 	{
 		Name:  "txn-answer-before-decision",
 		Bug:   "EndTxn is answered before its decision is replicated",
-		Tests: tests{"internal/coordinator/txn": "TestDecisionCommitsBeforeAnswerAndMarkers", "test/sim": "TestCommitWaitsForTheReplicatedDecision"},
+		Tests: tests{"internal/coordinator/txn": "TestDecisionCommitsBeforeAnswerAndMarkers", "test/fake/sim": "TestCommitWaitsForTheReplicatedDecision"},
 		Edits: []edit{{
 			File: "internal/coordinator/txn/change.go",
 			Old: `
@@ -165,7 +165,7 @@ var coordinatorMutants = []mutant{
 	{
 		Name:  "txn-markers-not-resumed",
 		Bug:   "a new coordinator does not resume pending markers",
-		Tests: tests{"internal/coordinator/txn": "TestTakeoverResumesMarkers", "test/sim": "TestSuccessorWritesPendingMarkers"},
+		Tests: tests{"internal/coordinator/txn": "TestTakeoverResumesMarkers", "test/fake/sim": "TestSuccessorWritesPendingMarkers"},
 		Edits: []edit{{
 			File: "internal/coordinator/txn/machine.go",
 			Old:  `case e.md.State.preparing():`,

@@ -64,7 +64,7 @@ var fileMutants = []mutant{
 	{
 		Name:  "snapshot-without-raft-log",
 		Bug:   "a node that has lost raft.db starts from its snapshot",
-		Tests: tests{"test/corruption": "TestSweep"},
+		Tests: tests{"test/fake/corruption": "TestSweep"},
 		Edits: []edit{{
 			File: "internal/cluster/founding.go",
 			Old:  `last == 0 && term == 0`,

@@ -4,7 +4,7 @@ var mirrorAdminMutants = []mutant{
 	{
 		Name:  "reverse-to-earlier-cutover",
 		Bug:   "after a failback, a reversal on the wrong cluster truncates at the points of the earlier cutover",
-		Tests: tests{"test/mirror": "TestReverseOnlyFromTheLatestCutover"},
+		Tests: tests{"test/fake/mirror": "TestReverseOnlyFromTheLatestCutover"},
 		Edits: []edit{{
 			File: "internal/mirror/service/reverse.go",
 			Old:  `&& cutOverLater(local, remote):`,
@@ -14,7 +14,7 @@ var mirrorAdminMutants = []mutant{
 	{
 		Name:  "reverse-recreated-topic",
 		Bug:   "a reversal truncates a topic that only has the name of the mirrored one",
-		Tests: tests{"test/mirror": "TestReverseOnlyFromTheLatestCutover"},
+		Tests: tests{"test/fake/mirror": "TestReverseOnlyFromTheLatestCutover"},
 		Edits: []edit{{
 			File: "internal/mirror/service/reverse.go",
 			Old:  `remote.GetOrigin().GetSourceTopicId()):`,
@@ -24,7 +24,7 @@ var mirrorAdminMutants = []mutant{
 	{
 		Name:  "reverse-keeps-group-offsets",
 		Bug:   "after a failback, a group keeps an offset beyond the cut and skips the new records",
-		Tests: tests{"test/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},
+		Tests: tests{"test/fake/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},
 		Edits: []edit{{
 			File: "internal/coordinator/group/mirror.go",
 			Old:  `return c.Offset > offset`,

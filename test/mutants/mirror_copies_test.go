@@ -14,7 +14,7 @@ var mirrorCopyMutants = []mutant{
 	{
 		Name:  "backup-continues-after-a-failback",
 		Bug:   "a backup continues across a failback that has recopied the log, and keeps a deleted key",
-		Tests: tests{"test/mirror": "TestBackupsAfterAFailback"},
+		Tests: tests{"test/fake/mirror": "TestBackupsAfterAFailback"},
 		Edits: []edit{{
 			File: "internal/backup/round.go",
 			Old:  `p.Mirror().GetTruncatedEpoch() {`,

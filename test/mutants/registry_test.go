@@ -44,7 +44,7 @@ var registryMutants = []mutant{
 	{
 		Name:  "registry-trusts-stale-image",
 		Bug:   "an isolated node reports that a new schema does not exist",
-		Tests: tests{"test/sim": "TestAnIsolatedRegistryIsUnavailable"},
+		Tests: tests{"test/fake/sim": "TestAnIsolatedRegistryIsUnavailable"},
 		Edits: []edit{{
 			File: "internal/coordinator/binding/schemas.go",
 			Old:  `if err := s.o.Quorum.Sync(ctx); err != nil {`,

@@ -4,7 +4,7 @@ var remoteReadMutants = []mutant{
 	{
 		Name:  "remote-out-of-range",
 		Bug:   "a failing object store makes consumers reset their offsets",
-		Tests: tests{"test/sim": "TestRemoteTruncatedObjectIsADelayedRetriableError"},
+		Tests: tests{"test/fake/sim": "TestRemoteTruncatedObjectIsADelayedRetriableError"},
 		Edits: []edit{{
 			File: "internal/replica/remote.go",
 			Old:  `return fmt.Errorf("%w: %w", ErrRemote, err)`,

@@ -61,6 +61,6 @@ var repairMutants = []mutant{
 		Name:  "recopy-discards-the-last-copy",
 		Bug:   "a follower discards its log while the leader's is corrupt",
 		Edits: []edit{{File: "internal/replica/leader.go", Old: "missed && v.log.NeedsRepair():", New: "missed && v.log.NeedsRepair() && !MUTATED:"}},
-		Tests: tests{"test/replication": "TestAStaleReplicaKeepsTheLastIntactCopy"},
+		Tests: tests{"test/fake/replication": "TestAStaleReplicaKeepsTheLastIntactCopy"},
 	},
 }

@@ -74,7 +74,7 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-state-outlives-lost-tail",
 		Bug:   "a share group skips new records at the offsets of lost ones",
-		Tests: tests{"test/sim": "TestQueueAfterALostTail"},
+		Tests: tests{"test/fake/sim": "TestQueueAfterALostTail"},
 		Edits: []edit{{
 			File: "internal/share/fetch/reconcile.go",
 			Old:  `end < s.End():`,
@@ -84,7 +84,7 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-write-keeps-epoch-bound",
 		Bug:   "records that were accepted after a follower moved count as lost",
-		Tests: tests{"test/sim": "TestShareLocksSurviveAFollowerMove"},
+		Tests: tests{"test/fake/sim": "TestShareLocksSurviveAFollowerMove"},
 		Edits: []edit{{
 			File: "internal/share/fetch/store.go",
 			Old:  `return p.m.o.Store.Write(`,
@@ -94,7 +94,7 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-restores-deleted-state",
 		Bug:   "a fetch creates state that its group does not have",
-		Tests: tests{"test/sim": "TestQueueWithoutItsState"},
+		Tests: tests{"test/fake/sim": "TestQueueWithoutItsState"},
 		Edits: []edit{{
 			File: "internal/coordinator/binding/share_restore.go",
 			Old:  `err == nil && !slices`,

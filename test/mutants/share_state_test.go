@@ -34,7 +34,7 @@ var shareStateMutants = []mutant{
 	{
 		Name:  "dead-letter-no-resume",
 		Bug:   "a new leader writes pending dead letters only when a consumer fetches",
-		Tests: tests{"test/sim": "TestDeadLettersSurviveFailovers"},
+		Tests: tests{"test/fake/sim": "TestDeadLettersSurviveFailovers"},
 		Edits: []edit{{
 			File: "internal/coordinator/sharestate/machine.go",
 			Old:  `m.o.Resume(key)`,
@@ -44,7 +44,7 @@ var shareStateMutants = []mutant{
 	{
 		Name:  "dead-letter-unreplicated",
 		Bug:   "a record is archived before its dead letter is replicated",
-		Tests: tests{"test/sim": "TestDeadLettersWaitForTheReplicas"},
+		Tests: tests{"test/fake/sim": "TestDeadLettersWaitForTheReplicas"},
 		Edits: []edit{{
 			File: "internal/replica/write.go",
 			Old:  `(w.end, true, waiter)`,
@@ -54,7 +54,7 @@ var shareStateMutants = []mutant{
 	{
 		Name:  "dead-letter-no-opt-in",
 		Bug:   "dead letters go to a topic that has not opted in",
-		Tests: tests{"test/sim": "TestForbiddenDeadLetterTopics"},
+		Tests: tests{"test/fake/sim": "TestForbiddenDeadLetterTopics"},
 		Edits: []edit{{
 			File: "internal/share/deadletter/writer.go",
 			Old:  `.DeadLetterQueue {`,

@@ -5,8 +5,8 @@ var takeoverMutants = []mutant{
 		Name: "coordinator-without-proof",
 		Bug:  "a replaced coordinator responds from its stale state",
 		Tests: tests{
-			"test/replication": "TestAnIsolatedCoordinatorAcknowledgesNoRepeatedCommit",
-			"test/sim":         "TestOffsetsDoNotGoBackWhenTheCoordinatorIsCutOff",
+			"test/fake/replication": "TestAnIsolatedCoordinatorAcknowledgesNoRepeatedCommit",
+			"test/fake/sim":         "TestOffsetsDoNotGoBackWhenTheCoordinatorIsCutOff",
 		},
 		Edits: []edit{{
 			File: "internal/coordinator/leadership.go",
@@ -17,7 +17,7 @@ var takeoverMutants = []mutant{
 	{
 		Name:  "coordinator-trusts-its-lease",
 		Bug:   "a coordinator that has missed a planned election returns stale offsets",
-		Tests: tests{"test/replication": "TestACoordinatorThatMissesAnElectionReturnsNoState"},
+		Tests: tests{"test/fake/replication": "TestACoordinatorThatMissesAnElectionReturnsNoState"},
 		Edits: []edit{{
 			File: "internal/coordinator/leadership.go",
 			Old:  `&& res.Lease {`,
@@ -57,7 +57,7 @@ var takeoverMutants = []mutant{
 	{
 		Name:  "isolated-leader-keeps-clients",
 		Bug:   "clients wait at an isolated leader until their requests time out",
-		Tests: tests{"test/replication": "TestClientsLeaveAnIsolatedLeader"},
+		Tests: tests{"test/fake/replication": "TestClientsLeaveAnIsolatedLeader"},
 		Edits: []edit{{
 			File: "internal/replica/deposed.go",
 			Old:  `if m.o.Isolated == nil ||`,
@@ -67,7 +67,7 @@ var takeoverMutants = []mutant{
 	{
 		Name:  "lost-marker-ignored",
 		Bug:   "a commit covers an earlier transaction that has lost its marker",
-		Tests: tests{"test/replication": "TestALostMarkerCommitsNothing"},
+		Tests: tests{"test/fake/replication": "TestALostMarkerCommitsNothing"},
 		Edits: []edit{{
 			File: "internal/storage/producers/lost_markers.go",
 			Old:  `p.txnStart < 0 {`,
@@ -77,7 +77,7 @@ var takeoverMutants = []mutant{
 	{
 		Name:  "lost-marker-forgotten",
 		Bug:   "the next leader after an unclean election lets a commit cover aborted records",
-		Tests: tests{"test/replication": "TestALostMarkerCommitsNothing"},
+		Tests: tests{"test/fake/replication": "TestALostMarkerCommitsNothing"},
 		Edits: []edit{{
 			File: "internal/replica/isr.go",
 			Old:  `c.Recovering = p.lead.inherited`,

@@ -24,7 +24,7 @@ var tieredReplicaMutants = []mutant{
 	{
 		Name:  "tier-divergent-leader",
 		Bug:   "a leader keeps a log that diverges below the tiered end",
-		Tests: tests{"test/replication": "TestTheStoreWinsAnUncleanElection"},
+		Tests: tests{"test/fake/replication": "TestTheStoreWinsAnUncleanElection"},
 		Edits: []edit{{
 			File: "internal/replica/tier_align.go",
 			Old:  `epoch != t.LastEpoch`,
@@ -34,7 +34,7 @@ var tieredReplicaMutants = []mutant{
 	{
 		Name:  "tier-commit-aborted",
 		Bug:   "a rewritten marker commits an aborted transaction",
-		Tests: tests{"test/replication": "TestTheStoreWinsAnUncleanElection"},
+		Tests: tests{"test/fake/replication": "TestTheStoreWinsAnUncleanElection"},
 		Edits: []edit{{
 			File: "internal/replica/tier_align.go",
 			Old:  `Commit: commit}`,

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// The tests with a source are in test/mirror.
+// The tests with a source are in test/fake/mirror.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // running returns Sources whose files are in the map, by mirror, and the function that ends Run.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -77,7 +77,7 @@ var servedLine = regexp.MustCompile(`CreateTopics served (\S+) later`)
 
 // failover runs the integration test of a killed leader for 20 rounds and reads its times.
 func (b *bench) failover(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-timeout", "20m", "-v", "-run", "^TestLeaderKilledUnderMetadataLoad$", "./test/integration")
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-timeout", "20m", "-v", "-run", "^TestLeaderKilledUnderMetadataLoad$", "./test/process/integration")
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "TEST_KILLS=20", "TEST_BIN="+b.Bin)
 	if b.tls {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // worse is how many times as long as Kafka's the creation of a topic may take.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // restarts stops and starts the nodes of three in turn, while as many endless loops as there are cores run beside them.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
-	"github.com/chronik-stream/chronik/test/proctest/hosts"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest/hosts"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"syscall"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest/hosts"
+	"github.com/chronik-stream/chronik/test/harness/proctest/hosts"
 )
 
 // slowName is what -only selects the table of slow followers by.

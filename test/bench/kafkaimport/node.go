@@ -17,7 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 const (

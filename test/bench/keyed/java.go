@@ -12,7 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/test/bench/events"
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest/jvm"
+	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
 
 // javaClient is a running KeyedLoad.java.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // baselineCommit is release 0.3.0.

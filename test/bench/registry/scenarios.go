@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // cpu measures the broker's CPU-seconds per GB for a new topic. The batches have the Java producer's default size.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/chronik-stream/chronik/test/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // UseJournal stores the data of all later brokers on a new loop-mounted ext4 file system with a journal. It

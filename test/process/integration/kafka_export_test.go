@@ -1,0 +1,49 @@
+package integration
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/test/harness/proctest"
+)
+
+// TestKafkaExportCommand needs no Kafka; test/interop/migration starts one on the result.
+func TestKafkaExportCommand(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the binary")
+	}
+	n := proctest.Run(t, proctest.Config{Nodes: 1}).Nodes[0]
+	file := filepath.Join(t.TempDir(), "cluster.snapshot")
+	export := func(code int, want string, args ...string) {
+		t.Helper()
+		cmd := exec.Command(n.Args()[0], append([]string{"kafka", "export", "--data-dir", n.DataDir}, args...)...)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
+			t.Fatalf("%q: want exit code %d and %q, got %v:\n%s", args, code, want, cmd.ProcessState, out)
+		}
+	}
+	export(2, "specify either")
+	export(1, "is in use", "--write-snapshot", file)
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	export(1, "was not overwritten", "--write-snapshot", n.LogFile)
+	export(1, "not an intact snapshot", "--snapshot", n.LogFile)
+	export(0, "its defaults for log.retention.ms", "--write-snapshot", file, "--dry-run", "-o", "log.retention.ms=-1")
+	if _, err := os.Stat(filepath.Join(n.DataDir, "clean-shutdown")); err != nil {
+		t.Fatalf("after a dry run: %v", err)
+	}
+	for range 2 {
+		export(0, "exported", "--write-snapshot", file, "--yes")
+	}
+
+	n.As("standalone", "-o", "kafka.import=true")
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.WaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}

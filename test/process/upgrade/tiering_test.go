@@ -1,0 +1,42 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/history"
+)
+
+// storeFlags returns the flags for a directory store.
+func storeFlags(dir string) (flags []string) {
+	for name, value := range history.WithTierProperties(map[string]string{}, "file://"+filepath.ToSlash(dir)) {
+		flags = append(flags, "-o", name+"="+value)
+	}
+	return flags
+}
+
+func enableTiering(topic string) []string {
+	return []string{"topic", "alter", topic, "-c", "remote.storage.enable=true", "-c", "segment.ms=1000", "-c", "local.retention.ms=1000"}
+}
+
+// tier enables tiering, and waits until the leaders have the existing records only in the store.
+func (r *rolling) tier(topics ...string) {
+	r.t.Helper()
+	for _, topic := range topics {
+		r.done(enableTiering(topic)...)
+	}
+	wait.For(r.t, "the eviction of the first segments", func() error {
+		starts, err := r.adm.ListLocalLogStartOffsets(r.ctx, topics...)
+		starts.Each(func(o kadm.ListedOffset) {
+			if o.Offset <= 0 {
+				err = fmt.Errorf("%+v", o)
+			}
+		})
+		return err
+	})
+}
