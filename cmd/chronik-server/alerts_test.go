@@ -36,14 +36,14 @@ func TestEveryAlertIsDocumentedAndTested(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(readText(t, alertsFile)), &file); err != nil {
 		t.Fatal(err)
 	}
-	manual := readText(t, filepath.Join(top, "docs", "reference", "ALERTS.md"))
+	manual := readText(t, filepath.Join(top, "docs", "reference", "alerts.md"))
 	tests := readText(t, strings.Replace(alertsFile, ".yml", "_test.yml", 1))
 	for _, r := range file.Groups[0].Rules {
 		if severity := r.Labels["severity"]; r.Annotations["summary"] == "" || severity != "page" && severity != "ticket" {
 			t.Errorf("%s needs a summary and the severity page or ticket", r.Alert)
 		}
 		if !strings.Contains(manual, "`"+r.Alert+"`") {
-			t.Errorf("docs/reference/ALERTS.md does not mention %s", r.Alert)
+			t.Errorf("docs/reference/alerts.md does not mention %s", r.Alert)
 		}
 		if !strings.Contains(tests, r.Alert) {
 			t.Errorf("%s has no test", r.Alert)

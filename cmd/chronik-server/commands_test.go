@@ -73,7 +73,7 @@ func documentedMetrics(t *testing.T, ts *testscript.TestScript, adminPort int) {
 	ts.Check(err)
 	has := map[string]bool{"kafka_exporter": true, "kafka_import": true, "kafka_cleanshutdown": true} // a program and two files
 	// The generated page also has the metrics that appear only once their feature is in use.
-	served = append(served, readText(t, top+"/docs/reference/METRICS.md")...)
+	served = append(served, readText(t, top+"/docs/reference/metrics.md")...)
 	for _, name := range metric.FindAllString(string(served), -1) {
 		has[name] = true
 	}

@@ -16,7 +16,7 @@ import (
 // dotted is a name in backticks that may be a property.
 var dotted = regexp.MustCompile("`(-o )?([a-z]+(\\.[a-z]+)+)(=[^`]*)?`")
 
-var generatedPages = []string{"CLI.md", "COMPATIBILITY.md", "CONFIGURATION.md", "METRICS.md", "MUTANTS.md", "PROTOCOL.md"}
+var generatedPages = []string{"cli.md", "compatibility.md", "configuration.md", "metrics.md", "mutants.md", "protocol.md"}
 
 // Properties that the documents name exist.
 func TestDocumentsNameRealProperties(t *testing.T) {

@@ -11,13 +11,13 @@ import (
 	"testing"
 )
 
-// The README's headline figures are copies of results in docs/BENCHMARKS.md.
+// The README's headline figures are copies of results in docs/benchmarks.md.
 func TestHeadlineFiguresMatchTheBenchmarks(t *testing.T) {
-	benchmarks := readText(t, filepath.Join(top, "docs", "BENCHMARKS.md"))
+	benchmarks := readText(t, filepath.Join(top, "docs", "benchmarks.md"))
 	row := func(start string) []string {
 		_, rest, found := strings.Cut(benchmarks, "\n| "+start+" | ")
 		if !found {
-			t.Fatalf("docs/BENCHMARKS.md has no row %q", start)
+			t.Fatalf("docs/benchmarks.md has no row %q", start)
 		}
 		cells, _, _ := strings.Cut(rest, " |\n")
 		return strings.Split(cells, " | ")
@@ -45,7 +45,7 @@ func TestHeadlineFiguresMatchTheBenchmarks(t *testing.T) {
 // The terms that Kafka operators search for lead to a section about them.
 func TestManualHasHeadingsForKafkaTerms(t *testing.T) {
 	for term, page := range map[string]string{
-		"CA": "SECURITY.md", "mTLS": "SECURITY.md", "ISR": "GUARANTEES.md", "tombstones": "operations/partitions.md",
+		"CA": "operations/security.md", "mTLS": "operations/security.md", "ISR": "guarantees.md", "tombstones": "operations/partitions.md",
 		"decommission": "operations/nodes.md", "rolling upgrade": "operations/upgrades.md", "backup": "operations/backup.md",
 		"quorum loss": "operations/recovery.md", "consumer lag": "operations/monitoring.md",
 	} {
@@ -55,19 +55,19 @@ func TestManualHasHeadingsForKafkaTerms(t *testing.T) {
 	}
 }
 
-func TestReferenceIndexIsComplete(t *testing.T) {
-	reference := filepath.Join(top, "docs", "reference")
-	index := filepath.Join(reference, "README.md")
+func TestIndexIsComplete(t *testing.T) {
+	manual := filepath.Join(top, "docs")
+	index := filepath.Join(manual, "README.md")
 	pages := documents(t)
 	for file := range pages {
-		relative, err := filepath.Rel(reference, file)
+		relative, err := filepath.Rel(manual, file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		relative = filepath.ToSlash(relative)
-		belongs := !strings.HasPrefix(relative, "../") || strings.HasPrefix(relative, "../adr/")
+		belongs := !strings.HasPrefix(relative, "../")
 		if belongs && file != index && !strings.Contains(pages[index], "]("+relative+")") {
-			t.Errorf("docs/reference/README.md does not link to %s", relative)
+			t.Errorf("docs/README.md does not link to %s", relative)
 		}
 	}
 }
@@ -88,13 +88,13 @@ func TestGuaranteesNameRealTests(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	named := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(readText(t, filepath.Join(top, "docs", "GUARANTEES.md")), -1)
+	named := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(readText(t, filepath.Join(top, "docs", "guarantees.md")), -1)
 	if len(named) == 0 {
-		t.Error("docs/GUARANTEES.md names no tests")
+		t.Error("docs/guarantees.md names no tests")
 	}
 	for _, name := range named {
 		if !declared[name] {
-			t.Errorf("docs/GUARANTEES.md names %s, which does not exist", name)
+			t.Errorf("docs/guarantees.md names %s, which does not exist", name)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // hereDocument is the text of a file in a command.
 var hereDocument = regexp.MustCompile(`(?s)<<'END'\n.*?\nEND\n`)
 
-// The commands of docs/SECURITY.md lead from an empty directory to a cluster that lets in nobody but its users, and those as far as their rights go. The
+// The commands of docs/operations/security.md lead from an empty directory to a cluster that lets in nobody but its users, and those as far as their rights go. The
 // other examples of the page work there. test/interop/clients takes those for an open cluster.
 func TestFromNothingToASecuredCluster(t *testing.T) {
 	if testing.Short() {
@@ -24,7 +24,7 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("the commands are written for sh, which is not here")
 	}
-	all := blocks(t, "docs/SECURITY.md", "Set up a secured cluster")
+	all := blocks(t, "docs/operations/security.md", "Set up a secured cluster")
 	commands := 0
 	for _, b := range all {
 		commands += strings.Count(hereDocument.ReplaceAllString(b.text, "\n"), "\n")
@@ -63,10 +63,10 @@ func TestMutualTLSExample(t *testing.T) {
 	ports := freePorts(t)
 	const list = "exec chronik-server topic list -b localhost:9092 -X ssl.ca.location=ca.pem"
 	const check = "! " + list + "\nstderr certificate\n" + list + " -X ssl.keystore.location=billing.pem\nstdout orders\n"
-	runSecured(t, ports, documentScript(blocks(t, "docs/SECURITY.md", mutualTLSSection), ports.replacer(), ports.replacer().Replace(check)))
+	runSecured(t, ports, documentScript(blocks(t, "docs/operations/security.md", mutualTLSSection), ports.replacer(), ports.replacer().Replace(check)))
 }
 
-// runSecured runs a script made of the examples of docs/SECURITY.md.
+// runSecured runs a script made of the examples of docs/operations/security.md.
 func runSecured(t *testing.T, ports ports, script string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "secured.txtar")
@@ -89,9 +89,9 @@ func runSecured(t *testing.T, ports ports, script string) {
 func otherExamples(t *testing.T, first []block) (script, files string) {
 	t.Helper()
 	here := strings.NewReplacer("broker-1", "localhost", "/etc/chronik/", "")
-	elsewhere := slices.Concat(first, blocks(t, "docs/SECURITY.md", mutualTLSSection), blocks(t, "docs/SECURITY.md", "Secure a running cluster"))
+	elsewhere := slices.Concat(first, blocks(t, "docs/operations/security.md", mutualTLSSection), blocks(t, "docs/operations/security.md", "Secure a running cluster"))
 	var b strings.Builder
-	for _, example := range blocks(t, "docs/SECURITY.md", "") {
+	for _, example := range blocks(t, "docs/operations/security.md", "") {
 		if slices.Contains(elsewhere, example) {
 			continue
 		}

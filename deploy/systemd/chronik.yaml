@@ -1,5 +1,5 @@
 # /etc/chronik/chronik.yaml: settings that all nodes share. For all properties, run
-# "chronik-server config reference" or see docs/reference/CONFIGURATION.md.
+# "chronik-server config reference" or see docs/reference/configuration.md.
 
 log.format: json
 

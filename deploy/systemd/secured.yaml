@@ -1,5 +1,5 @@
 # /etc/chronik/chronik.yaml of a cluster with TLS, SASL and ACLs: settings that all nodes share.
-# docs/SECURITY.md explains each property and how to create the certificates.
+# docs/operations/security.md explains each property and how to create the certificates.
 
 log.format: json
 

@@ -1,4 +1,4 @@
-// Package backup writes restore points to the object store, and expires them. See docs/ARCHITECTURE.md for the design,
+// Package backup writes restore points to the object store, and expires them. See docs/development/architecture.md for the design,
 // and package point for what a point contains.
 //
 // The broker that sweeps the store is the coordinator. It keeps the catalog of uploaded records, and writes a point in

@@ -21,18 +21,18 @@ const (
 	controller             // any broker; it forwards the request to the active controller
 )
 
-// String returns the name that docs/reference/PROTOCOL.md gives it.
+// String returns the name that docs/reference/protocol.md gives it.
 func (w where) String() string {
 	return [...]string{"any broker", "partition leader", "group coordinator", "transaction coordinator", "controller, forwarded"}[w]
 }
 
-// row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/PROTOCOL.md are made from it.
+// row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/protocol.md are made from it.
 type row struct {
 	key      int16
 	name     string
 	min, max int16 // versions
 	where    where
-	note     string           // the parts of the API that are not served, for docs/reference/PROTOCOL.md
+	note     string           // the parts of the API that are not served, for docs/reference/protocol.md
 	feature  metadata.Feature // the level from which ApiVersions lists the API; zero: always
 	rights   []right          // what the client must be allowed to do; none for an API that is free
 	isFree   bool

@@ -40,7 +40,7 @@ var releasedTags = []struct {
 	{"ListPartitionReassignments", 10_031, "a BalanceStatus (`proto/cluster/v1`)"},
 }
 
-// extensionsSection is the part of docs/reference/PROTOCOL.md about Chronik's additions.
+// extensionsSection is the part of docs/reference/protocol.md about Chronik's additions.
 func extensionsSection() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `

@@ -14,7 +14,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// autoCreateTimeout is how long Metadata waits for topics to be created (docs/adr/0003-metadata-waits-for-topics-it-creates.md).
+// autoCreateTimeout is how long Metadata waits for topics to be created (docs/development/adr/0003-metadata-waits-for-topics-it-creates.md).
 // It is short because the request may name other topics, which exist, and the controller may not answer.
 const autoCreateTimeout = 3 * time.Second
 

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Most batches are appended without a look at their records (docs/adr/0002-batches-are-not-opened.md). This file opens the
+// Most batches are appended without a look at their records (docs/development/adr/0002-batches-are-not-opened.md). This file opens the
 // others, which means that it decompresses them and reads their records: batches for topics with produce.validation=records
 // or schema validation, for compacted topics, whose records need keys, batches with another compression than compression.type,
 // and compressed ones whose header cannot be right about time. It runs on the connection's reader. As many batches are open at

@@ -10,11 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-var update = flag.Bool("update", false, "write docs/reference/PROTOCOL.md anew")
+var update = flag.Bool("update", false, "write docs/reference/protocol.md anew")
 
-// TestProtocolPage holds docs/reference/PROTOCOL.md against the API table it is made from.
+// TestProtocolPage holds docs/reference/protocol.md against the API table it is made from.
 func TestProtocolPage(t *testing.T) {
-	const path = "../../docs/reference/PROTOCOL.md"
+	const path = "../../docs/reference/protocol.md"
 	want := protocolPage()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
@@ -23,7 +23,7 @@ func TestProtocolPage(t *testing.T) {
 	}
 	got, err := os.ReadFile(path)
 	if err != nil || string(got) != want {
-		t.Errorf("docs/reference/PROTOCOL.md is not what the API table says (%v): go test ./internal/broker -run TestProtocolPage -update", err)
+		t.Errorf("docs/reference/protocol.md is not what the API table says (%v): go test ./internal/broker -run TestProtocolPage -update", err)
 	}
 }
 

@@ -172,7 +172,7 @@ func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {
 	return op, false
 }
 
-// rightsText is what docs/reference/PROTOCOL.md says of the rights.
+// rightsText is what docs/reference/protocol.md says of the rights.
 func (r *row) rightsText() string {
 	if r.isFree {
 		return "none"

@@ -17,7 +17,7 @@ import (
 // Commands returns the command tree, for generating documentation.
 func Commands() *cobra.Command { return (&Program{}).root() }
 
-// WriteReference writes docs/reference/CLI.md: every command with its flags, as Markdown.
+// WriteReference writes docs/reference/cli.md: every command with its flags, as Markdown.
 func WriteReference(w io.Writer) error {
 	root := Commands()
 	var b bytes.Buffer
@@ -31,7 +31,7 @@ func WriteReference(w io.Writer) error {
 		"Commands connect to the nodes in `-b host:port,...` or `CHRONIK_BOOTSTRAP_SERVER`. The node flags `--kafka-port`, `--bind-addr`,\n" +
 		"`--advertised-addr` and `--config` also select the bootstrap node, and take precedence over the environment. The default is\n" +
 		"the local port in `CHRONIK_KAFKA_PORT` or `CHRONIK_CONFIG`, or else localhost:9092. For TLS and authentication, see\n" +
-		"[Security details](SECURITY-DETAILS.md#client-properties).\n\n" +
+		"[Security details](security.md#client-properties).\n\n" +
 		"Shell completion includes the names of topics, groups and configurations: `source <(chronik-server completion bash)`. It also\n" +
 		"supports `zsh`, `fish` and `powershell`.\n")
 	for _, group := range root.Groups() {

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var update = flag.Bool("update", false, "write docs/reference/CLI.md anew")
+var update = flag.Bool("update", false, "write docs/reference/cli.md anew")
 
-const referencePath = "../../docs/reference/CLI.md"
+const referencePath = "../../docs/reference/cli.md"
 
 func TestReferenceIsUpToDate(t *testing.T) {
 	var b bytes.Buffer
@@ -33,7 +33,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(have), b.String()); diff != "" {
-		t.Errorf("docs/reference/CLI.md is out of date: go generate ./internal/cli\n%s", diff)
+		t.Errorf("docs/reference/cli.md is out of date: go generate ./internal/cli\n%s", diff)
 	}
 }
 
@@ -58,7 +58,7 @@ func validCommand(line string) error {
 
 var commandInText = regexp.MustCompile("(?m)`(chronik-server [^`\n]*)`|^ *(chronik-server .*)$")
 
-// The commands that the manual names are there, with their flags. CLI.md is made from them.
+// The commands that the manual names are there, with their flags. cli.md is made from them.
 func TestManualNamesRealCommands(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.md", "deploy/*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
@@ -70,7 +70,7 @@ func TestManualNamesRealCommands(t *testing.T) {
 	}
 	found := 0
 	for _, file := range files {
-		if filepath.Base(file) == "CLI.md" {
+		if filepath.Base(file) == "cli.md" {
 			continue
 		}
 		text, err := os.ReadFile(file)

@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
-var update = flag.Bool("update", false, "write docs/reference/CONFIGURATION.md anew")
+var update = flag.Bool("update", false, "write docs/reference/configuration.md anew")
 
 func load(t *testing.T, src Sources) *Config {
 	t.Helper()
@@ -191,7 +191,7 @@ func TestEveryTopicConfigOfKafkaIsKnown(t *testing.T) {
 }
 
 func TestReferenceIsUpToDate(t *testing.T) {
-	const path = "../../docs/reference/CONFIGURATION.md"
+	const path = "../../docs/reference/configuration.md"
 	var b strings.Builder
 	if err := WriteReference(&b); err != nil {
 		t.Fatal(err)
@@ -206,7 +206,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != b.String() {
-		t.Errorf("docs/reference/CONFIGURATION.md differs from the table: make generate")
+		t.Errorf("docs/reference/configuration.md differs from the table: make generate")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// WriteReference writes the reference of every property as Markdown: docs/reference/CONFIGURATION.md. Properties without effect are in one table
+// WriteReference writes the reference of every property as Markdown: docs/reference/configuration.md. Properties without effect are in one table
 // at its end.
 func WriteReference(w io.Writer) error {
 	var b strings.Builder
@@ -158,7 +158,7 @@ A property takes its value from the first of these sources that sets it:
 3. The YAML file named by ` + "`--config`" + ` or ` + "`CHRONIK_CONFIG`" + `, as in ` + "`num.partitions: 3`" + `.
 4. The default.
 
-A node also reads [Kafka's server.properties and image variables](../KAFKA.md#use-kafkas-configuration).
+A node also reads [Kafka's server.properties and image variables](../migration/configuration.md#use-kafkas-configuration).
 
 An unknown name is an error in the sources listed above. An empty environment variable is ignored, except for
 ` + "`ssl.endpoint.identification.algorithm`" + `, whose empty value disables host name verification.

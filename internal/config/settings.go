@@ -10,7 +10,7 @@ import (
 const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 // Settings holds the typed value of every broker property. A field's comment names its property, which the table and
-// docs/reference/CONFIGURATION.md describe.
+// docs/reference/configuration.md describe.
 type Settings struct {
 	NodeID         int32  // node.id
 	KafkaPort      int32  // kafka.port; 0 takes a free one

@@ -3,7 +3,7 @@
 // Check only reads, and returns a Plan. Plan.Import moves Kafka's files into kafka.original, and builds Chronik's
 // logs from hard links to them. The originals never change, so an interrupted import starts over from them, and Undo
 // only has to move them back. Finish removes them. A journal records the phase;
-// docs/reference/formats/kafka-import.md has the order of the writes.
+// docs/development/formats/kafka-import.md has the order of the writes.
 //
 // Logs are processed in parallel, and no goroutine outlives a call.
 package kafkadata

@@ -544,9 +544,9 @@ func testGolden(t *testing.T, n string, img *metadata.Image, recs []*metadatav1.
 	same(t, "golden snapshot", img, restored)
 }
 
-// The bytes in docs/reference/formats/metadata-log.md are those that Encode and WriteSnapshot write.
+// The bytes in docs/development/formats/metadata-log.md are those that Encode and WriteSnapshot write.
 func TestDocumentedBytes(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/reference/formats/metadata-log.md")
+	doc, err := os.ReadFile("../../docs/development/formats/metadata-log.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// A snapshot is a header, frames of records, and an end (docs/reference/formats/metadata-log.md has the layout). Every part has
+// A snapshot is a header, frames of records, and an end (docs/development/formats/metadata-log.md has the layout). Every part has
 // a CRC-32C, and the end has the number of records and the digest of the image. So missing or damaged bytes, and fields
 // that this codec forgets, are found before the image is used.
 

@@ -337,7 +337,7 @@ func (n *Node) run(ctx context.Context) error {
 	n.warnOfAdminPort()
 	if list := n.cfg.WithoutEffect(); len(list) > 0 {
 		n.log.Warn("some configured properties have no effect", "properties", strings.Join(list, ", "),
-			"advice", "run 'chronik-server config validate', or see docs/reference/CONFIGURATION.md")
+			"advice", "run 'chronik-server config validate', or see docs/reference/configuration.md")
 	}
 	n.parts.start("audit", n.audit.Run)
 	n.parts.start("admin", n.admin.Run)

@@ -44,7 +44,7 @@ func (n *Node) logRaftPort() {
 	switch {
 	case n.raft == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()):
 		n.log.Warn("plaintext Raft port; anyone who can reach it has full control of the cluster", "raft", addr,
-			"advice", "keep it on a private network, or enable TLS; see docs/SECURITY.md")
+			"advice", "keep it on a private network, or enable TLS; see docs/operations/security.md")
 	case n.raft == nil:
 	case n.raft.Optional:
 		n.log.Warn("optional TLS on the Raft port; anyone who can reach it can act as a node", "raft", addr,

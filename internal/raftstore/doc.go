@@ -1,5 +1,5 @@
 // Package raftstore stores what Raft must keep across restarts: its log, its term and vote, and its snapshots.
-// docs/reference/formats/raft-store.md describes the layout.
+// docs/development/formats/raft-store.md describes the layout.
 //
 // One wrapper provides Raft's stores on either of two backends: raft-boltdb, or an in-memory backend that lets
 // tests simulate a crash. The wrapper stores a vote as one record, adds a CRC to every value, deletes entries

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-const golden = "testdata/v1" // raft.db and snapshots, as docs/reference/formats/raft-store.md describes them
+const golden = "testdata/v1" // raft.db and snapshots, as docs/development/formats/raft-store.md describes them
 
 func goldenEntry() *raft.Log {
 	return &raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: []byte("abc"), AppendedAt: time.Unix(1_700_000_000, 5).UTC()}
@@ -106,7 +106,7 @@ func writeGolden(t *testing.T) {
 	}
 }
 
-// The bytes that docs/reference/formats/raft-store.md shows.
+// The bytes that docs/development/formats/raft-store.md shows.
 func TestBytesInTheDocument(t *testing.T) {
 	for what, c := range map[string]struct {
 		got  []byte
@@ -124,7 +124,7 @@ func TestBytesInTheDocument(t *testing.T) {
 
 // The checksum of the meta.json that the document shows.
 func TestMetaInTheDocument(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/reference/formats/raft-store.md")
+	doc, err := os.ReadFile("../../docs/development/formats/raft-store.md")
 	if err != nil {
 		t.Fatal(err)
 	}

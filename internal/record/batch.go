@@ -1,5 +1,5 @@
 // Package record parses, validates and builds v2 record batches, the format in which records are sent and
-// stored. docs/reference/formats/record-batch.md has the byte layout.
+// stored. docs/development/formats/record-batch.md has the byte layout.
 //
 // A Batch is a view of bytes in a network buffer or a segment file. The broker stores and serves a producer's
 // batch unchanged. That requires only the header, so most batches are never opened: their records are neither

@@ -91,7 +91,7 @@ func BenchmarkBuild(b *testing.B) {
 	}
 }
 
-// BenchmarkValidation measures the check of a batch by its header, the check of each record, and compression with zstd. docs/adr/0002 has
+// BenchmarkValidation measures the check of a batch by its header, the check of each record, and compression with zstd. docs/development/adr/0002 has
 // the figures.
 func BenchmarkValidation(b *testing.B) {
 	for _, shape := range []struct{ records, size int }{{16, 1000}, {150, 85}, {1000, 1000}} {

@@ -14,7 +14,7 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkpointName is the file with the recovery points of all logs; docs/reference/formats/recovery-point.md.
+// checkpointName is the file with the recovery points of all logs; docs/development/formats/recovery-point.md.
 const checkpointName = "recovery-point"
 
 const (

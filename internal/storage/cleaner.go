@@ -49,7 +49,7 @@ type cleaner struct {
 	points   *offsetFile
 }
 
-// cleanPointsName is Kafka's file of clean points; docs/reference/formats/compaction.md.
+// cleanPointsName is Kafka's file of clean points; docs/development/formats/compaction.md.
 const cleanPointsName = "cleaner-offset-checkpoint"
 
 func newCleaner(d *Directory, o CleanerOptions) cleaner {

@@ -6,7 +6,7 @@
 //
 // A Directory is a data directory with its logs. Each Log is a subdirectory in Kafka's layout. It holds segment
 // files of record batches as the producers sent them, an offset index and a time index per segment, the leader
-// epochs, the topic id, and producer state snapshots. docs/reference/formats describes every file. Indexes,
+// epochs, the topic id, and producer state snapshots. docs/development/formats describes every file. Indexes,
 // epochs and snapshots are derived from the data. They may be missing or wrong, so every read that uses them
 // checks them against the data.
 //

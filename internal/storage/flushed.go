@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// flushedName is the file with the flushed offsets; docs/reference/formats/recovery-point.md. Its name ends in .tmp, because versions
+// flushedName is the file with the flushed offsets; docs/development/formats/recovery-point.md. Its name ends in .tmp, because versions
 // that do not keep it up to date remove all such files when they start.
 const flushedName = "flushed-offsets" + tmpSuffix
 

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// Names of files; docs/reference/formats describes them.
+// Names of files; docs/development/formats describes them.
 const (
 	logSuffix       = ".log"
 	indexSuffix     = ".index"

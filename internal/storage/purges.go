@@ -8,7 +8,7 @@ import (
 // Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A replica that has
 // the deleted value or the transaction's data, but not the purged record, can never catch up correctly. Each
 // log therefore tracks a purge offset, and package replica makes a follower that ends below it copy the log
-// again. See docs/reference/formats/compaction.md.
+// again. See docs/development/formats/compaction.md.
 //
 // The cleaner purges only below the durable clean point, so the clean point bounds the log's own purges after
 // a restart. A log that was copied from a leader also lacks what the leader had purged. That inherited offset

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// watermarksName is Kafka's file of high watermarks; docs/reference/formats/replication-offset-checkpoint.md.
+// watermarksName is Kafka's file of high watermarks; docs/development/formats/replication-offset-checkpoint.md.
 const watermarksName = "replication-offset-checkpoint"
 
 // watermarksEvery is how long the file may be behind a high watermark, unless DirectoryOptions say otherwise.

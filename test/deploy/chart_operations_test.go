@@ -15,7 +15,7 @@ const (
 	dataDir    = "/var/lib/kafka/data/chronik"
 )
 
-// operations follows the procedures of docs/KUBERNETES.md on one release of three nodes.
+// operations follows the procedures of docs/install/kubernetes.md on one release of three nodes.
 type operations struct {
 	*podRunner
 	records ledger

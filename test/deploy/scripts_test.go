@@ -89,7 +89,7 @@ func TestEveryLinkIsATool(t *testing.T) {
 		done`)
 }
 
-// The service definitions of docs/TESTING.md, for a job that runs in another container.
+// The service definitions of docs/applications/testing.md, for a job that runs in another container.
 func TestServiceContainer(t *testing.T) {
 	useContainers(t)
 	if _, err := podman.try("network", "exists", "job"); err != nil {

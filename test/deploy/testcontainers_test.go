@@ -34,7 +34,7 @@ func TestTestcontainers(t *testing.T) {
 
 // Each code block of the manual page is an excerpt of the tested file that the link after it names.
 func TestManualQuotesTheExamples(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(top, "docs/TESTING.md"))
+	page, err := os.ReadFile(filepath.Join(top, "docs/applications/testing.md"))
 	must(t, err)
 	excerpts := regexp.MustCompile("(?s)```(?:go|java|python|ts)\n(.*?)```.*?\\]\\(\\.\\./(test/.*?)\\)").FindAllSubmatch(page, -1)
 	if len(excerpts) == 0 {

@@ -30,7 +30,7 @@ func (s *Set) secureRaft(controller string) (closed string) {
 			s.Fail(&config.Error{
 				Place: s.inputs[protocolMap].Origin.Place, Name: protocolMap,
 				Why: fmt.Sprintf("the Raft port carries the traffic between nodes and cannot match the %s of listener %s: %s", s.protocol(model), model, obstacle),
-				Hint: "on all nodes, add RAFT:SSL to this map for mutual TLS (see docs/SECURITY.md), " +
+				Hint: "on all nodes, add RAFT:SSL to this map for mutual TLS (see docs/operations/security.md), " +
 					"or RAFT:PLAINTEXT to accept an unprotected port on a private network",
 			})
 			return ""

@@ -8,7 +8,7 @@
 //
 // # State
 //
-// Durable state is stored in the log, in Kafka's record formats (docs/reference/formats/consumer-offsets.md). Only
+// Durable state is stored in the log, in Kafka's record formats (docs/development/formats/consumer-offsets.md). Only
 // Apply changes it:
 //
 //   - a group's committed offsets, with one record per topic partition;

@@ -20,7 +20,7 @@ func unhex(t testing.TB, s string) []byte {
 	return b
 }
 
-// TestGoldenRecords holds the bytes that docs/reference/formats/consumer-offsets.md draws.
+// TestGoldenRecords holds the bytes that docs/development/formats/consumer-offsets.md draws.
 func TestGoldenRecords(t *testing.T) {
 	instance := "i"
 	for _, c := range []struct {

@@ -6,5 +6,5 @@
 // ErrChanged if anything that it read has changed, and the caller repeats it.
 //
 // The behavior and the error codes are those of Confluent Schema Registry 8.1, except that an ID or a GUID never gets
-// a second meaning. See docs/reference/formats/schema-registry.md for the records.
+// a second meaning. See docs/development/formats/schema-registry.md for the records.
 package schemas

@@ -192,7 +192,7 @@ func (s *State) applyMode(key Key, value []byte) error {
 
 // verify returns an error if the log has lost records that others depend on.
 func (s *State) verify() error {
-	const advice = `follow "Recover lost schemas" in docs/SCHEMAS.md`
+	const advice = `follow "Recover lost schemas" in docs/applications/schemas.md`
 	for v := range s.versions.under("") {
 		if s.Schema(v.ID) == nil {
 			return Errorf(CodeStore, "The registry has lost schema %d, which version %d of subject '%s' uses; %s.", v.ID, v.Number, v.Subject, advice)

@@ -56,7 +56,7 @@ func Advice(list []Leaderless) (lines []string) {
 
 // RegistryLossWarning states what an unclean election costs the schema registry.
 const RegistryLossWarning = "if " + metadata.SchemaRegistryTopic + " loses records, consumers cannot decode the records of the lost schemas; " +
-	`after an unclean election, follow "Recover lost schemas" in docs/SCHEMAS.md`
+	`after an unclean election, follow "Recover lost schemas" in docs/applications/schemas.md`
 
 // ScopeOf writes partitions as commands take them. Where there are many, it names their topics alone.
 func ScopeOf(list []Leaderless) string {

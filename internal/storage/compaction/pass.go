@@ -1,5 +1,5 @@
 // Package compaction decides which records a compacted log keeps: the latest record of each key. It works on
-// batches in memory. docs/reference/formats/compaction.md describes the rules.
+// batches in memory. docs/development/formats/compaction.md describes the rules.
 package compaction
 
 import (

@@ -1,5 +1,5 @@
 // Package datadir manages the files that describe a data directory as a whole: its identity, its process lock,
-// the clean shutdown marker, and the space reserved for a full disk. docs/reference/formats/data-directory.md
+// the clean shutdown marker, and the space reserved for a full disk. docs/development/formats/data-directory.md
 // describes them.
 package datadir
 

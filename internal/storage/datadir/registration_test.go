@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// registrationFile is a file as every version has to write and read it; docs/reference/formats/data-directory.md shows it.
+// registrationFile is a file as every version has to write and read it; docs/development/formats/data-directory.md shows it.
 const registrationFile = "version=1\nbroker.epoch=42\nbegun=AQEAAAAAAAAAAAAAAAAAAA\ncrc32c=d4921301\n"
 
 func TestRegistration(t *testing.T) {
@@ -61,7 +61,7 @@ func TestRegistration(t *testing.T) {
 }
 
 func TestRegistrationIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/formats/data-directory.md")
+	page, err := os.ReadFile("../../../docs/development/formats/data-directory.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// reserveName is the file that keeps space free; docs/reference/formats/data-directory.md.
+// reserveName is the file that keeps space free; docs/development/formats/data-directory.md.
 const reserveName = "reserve"
 
 // maxReserve is the size of the reserve; on a small disk it is a sixteenth of that.

@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Layout of a producer snapshot; docs/reference/formats/producer-snapshot.md has the diagram. It is Kafka's version 1, which keeps the last
+// Layout of a producer snapshot; docs/development/formats/producer-snapshot.md has the diagram. It is Kafka's version 1, which keeps the last
 // batch of a producer, followed by an appendix of ours with all five: without them a retry after a restart could be refused, or
 // taken for new. A log with markers has a second appendix. Kafka's readers do not look behind the entries.
 const (

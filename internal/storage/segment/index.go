@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// Sizes of the entries of the two indexes; docs/reference/formats/indexes.md has the diagrams.
+// Sizes of the entries of the two indexes; docs/development/formats/indexes.md has the diagrams.
 const (
 	OffsetEntrySize = 8
 	TimeEntrySize   = 12

@@ -2,7 +2,7 @@
 // io.ReaderAt, so the bytes can be in a file, in memory or in an object store.
 //
 // A Reader finds the batch at an offset, and a Scanner iterates over batches. The package opens no files and
-// starts no goroutines. docs/reference/formats describes the formats.
+// starts no goroutines. docs/development/formats describes the formats.
 package segment
 
 import (

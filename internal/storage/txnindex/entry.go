@@ -1,5 +1,5 @@
 // Package txnindex keeps the aborted transactions of a segment, which read_committed consumers need in order to
-// skip their records. docs/reference/formats/transaction-index.md describes the files.
+// skip their records. docs/development/formats/transaction-index.md describes the files.
 //
 // A .txnindex file has Kafka's format, which has no checksum, and a segment without aborted transactions has no
 // file. A Checkpoint supplies what is needed to detect a missing, corrupt or stale file. An Index keeps only a

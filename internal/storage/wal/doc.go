@@ -1,5 +1,5 @@
 // Package wal is the write-ahead log (WAL) that the partitions of a data directory share. It makes small appends
-// to many segment files durable with one write and one sync. docs/reference/formats/write-ahead-log.md describes
+// to many segment files durable with one write and one sync. docs/development/formats/write-ahead-log.md describes
 // its files.
 //
 // The WAL is a ring of frames, one per Commit. A position counts bytes since the WAL was created, so it never

@@ -231,7 +231,7 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		from, ok := levels[s.pkg]
 		if !ok {
-			t.Errorf("%s: package %s has no import level: add it to levels, and a line in docs/ARCHITECTURE.md", s.name, s.pkg)
+			t.Errorf("%s: package %s has no import level: add it to levels, and a line in docs/development/architecture.md", s.name, s.pkg)
 			continue
 		}
 		for _, imp := range s.ast.Imports {
@@ -255,9 +255,9 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-// TestThePageHasTheLevels compares the table of packages in docs/ARCHITECTURE.md with levels.
+// TestThePageHasTheLevels compares the table of packages in docs/development/architecture.md with levels.
 func TestThePageHasTheLevels(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/ARCHITECTURE.md")
+	page, err := os.ReadFile("../../../docs/development/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -278,20 +278,20 @@ func TestThePageHasTheLevels(t *testing.T) {
 	if !maps.Equal(listed, levels) {
 		for name, level := range levels {
 			if at, ok := listed[name]; !ok || at != level {
-				t.Errorf("docs/ARCHITECTURE.md has no row for %s with the level %d", name, level)
+				t.Errorf("docs/development/architecture.md has no row for %s with the level %d", name, level)
 			}
 		}
 		for name := range listed {
 			if _, ok := levels[name]; !ok {
-				t.Errorf("docs/ARCHITECTURE.md has a row for %s, which has no import level", name)
+				t.Errorf("docs/development/architecture.md has a row for %s, which has no import level", name)
 			}
 		}
 	}
 }
 
-// TestThePageNamesWhatIsThere looks for the files and functions that the steps in docs/ARCHITECTURE.md name: each is in a package of its row.
+// TestThePageNamesWhatIsThere looks for the files and functions that the steps in docs/development/architecture.md name: each is in a package of its row.
 func TestThePageNamesWhatIsThere(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/ARCHITECTURE.md")
+	page, err := os.ReadFile("../../../docs/development/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -311,7 +311,7 @@ func TestThePageNamesWhatIsThere(t *testing.T) {
 				found = found || err == nil && strings.Contains(string(source), name[strings.LastIndex(name, ".")+1:]+"(")
 			}
 			if !found {
-				t.Errorf("docs/ARCHITECTURE.md names %s, which is in none of %s", where[1], strings.TrimSpace(cells[2]))
+				t.Errorf("docs/development/architecture.md names %s, which is in none of %s", where[1], strings.TrimSpace(cells[2]))
 			}
 		}
 	}

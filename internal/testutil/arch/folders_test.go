@@ -40,7 +40,7 @@ func TestFoldersImportDown(t *testing.T) {
 			continue
 		}
 		if layerOf(from) < 0 {
-			t.Errorf("%s: folder %s has no layer: add it to layers and to docs/ARCHITECTURE.md", s.name, from)
+			t.Errorf("%s: folder %s has no layer: add it to layers and to docs/development/architecture.md", s.name, from)
 			continue
 		}
 		for _, imp := range s.ast.Imports {
@@ -53,7 +53,7 @@ func TestFoldersImportDown(t *testing.T) {
 }
 
 func TestThePageHasTheLayers(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/ARCHITECTURE.md")
+	page, err := os.ReadFile("../../../docs/development/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,6 +62,6 @@ func TestThePageHasTheLayers(t *testing.T) {
 		want.WriteString(strings.Join(layer, "  ") + "\n")
 	}
 	if !strings.Contains(string(page), want.String()) {
-		t.Errorf("docs/ARCHITECTURE.md does not list the layers as:\n%s", &want)
+		t.Errorf("docs/development/architecture.md does not list the layers as:\n%s", &want)
 	}
 }

@@ -7,5 +7,5 @@
 // The log start is in metadata.TierPointer, and rises without a new manifest. A manifest may therefore list objects
 // that have expired and were deleted. Callers skip everything that ends at or below the log start.
 //
-// docs/reference/formats/tier-manifest.md has the encoding.
+// docs/development/formats/tier-manifest.md has the encoding.
 package manifest

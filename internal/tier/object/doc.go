@@ -1,4 +1,4 @@
-// Package object encodes and decodes the data objects of tiered storage. docs/reference/formats/data-object.md has
+// Package object encodes and decodes the data objects of tiered storage. docs/development/formats/data-object.md has
 // the byte layout.
 //
 // An object is a run of record batches, unchanged from the log, followed by a footer. The footer divides the

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: chronik/backup/v1/point.proto
 
-// The stored form of restore points; see docs/reference/formats/backup-point.md. The fields correspond to the types of
+// The stored form of restore points; see docs/development/formats/backup-point.md. The fields correspond to the types of
 // package internal/backup/point. Field numbers are never reused. A field that a restore must not ignore needs a new format number.
 
 package backupv1

@@ -5,7 +5,7 @@
 // source: chronik/metadata/v1/metadata.proto
 
 // chronik.metadata.v1 defines the contents of the entries and snapshots of __raft_metadata.
-// docs/reference/formats/metadata-log.md describes the encoding.
+// docs/development/formats/metadata-log.md describes the encoding.
 //
 // Rules for this file:
 //   - Field numbers are never reused. Mark removed ones `reserved`.

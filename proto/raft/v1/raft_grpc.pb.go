@@ -1,5 +1,5 @@
 // The messages that the voters of __raft_metadata exchange. They map one to one to the messages of hashicorp/raft
-// and use one gRPC service. docs/reference/formats/raft-store.md describes the parts that are stored on disk.
+// and use one gRPC service. docs/development/formats/raft-store.md describes the parts that are stored on disk.
 //
 // Every message names its replicated log (topic and partition), so that a packet capture is readable and a second
 // Raft group could share the port. A receiver rejects messages for a log that it does not serve.

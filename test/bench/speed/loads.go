@@ -25,7 +25,7 @@ var (
 	group   = []string{"-sync", "group"}
 )
 
-// comparisons are the workloads of docs/reference/MEASUREMENTS.md. Each lasts long enough for /proc's 10 ms.
+// comparisons are the workloads of docs/development/measurements.md. Each lasts long enough for /proc's 10 ms.
 var comparisons = []comparison{
 	{
 		name: "produce-16k", what: "Produce 16 KiB batches, cached", options: caching, kfake: true,

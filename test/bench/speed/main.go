@@ -1,5 +1,5 @@
 // Command speed runs the same load against this broker and the floor broker (and against franz-go's kfake in
-// file mode), in interleaved rounds, and writes what came out into docs/reference/MEASUREMENTS.md.
+// file mode), in interleaved rounds, and writes what came out into docs/development/measurements.md.
 //
 //	make bench
 package main

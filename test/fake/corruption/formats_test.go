@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A kind is a kind of file in a data directory, as docs/reference/formats describes it.
+// A kind is a kind of file in a data directory, as docs/development/formats describes it.
 type kind struct {
 	name   string // the base name of glob by default
 	glob   string // below the data directory

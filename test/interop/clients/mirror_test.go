@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMoveFromKafka does what "Migrate with MirrorMaker" in docs/KAFKA.md says, with a real Kafka and three nodes: MirrorMaker copies topics and the place of a
+// TestMoveFromKafka does what docs/migration/mirrormaker.md says, with a real Kafka and three nodes: MirrorMaker copies topics and the place of a
 // group, whose consumer goes on here; then the producer does. Another topic goes the way back.
 func TestMoveFromKafka(t *testing.T) {
 	classPath(t, javaKafka)
-	settings, _ := steps(t, "KAFKA.md", "Migrate with MirrorMaker")
+	settings, _ := steps(t, "migration/mirrormaker.md", "Migrate with MirrorMaker")
 	if len(settings) != 2 {
 		t.Fatalf("%d examples of settings, want mm2.properties and what it has for the way back", len(settings))
 	}

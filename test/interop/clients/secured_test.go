@@ -94,7 +94,7 @@ func (a *application) more(ctx context.Context, t *testing.T, i int) {
 	}
 }
 
-// TestAnOpenClusterIsSecured takes the steps of docs/SECURITY.md with three open nodes, while idempotent producers and groups work. None of them has an error.
+// TestAnOpenClusterIsSecured takes the steps of docs/operations/security.md with three open nodes, while idempotent producers and groups work. None of them has an error.
 func TestAnOpenClusterIsSecured(t *testing.T) {
 	t.Parallel() // it mostly waits
 	ctx := patient(t)
@@ -104,7 +104,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings, commands := steps(t, "SECURITY.md", "Secure a running cluster")
+	settings, commands := steps(t, "operations/security.md", "Secure a running cluster")
 	restart := func(i int, settings string) {
 		t.Helper()
 		n := cl.Nodes[i]

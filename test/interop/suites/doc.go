@@ -5,7 +5,7 @@
 // For each suite testdata has a list of the tests that pass, which may only
 // grow, and a list of those that are left out, each with the reason. A test that
 // is in neither is a failure here, and so is one that fails, or skips itself. With -update what passes for the first
-// time is added, and COMPATIBILITY.md, which is made of the lists, is written.
+// time is added, and compatibility.md, which is made of the lists, is written.
 // -only REGEXP runs a part of a suite.
 //
 // kafka-go's and sarama's tests are wired to fixed ports, so they run in a

@@ -27,7 +27,7 @@ import (
 )
 
 var (
-	update = flag.Bool("update", false, "add what passes for the first time to testdata and write COMPATIBILITY.md")
+	update = flag.Bool("update", false, "add what passes for the first time to testdata and write compatibility.md")
 	only   = flag.String("only", "", "run only the top-level tests of a suite that match this regular expression")
 )
 
@@ -40,7 +40,7 @@ func selected(name string) bool {
 // suite is the tests of one module.
 type suite struct {
 	name, module, pkg string
-	how               string   // where it runs, for COMPATIBILITY.md
+	how               string   // where it runs, for compatibility.md
 	flags             []string // of the build
 	patch             []patch
 	without           []leftOut // beside those in its file, where it runs in another way

@@ -23,7 +23,7 @@ import (
 
 //go:generate go test -count=1 -tags invariant,synctests -run TestMetricsPage . -update
 
-var update = flag.Bool("update", false, "regenerate docs/reference/METRICS.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/metrics.md")
 
 const metricsIntro = `# Metrics
 
@@ -36,7 +36,7 @@ kafka_exporter. ` + "`make generate`" + ` generates this page.
 `
 
 func TestMetricsPage(t *testing.T) {
-	const path = "../../../docs/reference/METRICS.md"
+	const path = "../../../docs/reference/metrics.md"
 	var rows map[string]string
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Properties: map[string]string{
@@ -79,7 +79,7 @@ func TestMetricsPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("docs/reference/METRICS.md is out of date (%v); run make generate", err)
+		t.Errorf("docs/reference/metrics.md is out of date (%v); run make generate", err)
 	}
 }
 

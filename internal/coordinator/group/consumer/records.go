@@ -11,7 +11,7 @@ import (
 )
 
 // The record types of a consumer group, which are the versions of their keys. The values follow Kafka 4.4's schemas
-// (docs/reference/formats/consumer-offsets.md).
+// (docs/development/formats/consumer-offsets.md).
 const (
 	KeyGroup       int16 = 3
 	KeyProfile     int16 = 5
