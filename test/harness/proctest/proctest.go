@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -151,32 +150,6 @@ func New(c Config) (*Cluster, error) {
 		return cl, c.secure(cl.Nodes)
 	}
 	return cl, nil
-}
-
-// FreePorts returns ports that were free a moment ago, below the range from
-// which the kernel gives ports to outgoing connections, so that a node that is
-// down does not lose its port to a client's connection.
-func FreePorts(n int) ([]int, error) {
-	var held []net.Listener
-	defer func() {
-		for _, l := range held {
-			l.Close()
-		}
-	}()
-	var ports []int
-	start := 12000 + (os.Getpid()*97+int(time.Now().UnixNano()/1000))%15000
-	for p := start; len(ports) < n && p < start+4000; p++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
-		if err != nil {
-			continue
-		}
-		held = append(held, l)
-		ports = append(ports, p)
-	}
-	if len(ports) < n {
-		return nil, errors.New("proctest: too few free ports on 127.0.0.1")
-	}
-	return ports, nil
 }
 
 // Bootstrap returns the Kafka addresses of all nodes.
