@@ -35,7 +35,9 @@ func TestCommands(t *testing.T) {
 			"ready":      func(ts *testscript.TestScript, _ bool, _ []string) { waitReadyNodes(ts, ports, 1) },
 			"interrupt":  interrupt,
 			"waitmember": waitMember,
-			"metrics":    func(ts *testscript.TestScript, _ bool, _ []string) { documentedMetrics(t, ts, ports.kafka[0]+552) },
+			"metrics": func(ts *testscript.TestScript, _ bool, _ []string) {
+				documentedMetrics(t, ts, ports.kafka[0]+adminPortDistance)
+			},
 		},
 	})
 }

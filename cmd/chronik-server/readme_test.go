@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
+
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // TestMain lets scripts run this test binary as chronik-server.
@@ -176,40 +177,27 @@ func documentScript(blocks []block, ports *strings.Replacer, last string) string
 // the two behind it.
 type ports struct{ kafka, raft [3]int }
 
+// adminPortDistance is how far a node's default admin port is above its Kafka port.
+const adminPortDistance = 552
+
 func freePorts(t *testing.T) ports {
 	t.Helper()
-	var p ports
-	next := 12000 + os.Getpid()%10000
-	take := func(offsets ...int) int {
-		for ; next < 31000; next++ {
-			free := true
-			for _, o := range offsets {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", next+o))
-				if err != nil {
-					free = false
-					continue
-				}
-				l.Close()
-			}
-			if free {
-				next++
-				return next - 1
-			}
-		}
-		t.Fatal("no free ports")
-		return 0
+	raft, err := proctest.FreePorts(3)
+	if err != nil {
+		t.Fatal(err)
 	}
+	p := ports{raft: [3]int(raft)}
 	for i := range p.kafka {
-		p.kafka[i] = take(0, 552) // the admin port too
-	}
-	for i := range p.raft {
-		p.raft[i] = take(0)
+		p.kafka[i], err = proctest.FreePortPair(adminPortDistance)
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	return p
 }
 
 func (p ports) replacer() *strings.Replacer {
-	pairs := []string{"9644", strconv.Itoa(p.kafka[0] + 552)}
+	pairs := []string{"9644", strconv.Itoa(p.kafka[0] + adminPortDistance)}
 	for i := range 3 {
 		pairs = append(pairs, strconv.Itoa(9092+i), strconv.Itoa(p.kafka[i]), strconv.Itoa(5001+i), strconv.Itoa(p.raft[i]))
 	}
@@ -259,7 +247,7 @@ func waitReadyNodes(ts *testscript.TestScript, p ports, n int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	for i := range n {
-		url := fmt.Sprintf("http://127.0.0.1:%d/readyz", p.kafka[i]+552)
+		url := fmt.Sprintf("http://127.0.0.1:%d/readyz", p.kafka[i]+adminPortDistance)
 		for {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 			ts.Check(err)

@@ -209,7 +209,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	var file strings.Builder
 	for name, value := range map[string]string{
 		"listeners":  fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,SASL_PLAINTEXT://127.0.0.1:%d,SSL://127.0.0.1:%d", ports.kafka[0], ports.kafka[1], ports.kafka[2]),
-		"admin.addr": fmt.Sprintf("127.0.0.1:%d", ports.kafka[0]+552),
+		"admin.addr": fmt.Sprintf("127.0.0.1:%d", ports.kafka[0]+adminPortDistance),
 		"raft.addr":  fmt.Sprintf("127.0.0.1:%d", ports.raft[0]),
 		"data.dir":   filepath.Join(dir, "data"),
 		"log.level":  "debug",
@@ -245,7 +245,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	defer func() {
 		_ = node.Process.Kill()
 	}()
-	awaitPage(t, ports.kafka[0]+552, "/readyz", ended, &log)
+	awaitPage(t, ports.kafka[0]+adminPortDistance, "/readyz", ended, &log)
 
 	h.alter(ports.kafka[0])
 	h.login(ports.kafka[0], nil, false)
@@ -260,7 +260,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	}
 	h.login(ports.kafka[1], oauth.Auth{Token: h.plant("what is no token")}.AsMechanism(), true)
 	for _, page := range []string{"/metrics", "/healthz", "/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2", "/debug/pprof/heap?debug=1"} {
-		h.seen[page] = awaitPage(t, ports.kafka[0]+552, page, ended, &log)
+		h.seen[page] = awaitPage(t, ports.kafka[0]+adminPortDistance, page, ended, &log)
 	}
 	show := append([]string{"config", "show", "--origin"}, args[1:]...)
 	if err := h.run(env, show...); err != nil {

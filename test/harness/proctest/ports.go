@@ -39,6 +39,20 @@ func FreePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
+// FreePortPair reserves a port and the port at a distance above it, and returns the lower one.
+func FreePortPair(distance int) (int, error) {
+	for range 100 {
+		ports, err := FreePorts(1)
+		if err != nil {
+			return 0, err
+		}
+		if reserve(ports[0] + distance) {
+			return ports[0], nil
+		}
+	}
+	return 0, fmt.Errorf("proctest: found no two free ports at a distance of %d", distance)
+}
+
 func reserve(port int) bool {
 	addr := fmt.Sprintf("127.0.0.1:%d", port)
 	claim, err := net.ListenPacket("udp", addr)
