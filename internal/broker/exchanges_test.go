@@ -25,7 +25,7 @@ import (
 // them back. Each line is a frame in hex on one of the client's connections: > from the client, < from the broker. TestExchanges sends
 // the requests again and compares the responses with the file, byte by byte; -update writes them to the file. A file is recorded by
 //
-//	CHRONIK_RECORD=name CHRONIK_RECORD_BY='a shell command that uses $BOOTSTRAP and the topic exchange' go test ./internal/broker -run TestRecordExchange
+//	TEST_RECORD=name TEST_RECORD_BY='a shell command that uses $BOOTSTRAP and the topic exchange' go test ./internal/broker -run TestRecordExchange
 //	go test ./internal/broker -run TestExchanges -update
 
 // exchangeTopic makes the topic of all exchanges, for which the clock of clients may be ahead of the test's, and
@@ -158,7 +158,7 @@ func sameKeys(got, recorded, request []byte) []byte {
 
 // TestRecordExchange records a file while a command runs that uses a broker through a proxy.
 func TestRecordExchange(t *testing.T) {
-	name := os.Getenv("CHRONIK_RECORD")
+	name := os.Getenv("TEST_RECORD")
 	if name == "" {
 		t.Skip("for recording a file of testdata/exchanges")
 	}
@@ -174,7 +174,7 @@ func TestRecordExchange(t *testing.T) {
 	r := &recorder{}
 	var running sync.WaitGroup
 	running.Go(func() { r.serve(ln, b.tcp.Addr().String()) })
-	cmd := exec.Command("sh", "-ec", os.Getenv("CHRONIK_RECORD_BY"))
+	cmd := exec.Command("sh", "-ec", os.Getenv("TEST_RECORD_BY"))
 	cmd.Env = append(os.Environ(), "BOOTSTRAP="+ln.Addr().String())
 	out, err := cmd.CombinedOutput()
 	ln.Close()
@@ -183,7 +183,7 @@ func TestRecordExchange(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	t.Logf("%s", out)
-	b.must(os.WriteFile("testdata/exchanges/"+name+".txt", []byte("# "+name+": "+os.Getenv("CHRONIK_RECORD_BY")+"\n"+r.lines.String()), 0o644))
+	b.must(os.WriteFile("testdata/exchanges/"+name+".txt", []byte("# "+name+": "+os.Getenv("TEST_RECORD_BY")+"\n"+r.lines.String()), 0o644))
 }
 
 // recorder writes down the frames that pass a proxy.

@@ -86,7 +86,7 @@ func bubble(t *testing.T, ids []int32, f func(t *testing.T, w *world)) {
 					n.stop()
 				}
 			}
-			if t.Failed() && os.Getenv("CHRONIK_TEST_LOG") != "" {
+			if t.Failed() && os.Getenv("TEST_NODE_LOGS") != "" {
 				t.Log(w.log.String())
 			}
 		}()

@@ -512,14 +512,14 @@ func TestAReplacedDiskHasTheBeginningOfTheLog(t *testing.T) {
 	})
 }
 
-// A node ends at a write that the seed draws, and returns, while a single node grows to three or a disk is replaced. CHRONIK_MEMBER_SEEDS runs another number
+// A node ends at a write that the seed draws, and returns, while a single node grows to three or a disk is replaced. TEST_MEMBER_SEEDS runs another number
 // of seeds.
 func TestMembersChangeWhileNodesDie(t *testing.T) {
 	seeds := 6
 	if testing.Short() {
 		seeds = 2
 	}
-	if n, err := strconv.Atoi(os.Getenv("CHRONIK_MEMBER_SEEDS")); err == nil {
+	if n, err := strconv.Atoi(os.Getenv("TEST_MEMBER_SEEDS")); err == nil {
 		seeds = n
 	}
 	for seed := range uint64(seeds) {

@@ -21,11 +21,11 @@ import (
 // nodes. At the end all faults are healed. Then every node has every acknowledged topic, under the
 // id of the answer and created once; all images are equal; no term had two leaders.
 //
-// CHRONIK_SEEDS=from-to runs other seeds than the usual ones.
+// TEST_CLUSTER_SEEDS=from-to runs other seeds than the usual ones.
 func TestSchedules(t *testing.T) {
 	skipShort(t)
 	from, to := 1, 6
-	if s := os.Getenv("CHRONIK_SEEDS"); s != "" {
+	if s := os.Getenv("TEST_CLUSTER_SEEDS"); s != "" {
 		a, b, _ := strings.Cut(s, "-")
 		from, _ = strconv.Atoi(a)
 		to, _ = strconv.Atoi(b)

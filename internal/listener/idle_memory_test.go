@@ -17,10 +17,10 @@ const idleClients, idleTLS = 90, 40 << 10
 // TestIdleTLSConnectionsAreSmall: a connection that has served a request and waits for the next holds little. The clients are another process, so that
 // their memory does not count.
 func TestIdleTLSConnectionsAreSmall(t *testing.T) {
-	if addr := os.Getenv("CHRONIK_TEST_IDLE_CLIENTS"); addr != "" {
+	if addr := os.Getenv("TEST_IDLE_CLIENTS"); addr != "" {
 		var open []*tls.Conn
 		roots := x509.NewCertPool()
-		roots.AppendCertsFromPEM([]byte(os.Getenv("CHRONIK_TEST_CA")))
+		roots.AppendCertsFromPEM([]byte(os.Getenv("TEST_CA")))
 		for range idleClients {
 			c, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: roots, ServerName: "localhost"})
 			if err != nil {
@@ -49,7 +49,7 @@ func TestIdleTLSConnectionsAreSmall(t *testing.T) {
 	}
 	before := used()
 	cmd := exec.Command(os.Args[0], "-test.run", "^TestIdleTLSConnectionsAreSmall$")
-	cmd.Env = append(os.Environ(), "CHRONIK_TEST_IDLE_CLIENTS="+f.l.ports[0].Addr().String(), "CHRONIK_TEST_CA="+string(tlsKeys(t).ca.PEM))
+	cmd.Env = append(os.Environ(), "TEST_IDLE_CLIENTS="+f.l.ports[0].Addr().String(), "TEST_CA="+string(tlsKeys(t).ca.PEM))
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -514,7 +514,7 @@ func testGolden(t *testing.T, n string, img *metadata.Image, recs []*metadatav1.
 	if err != nil {
 		t.Fatal(err)
 	}
-	if os.Getenv("CHRONIK_GOLDEN") != "" {
+	if os.Getenv("TEST_GOLDEN") != "" {
 		for name, b := range map[string][]byte{entryFile: data, snapshotFile: snapshotOf(t, img)} {
 			if err := os.WriteFile(name, b, 0o644); err != nil {
 				t.Fatal(err)

@@ -591,7 +591,7 @@ func (c *cluster) end() {
 	for _, w := range c.history.wrong {
 		c.t.Error(w)
 	}
-	if c.t.Failed() && os.Getenv("CHRONIK_TEST_LOGS") != "" {
+	if c.t.Failed() && os.Getenv("TEST_NODE_LOGS") != "" {
 		for _, n := range c.nodes {
 			c.t.Logf("---- %s\n%s", n.name, n.logs)
 		}

@@ -19,7 +19,7 @@ import (
 // Everything that the store reported as durable is there after kill -9, and the log has no hole,
 // whether the process was appending, voting, or deleting a prefix or a suffix.
 func TestBoltSurvivesKill(t *testing.T) {
-	if dir := os.Getenv("CHRONIK_TEST_VICTIM"); dir != "" {
+	if dir := os.Getenv("TEST_VICTIM"); dir != "" {
 		victim(t, dir)
 		return
 	}
@@ -31,7 +31,7 @@ func TestBoltSurvivesKill(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := range rounds {
 		c := exec.Command(os.Args[0], "-test.run=^TestBoltSurvivesKill$")
-		c.Env = append(os.Environ(), "CHRONIK_TEST_VICTIM="+dir)
+		c.Env = append(os.Environ(), "TEST_VICTIM="+dir)
 		out, err := c.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 // A process that was stopped for longer than a write may take, and goes on, does not take its disk for lost.
 func TestAStoppedProcessDoesNotBlameTheDisk(t *testing.T) {
 	const deadline = 2 * time.Second
-	if dir := os.Getenv("CHRONIK_TEST_STOPPED"); dir != "" {
+	if dir := os.Getenv("TEST_STOPPED"); dir != "" {
 		writeUntilStopped(t, dir, deadline)
 		return
 	}
@@ -35,7 +35,7 @@ func TestAStoppedProcessDoesNotBlameTheDisk(t *testing.T) {
 // stopped stops a process that writes, and returns what it says when it goes on.
 func stopped(t *testing.T, deadline time.Duration) string {
 	c := exec.Command(os.Args[0], "-test.run=^TestAStoppedProcessDoesNotBlameTheDisk$")
-	c.Env = append(os.Environ(), "CHRONIK_TEST_STOPPED="+filepath.Join(t.TempDir(), "m"))
+	c.Env = append(os.Environ(), "TEST_STOPPED="+filepath.Join(t.TempDir(), "m"))
 	out, err := c.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

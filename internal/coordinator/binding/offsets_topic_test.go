@@ -19,12 +19,12 @@ import (
 )
 
 // However many offsets were committed, the topic that holds them is as small as those that count, and loads as fast.
-// CHRONIK_COMMITS=10000000 makes it so many, on the disk, in segments of the size that they have there.
+// TEST_COMMITS=10000000 makes it so many, on the disk, in segments of the size that they have there.
 func TestOffsetsTopicStaysSmall(t *testing.T) {
 	commits, segment, timed := 20_000, int32(64<<10), false
 	var fs vfs.FS = vfs.NewMem()
 	path := "data"
-	if s := os.Getenv("CHRONIK_COMMITS"); s != "" {
+	if s := os.Getenv("TEST_COMMITS"); s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil {
 			t.Fatal(err)

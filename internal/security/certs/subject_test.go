@@ -87,10 +87,10 @@ var mappingRules = []string{
 }
 
 // TestNamesAreKafkas compares names and mapped users with testdata/principals.txt, which Principals.java has recorded from Kafka 4.3.1.
-// CHRONIK_KAFKA_CLIENTS=kafka-clients.jar records them anew.
+// TEST_KAFKA_CLIENTS=kafka-clients.jar records them anew.
 func TestNamesAreKafkas(t *testing.T) {
 	const golden = "testdata/principals.txt"
-	if jar := os.Getenv("CHRONIK_KAFKA_CLIENTS"); jar != "" {
+	if jar := os.Getenv("TEST_KAFKA_CLIENTS"); jar != "" {
 		cmd := exec.Command("java", "-cp", jar, "testdata/Principals.java")
 		cmd.Stdin, cmd.Stderr = strings.NewReader(strings.Join(subjects(), "\n")+"\n\n"+strings.Join(mappingRules, "\n")+"\n"), os.Stderr
 		out, err := cmd.Output()

@@ -35,7 +35,7 @@ type Edit struct {
 }
 
 const (
-	activeVariable = "CHRONIK_MUTANT"
+	activeVariable = "TEST_MUTANT"
 	switchFile     = "zz_mutant.go"
 	switchSource   = "package %s\n\nimport \"os\"\n\nvar activeMutant = os.Getenv(%q)\n"
 )
