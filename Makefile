@@ -1,19 +1,25 @@
 # "make help" lists the targets. A target's comment is "## duration | prerequisites | description".
+# .ci/run or .ci/release must call every target that tests something; test/ci checks that.
 export CGO_ENABLED ?= 0
 GO       ?= go
+GOTEST   ?= $(GO) test
+# TESTFLAGS come after a target's own flags, and so override them: make clients TESTFLAGS='-run TestKcat'
+TEST     := $(GOTEST) -count=1
 # invariant: costly checks. synctests: kgo's mutexes are channels, so that its groups run in fake time.
 TAGS     := invariant,synctests
 # The tags of tests that only their own targets run.
 OPTIONAL := chaos,deploy,eos,migration,power,upgrade
 BIN      := bin/chronik-server
+# All tests of the built server share one binary.
+export TEST_BIN := $(abspath $(BIN))
 # VERSION=... overrides the release number in cmd/chronik-server/main.go.
 LDFLAGS  := -s -w $(if $(VERSION),-X main.version=$(VERSION))
 TOOL     := $(GO) tool -modfile=tools/go.mod
-SYSTEMS  := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+SYSTEMS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 # One for each kind of system that is not the usual one.
 OTHERS   := linux/arm64 darwin/arm64 windows/amd64
 
-.PHONY: help build check demo test sim race clients suites java eos mutants fuzz bench growth bench-cluster bench-txn bench-keyed bench-journal versus microbench accept attack endure power chaos failover upgrade grow lint generate build-all clean
+.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*[#] .* | .*/\1/p' $(MAKEFILE_LIST))
 
 ##@ Everyday
 
@@ -31,17 +37,27 @@ check: ## 1 min | - | format, vet and run the short tests of cmd/ and internal/
 	$(GO) vet -tags $(TAGS) ./...
 	$(GO) test -vet=off -short -p 4 -tags $(TAGS) ./cmd/... ./internal/... ./test/mutants
 
-test: ## 8 min | - | run the unit, integration and simulation tests
-	$(GO) test -timeout 30m -tags $(TAGS) ./...
-	cd test/bench && $(GO) test ./...
+test: build ## 5 min | - | run the unit, integration and simulation tests
+	$(TEST) -vet=off -p 4 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./...
 
 demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster under load
 	$(BIN) demo
+
+generate: ## 10 s | - | regenerate the protobuf code and docs/reference
+	cd tools && $(GO) build -o ../bin/protogen ./protogen
+	bin/protogen
+	GOFLAGS="$$GOFLAGS -tags=$(TAGS)" $(GO) generate ./...
+
+clean: ## 0 s | - | remove bin/ and dist/
+	rm -rf bin dist
+
+##@ Checks
 
 lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compilation
 	@out=$$($(TOOL) gofumpt -l chroniktest cmd internal test tools); if [ -n "$$out" ]; then echo "gofumpt: $$out"; exit 1; fi
 	$(GO) vet -tags $(TAGS),$(OPTIONAL) ./...
 	cd test/interop/clients && $(GO) vet ./... && CGO_ENABLED=1 $(GO) vet ./...
+	cd test/interop/schemas && CGO_ENABLED=1 $(GO) vet ./...
 	cd test/interop/suites && $(GO) vet ./...
 	cd test/bench && $(GO) vet ./...
 	cd test/console && $(GO) vet ./...
@@ -50,75 +66,46 @@ lint: ## 2 min | C compiler | check formatting, vet, staticcheck and cross-compi
 	cd tools && $(GO) vet ./... && $(GO) build -o ../bin/typecheck ./typecheck
 	bin/typecheck -tags $(TAGS) $(OTHERS)
 
-.PHONY: lint-deploy
 lint-deploy: ## 2 min | shellcheck | check the shell scripts, and the types of the Testcontainers examples (with Maven, npm and Python)
-	shellcheck $$(git grep -lE '^#!/bin/(ba)?sh|^# shellcheck' deploy internal test/deploy)
+	shellcheck -x $$(git grep -lE '^#!(/bin/|/usr/bin/env )(ba)?sh|^# shellcheck' .ci deploy internal test/deploy)
 	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && test/deploy/testcontainers/build.sh "$$dir"
 
-generate: ## 10 s | - | regenerate the protobuf code and docs/reference
-	cd tools && $(GO) build -o ../bin/protogen ./protogen
-	bin/protogen
-	$(GO) generate ./...
+test-tools: build ## 10 s | - | test the benchmark program and the tools of the build
+	cd test/bench && $(TEST) ./...
+	cd tools && $(TEST) ./...
 
-clean: ## 0 s | - | remove bin/ and dist/
-	rm -rf bin dist
+# Each test binary gets one processor: on two, the timers of a synctest bubble can crash the race detector
+# (https://go.dev/issue/78156). Without atexit_sleep_ms, each would also sleep for a second at its end.
+race: export CGO_ENABLED = 1
+race: export GORACE += atexit_sleep_ms=0
+race: ## 10 min | C compiler | run the short tests of all packages with the race detector
+	$(TEST) -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./...
+	cd test/embedded && $(TEST) -vet=off -race -tags $(TAGS) $(TESTFLAGS) ./...
 
-##@ Before a release
-
-# With one processor for each test binary: on two, the timers of a synctest bubble can crash the race detector (https://go.dev/issue/78156).
-# Each would also sleep for a second at its end. lint runs vet.
-race: ## 10 min | C compiler | run the short tests with the race detector
-	GORACE="atexit_sleep_ms=0 $$GORACE" CGO_ENABLED=1 $(GO) test -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./...
-	cd test/embedded && CGO_ENABLED=1 $(GO) test -vet=off -race -tags $(TAGS) ./...
+##@ Faults
 
 # In the folder of the package, so that its summary is shown while it passes too.
 sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1
-	cd test/fake/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSchedules$$'
+	cd test/fake/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(TEST) -timeout 0 -tags $(TAGS) -run 'TestSchedules$$' $(TESTFLAGS) .
 
-.PHONY: corruption
 corruption: ## 15 min | - | corrupt every field of every file in a data directory; ROWS=file/fault/role/stop
-	TEST_SWEEP=1 $(GO) test -count=1 -timeout 0 -tags $(TAGS) -run 'TestSweep/$(ROWS)' ./test/fake/corruption
+	TEST_SWEEP=1 $(TEST) -timeout 0 -tags $(TAGS) -run 'TestSweep/$(ROWS)' $(TESTFLAGS) ./test/fake/corruption
 
-clients: ## 5 min | cc, kcat, npm | test eight Kafka clients (also needs pip); after make java also the Java client and Kafka's tools
-	cd test/interop/clients && CGO_ENABLED=1 $(GO) test -count=1 -timeout 40m ./...
+chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry, TEST_MIRROR=1
+	$(TEST) -timeout 24h -tags chaos -run TestChaos -v $(TESTFLAGS) ./test/process/chaos
 
-.PHONY: schema-clients
-schema-clients: build ## 2 min | cc, npm, JDK | test the schema registry with third-party serializers and clients (also needs pip and Maven)
-	cd test/interop/schemas && TEST_BIN=$(CURDIR)/$(BIN) CGO_ENABLED=1 $(GO) test -count=1 -vet=all $(TESTFLAGS) .
+power: build ## 5 min | root | cut the power of a loop-mounted file system, and kill -9 all nodes
+	$(TEST) -timeout 30m -tags power -run TestPower -v $(TESTFLAGS) ./test/process/chaos
 
-.PHONY: stores
-stores: build ## 2 min | store servers | test object stores with minio, weed and azurite-blob on the PATH; TEST_STORES=minio,...
-	TEST_STORES=$${TEST_STORES:-minio,seaweedfs,azurite} TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -tags $(TAGS) -run TestStores ./test/process/stores
+GROWTH := TestASingleNodeGrows|TestAClusterGrowsAndShrinks
+upgrade: build ## 3 min | git history | run rolling upgrades from every release under load
+	$(TEST) -timeout 20m -tags $(TAGS),upgrade -skip '$(GROWTH)' -v $(TESTFLAGS) ./test/process/upgrade
 
-.PHONY: console bench-console
-console: build ## 1 min | Chromium, npm | type-check the web console's script, and test its pages in a browser; TEST_SCREENSHOTS=dir
-	npx --yes --package typescript@5.9.3 tsc --project test/console
-	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 $(TESTFLAGS) .
+grow: build ## 4 min | - | under load, grow one node to three and replace a disk, then three to six and back; TEST_MIB (1024)
+	$(TEST) -timeout 20m -tags $(TAGS),upgrade -run '$(GROWTH)' -v $(TESTFLAGS) ./test/process/upgrade
 
-java: ## 1 min | JDK, Maven | download the dependencies in test/interop/clients/java/pom.xml
-	cd test/interop/clients && TEST_CLIENTS_REQUIRED=1 CGO_ENABLED=0 $(GO) test -count=1 -run TestClassPaths .
-
-eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags eos -v ./test/interop/eos
-
-.PHONY: schema-conformance
-schema-conformance: ## 1 min | JDK, Maven | compare Avro verdicts with Apache Avro; also Confluent's examples in the checkout TEST_CONFLUENT_SOURCE, and TEST_JSON_SCHEMA_SUITE
-	mvn -q -B -f internal/schema/testdata/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/bin/avro
-	TEST_AVRO_JARS=$(CURDIR)/bin/avro $(GO) test -count=1 -tags $(TAGS) -v -run 'Agree|TestSuite' ./internal/schema
-
-.PHONY: migration
-migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -skip '^TestMirror' -v ./test/interop/migration
-
-.PHONY: mirror
-mirror: build ## 10 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote and fail over with real clients (also needs pip)
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 40m -tags migration -run '^TestMirror' -v ./test/interop/migration
-
-suites: java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama
-	cd test/interop/suites && $(GO) test -count=1 -timeout 40m -v ./...
-
-mutants: ## 15 min | - | check that the tests catch deliberate bugs; CHRONIK_MUTANTS=name,...
-	CHRONIK_MUTANTS=$${CHRONIK_MUTANTS:-1} $(GO) test -count=1 -timeout 45m -run 'TestMutantsAreCaught' -v ./test/mutants
+mutants: build ## 15 min | - | check that the tests catch deliberate bugs; TEST_MUTANTS=name,...
+	TEST_MUTANTS=$${TEST_MUTANTS:-1} $(TEST) -timeout 90m -run TestMutantsAreCaught -v $(TESTFLAGS) ./test/mutants
 
 FUZZTIME ?= 10s
 FUZZDIRS ?= internal
@@ -134,30 +121,51 @@ fuzz: ## 10 min | - | run every fuzz target in FUZZDIRS for FUZZTIME (10s)
 	      -test.fuzzcachedir "$$cache/$$dir") 2>&1 | tee bin/fuzz.log; \
 	    ! grep -q 'Failing input' bin/fuzz.log && grep -qxE 'PASS|    context deadline exceeded' bin/fuzz.log || exit 1; done; done
 
-upgrade: build ## 3 min | git history | run rolling upgrades from every release under load
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestRollingUpgrade|TestEarlierNodesBesideTLS|TestPropertiesOfTheEarlierVersion' -v ./test/process/upgrade
+##@ Other programs
 
-grow: build ## 4 min | - | under load, grow one node to three and replace a disk, then three to six and back; TEST_MIB (1024)
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 20m -tags upgrade -run 'TestASingleNodeGrows|TestAClusterGrowsAndShrinks' -v ./test/process/upgrade
+clients: build ## 5 min | cc, JDK, kcat | test nine Kafka clients and Kafka's own tools (also needs Maven, npm and pip)
+	cd test/interop/clients && CGO_ENABLED=1 $(TEST) -timeout 40m $(TESTFLAGS) ./...
 
-power: build ## 5 min | root | cut the power of a loop-mounted file system, and kill -9 all nodes
-	$(GO) test -count=1 -timeout 30m -tags power -run TestPower -v ./test/process/chaos
+java: ## 1 min | JDK, Maven | download the dependencies in test/interop/clients/java/pom.xml
+	cd test/interop/clients && $(GO) test -count=1 -run TestClassPaths .
 
-chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry, TEST_MIRROR=1
-	TEST_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 24h -tags chaos -run TestChaos -v ./test/process/chaos
+schema-clients: build ## 2 min | cc, npm, JDK | test the schema registry with third-party serializers and clients (also needs pip and Maven)
+	cd test/interop/schemas && CGO_ENABLED=1 $(TEST) $(TESTFLAGS) .
+
+schema-conformance: ## 1 min | JDK, Maven | compare Avro verdicts with Apache Avro; also Confluent's examples in the checkout TEST_CONFLUENT_SOURCE, and TEST_JSON_SCHEMA_SUITE
+	mvn -q -B -f internal/schema/testdata/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/bin/avro
+	TEST_AVRO_JARS=$(CURDIR)/bin/avro $(TEST) -tags $(TAGS) -v -run 'AgreesWithJava|AgreeWithConfluent|TestSuite' $(TESTFLAGS) ./internal/schema
+
+stores: build ## 2 min | store servers | test object stores with minio, weed and azurite-blob on the PATH; TEST_STORES=minio,...
+	TEST_STORES=$${TEST_STORES:-minio,seaweedfs,azurite} $(TEST) -tags $(TAGS) -run TestStores $(TESTFLAGS) ./test/process/stores
+
+console: build ## 1 min | Chromium, npm | type-check the web console's script, and test its pages in a browser; TEST_SCREENSHOTS=dir
+	npx --yes --package typescript@5.9.3 tsc --project test/console
+	cd test/console && $(TEST) $(TESTFLAGS) .
+
+eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
+	$(TEST) -timeout 24h -tags eos -v $(TESTFLAGS) ./test/interop/eos
+
+migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
+	$(TEST) -timeout 40m -tags migration -skip '^TestMirror' -v $(TESTFLAGS) ./test/interop/migration
+
+mirror: build ## 10 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote and fail over with real clients (also needs pip)
+	$(TEST) -timeout 40m -tags migration -run '^TestMirror' -v $(TESTFLAGS) ./test/interop/migration
+
+suites: build java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama
+	cd test/interop/suites && $(TEST) -timeout 40m -v $(TESTFLAGS) ./...
+
+##@ Packaging
+
+DIST    ?= dist
+DOCKER  ?= docker
+IMAGE   ?= chronik
+RELEASE  = $(or $(VERSION),$(shell sed -n 's/^var version = "\(.*\)"/\1/p' cmd/chronik-server/main.go))
 
 build-all: ## 5 min | - | build the binary for every supported platform
 	for t in $(SYSTEMS); do \
 	  GOOS=$${t%/*} GOARCH=$${t#*/} $(GO) build -trimpath -ldflags '$(LDFLAGS)' \
 	    -o bin/chronik-server-$${t%/*}-$${t#*/}$$([ $${t%/*} = windows ] && echo .exe) ./cmd/chronik-server || exit 1; done
-
-##@ Packaging
-
-.PHONY: dist image deploy-test
-DIST    ?= dist
-DOCKER  ?= docker
-IMAGE   ?= chronik
-RELEASE  = $(or $(VERSION),$(shell sed -n 's/^var version = "\(.*\)"/\1/p' cmd/chronik-server/main.go))
 
 dist: ## 6 min | zip | build archives, deb and rpm packages and checksums in dist/; SYSTEMS="linux/amd64 ..."
 	GO='$(GO)' LDFLAGS='$(LDFLAGS)' VERSION='$(RELEASE)' DIST='$(DIST)' deploy/packages/dist.sh $(SYSTEMS)
@@ -169,7 +177,7 @@ image: ## 2 min | Docker | build the container image; IMAGE (chronik), DOCKER=po
 deploy-test: export TEST_DEPLOY_DIR ?= /var/cache/chronik-deploy-test
 deploy-test: ## 15 min | root, podman | test the image, compose files, packages, chart and dashboard; see test/deploy/README.md
 	test/deploy/prepare.sh
-	$(GO) test -count=1 -timeout 40m -tags $(TAGS),deploy -v ./test/deploy
+	$(TEST) -timeout 40m -tags $(TAGS),deploy -v $(TESTFLAGS) ./test/deploy
 
 ##@ Benchmarks
 

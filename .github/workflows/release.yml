@@ -8,11 +8,18 @@ permissions:
   contents: read
 
 jobs:
-  test:
-    uses: ./.github/workflows/ci.yml
+  commit:
+    uses: ./.github/workflows/steps.yml
+    with:
+      script: .ci/run
+
+  release:
+    uses: ./.github/workflows/steps.yml
+    with:
+      script: .ci/release
 
   draft:
-    needs: test
+    needs: [commit, release]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:

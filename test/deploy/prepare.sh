@@ -11,6 +11,10 @@ for program in podman runc docker-compose debootstrap systemd-nspawn rpm prometh
 	command -v $program >/dev/null || { echo "$program is not installed; see test/deploy/README.md" >&2; exit 1; }
 done
 
+# The binaries are stripped anyway. With the same flag, the host and the image's builder share the build cache.
+no_debug_info=-gcflags=all=-dwarf=false
+export GOFLAGS="${GOFLAGS:-} $no_debug_info"
+
 # A separate store keeps the tests away from this machine's images and containers.
 mkdir -p "$dir"
 export CONTAINERS_CONF=$dir/containers.conf CONTAINERS_STORAGE_CONF=$dir/storage.conf
@@ -42,7 +46,8 @@ if [ ! -d "$dir/debian" ]; then
 fi
 if ! podman image exists localhost/builder; then
 	tar -C "$dir/debian" --exclude=./var/cache/apt/archives -c . | podman import -q \
-		-c 'ENV PATH=/host/go/bin:/usr/sbin:/usr/bin' -c 'ENV GOCACHE=/host/cache' -c 'ENV GOMODCACHE=/host/mod' - localhost/builder
+		-c 'ENV PATH=/host/go/bin:/usr/sbin:/usr/bin' -c 'ENV GOCACHE=/host/cache' -c 'ENV GOMODCACHE=/host/mod' \
+		-c "ENV GOFLAGS=\"$no_debug_info\"" - localhost/builder
 fi
 prometheus=$(grep -o 'docker.io/prom/prometheus:.*' deploy/compose/cluster/compose.yaml)
 if ! podman image exists "$prometheus"; then
