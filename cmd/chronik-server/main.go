@@ -15,8 +15,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/node"
 )
 
-// version is the release number. A packager can override it with -ldflags "-X main.version=...".
-var version = "0.3.0"
+// version is the release number. Between releases, it is the next number with the suffix -dev. A packager can
+// override it with -ldflags "-X main.version=...".
+var version = "0.5.0-dev"
 
 func main() {
 	p := cli.Process(version, func(ctx context.Context, cfg *config.Config, logger *slog.Logger, on cli.Events) error {

@@ -76,16 +76,25 @@ func TestImageContents(t *testing.T) {
 	}
 }
 
-// Scripts that were written for a released image may use any of its commands.
+// Scripts that were written for a released image may use any of its commands. Each list has the commands that
+// its release added.
 func TestImageKeepsReleasedCommands(t *testing.T) {
-	commands, err := os.ReadFile("testdata/commands-0.3.0.txt")
-	must(t, err)
+	lists, err := filepath.Glob("testdata/commands-*.txt")
+	if err != nil || len(lists) == 0 {
+		t.Fatalf("no recorded release in testdata: %v", err)
+	}
+	var commands []string
+	for _, list := range lists {
+		text, err := os.ReadFile(list)
+		must(t, err)
+		commands = append(commands, strings.Fields(string(text))...)
+	}
 	const script = `for name; do
 		path=$(type -P "$name") && program=$(realpath "$path") &&
 			{ [[ $program != */busybox ]] || "$program" --list | grep -qxF "$name"; } || echo "$name"
 	done`
 	check := podman.with("run", "--rm", "--network=none", image, "bash", "-c", script, "bash")
-	if missing := check.run(t, strings.Fields(string(commands))...); missing != "" {
+	if missing := check.run(t, commands...); missing != "" {
 		t.Errorf("the image lacks %v", strings.Fields(missing))
 	}
 }

@@ -95,7 +95,9 @@ func TestRPM(t *testing.T) {
 		}
 	}
 	contains(t, query.run(t, "--scripts"), "systemd-sysusers", "systemctl stop chronik")
-	contains(t, unpackArchive(t).run(t, "version"), query.run(t, "--queryformat", "%{NAME}-server %{VERSION},"))
+	// A package writes a prerelease as 0.5.0~dev, which sorts before 0.5.0.
+	version := strings.ReplaceAll(query.run(t, "--queryformat", "%{NAME}-server %{VERSION},"), "~", "-")
+	contains(t, unpackArchive(t).run(t, "version"), version)
 }
 
 func passesDemo(t *testing.T, binary string) {
