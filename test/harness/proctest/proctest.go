@@ -5,7 +5,6 @@
 package proctest
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -64,6 +63,7 @@ type Cluster struct {
 
 // Node is one process, running or not. Its methods are safe for concurrent use.
 type Node struct {
+	Process
 	ID        int
 	Host      string // its IP address
 	KafkaPort int
@@ -71,7 +71,6 @@ type Node struct {
 	RaftPort  int
 	AdminPort int
 	DataDir   string
-	LogFile   string
 
 	env  []string
 	attr *syscall.SysProcAttr
@@ -79,9 +78,6 @@ type Node struct {
 
 	mu   sync.Mutex
 	args []string
-	cmd  *exec.Cmd
-	done chan struct{} // closed when cmd has ended
-	err  error         // its end, valid after done
 }
 
 // New chooses free ports and lays out the nodes; nothing runs yet.
@@ -279,86 +275,10 @@ func (n *Node) With(flags ...string) {
 func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.cmd != nil {
-		return nil
-	}
-	if err := os.MkdirAll(filepath.Dir(n.LogFile), 0o755); err != nil {
-		return err
-	}
-	log, err := os.OpenFile(n.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	cmd := exec.Command(n.args[0], n.args[1:]...)
-	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), n.env...)
 	cmd.SysProcAttr = n.attr
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	done := make(chan struct{})
-	n.cmd, n.done = cmd, done
-	go func() {
-		err := cmd.Wait()
-		n.mu.Lock()
-		n.cmd, n.err = nil, err
-		n.mu.Unlock()
-		close(done)
-	}()
-	return nil
-}
-
-// Running tells whether the process lives.
-func (n *Node) Running() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.cmd != nil
-}
-
-// Pid returns the process id, 0 if it does not run.
-func (n *Node) Pid() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return 0
-	}
-	return n.cmd.Process.Pid
-}
-
-// Signal sends s to the process, if it runs.
-func (n *Node) Signal(s os.Signal) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd != nil {
-		_ = n.cmd.Process.Signal(s)
-	}
-}
-
-// Wait waits for the end of the process and returns how it ended.
-func (n *Node) Wait() error {
-	n.mu.Lock()
-	done := n.done
-	n.mu.Unlock()
-	if done == nil {
-		return nil
-	}
-	<-done
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.err
-}
-
-// Kill9 ends the process with SIGKILL and waits for its end.
-func (n *Node) Kill9() {
-	n.Signal(os.Kill)
-	_ = n.Wait()
-}
-
-// Stop asks the process to stop and waits for its end.
-func (n *Node) Stop() error {
-	n.Signal(syscall.SIGTERM) // SIGINT is ignored where the tests run in the background of a script
-	return n.Wait()
+	return n.Launch(cmd)
 }
 
 // WaitReady waits until /readyz answers 200; it fails at once when the process ends.
@@ -416,24 +336,6 @@ func (n *Node) get(ctx context.Context, path string) (string, error) {
 		err = errors.New(resp.Status)
 	}
 	return string(body), err
-}
-
-// Log returns the whole log.
-func (n *Node) Log() string {
-	p, err := os.ReadFile(n.LogFile)
-	if err != nil {
-		return err.Error()
-	}
-	return string(p)
-}
-
-// LogTail returns the last lines of the log.
-func (n *Node) LogTail(lines int) string {
-	p := bytes.Split([]byte(n.Log()), []byte("\n"))
-	if len(p) > lines {
-		p = p[len(p)-lines:]
-	}
-	return string(bytes.Join(p, []byte("\n")))
 }
 
 // QuorumLeader asks the node at addr alone for the leader of the metadata log, whose name is topic.

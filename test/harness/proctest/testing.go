@@ -2,6 +2,8 @@ package proctest
 
 import (
 	"context"
+	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -44,4 +46,26 @@ func Run(t testing.TB, c Config) *Cluster {
 		t.Fatal(err)
 	}
 	return cl
+}
+
+// Start runs a program until it is stopped or the test ends. A failed test prints the end of its log.
+func Start(t testing.TB, name string, cmd *exec.Cmd) *Process {
+	t.Helper()
+	p := &Process{LogFile: filepath.Join(t.TempDir(), name+".log")}
+	p.EndWith(t, name)
+	cmd.SysProcAttr = DiesWithParent()
+	if err := p.Launch(cmd); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// EndWith kills the process at the end of a test. A failed test prints the end of its log.
+func (p *Process) EndWith(t testing.TB, name string) {
+	t.Cleanup(func() {
+		p.Kill9()
+		if t.Failed() {
+			t.Logf("%s: the end of its log:\n%s", name, p.LogTail(100))
+		}
+	})
 }

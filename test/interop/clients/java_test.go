@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
@@ -24,7 +25,7 @@ import (
 const (
 	javaKafka          = "kafka"         // server, tools and client of one release
 	javaStreams        = "streams"       // Kafka Streams of the same release
-	javaShare          = "share"         // the client alone, of the same release
+	javaShare          = "clients"       // the client alone, of the same release
 	javaMirror         = "mirror"        // MirrorMaker 2
 	javaTiered         = "tiered"        // the LocalTieredStorage plugin
 	javaClientPrevious = "clients-4.3.1" // the client alone, of the previous release
@@ -66,7 +67,7 @@ func classPath(t *testing.T, profile string) string {
 		t.Fatal(err)
 	}
 	out := filepath.Join(top, "bin", "java", profile)
-	jars, err := jvm.Resolve("java/pom.xml", profile, out)
+	jars, err := kafka.Jars(profile)
 	if err != nil {
 		t.Log(err)
 		requireOrSkip(t, "what java/pom.xml names")

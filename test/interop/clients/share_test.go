@@ -31,7 +31,7 @@ const (
 	renewingGroup   = "explicit-batch_optimized-renew"
 )
 
-// shareGroups are named as java/share/ShareWorker.java expects.
+// shareGroups are named as java/clients/ShareWorker.java expects.
 var shareGroups = []string{
 	"implicit-batch_optimized", "implicit-record_limit", "explicit-batch_optimized", "explicit-record_limit", renewingGroup,
 }

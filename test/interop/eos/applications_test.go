@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
-// application is a program under test. Its name is also its profile in java/pom.xml.
+// application is a program under test. Its name is also its Maven profile.
 type application struct {
 	name  string
 	setUp func(*run) job
@@ -147,7 +147,7 @@ func connect(r *run) job {
 
 // mirror runs a dedicated MirrorMaker that copies from a separate single node.
 func mirror(r *run) job {
-	source := proctest.Run(r.t, proctest.Config{Nodes: 1, Attr: diesWithTest})
+	source := proctest.Run(r.t, proctest.Config{Nodes: 1, Attr: proctest.DiesWithParent()})
 	lines := []string{
 		"clusters=source,target",
 		"source.bootstrap.servers=" + source.Bootstrap()[0],

@@ -8,4 +8,8 @@
 // to faults. With 0, each runs the minimum: one kill of the transaction coordinator and one of the application.
 // TestStreamsGroup does the same for group.protocol=streams, with a fixed sequence of faults.
 // TestStreamsOnARestoredCluster restarts Kafka Streams on a cluster that was restored from a backup.
+//
+// The short form leaves out those two:
+//
+//	TEST_SECONDS=0 make eos TESTFLAGS="-run 'TestExactlyOnce|TestStreamsGroupStarts'"
 package eos

@@ -30,12 +30,14 @@ const (
 )
 
 func TestExactlyOnce(t *testing.T) {
+	t.Parallel()
 	seconds, err := strconv.Atoi(cmp.Or(os.Getenv("TEST_SECONDS"), "120"))
 	if err != nil {
 		t.Fatalf("TEST_SECONDS: %v", err)
 	}
 	for _, app := range applications {
 		t.Run(app.name, func(t *testing.T) {
+			t.Parallel()
 			r := newRun(t, app)
 			r.catchUp()
 			end := time.Now().Add(time.Duration(seconds) * time.Second)
@@ -66,7 +68,7 @@ type run struct {
 	cluster   *proctest.Cluster
 	admin     *kadm.Client
 	job       job
-	process   *process
+	process   *proctest.Process // nil while the test has stopped the application
 	input     *feeder
 
 	committed, uncommitted *reader
@@ -76,7 +78,7 @@ type run struct {
 
 func newRun(t *testing.T, app application, nodeArgs ...string) *run {
 	r := &run{t: t, dir: t.TempDir(), classPath: compile(t, app.name), started: time.Now()}
-	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: diesWithTest, Args: append([]string{
+	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: proctest.DiesWithParent(), Args: append([]string{
 		// These shorten the restart of an application.
 		"-o", "group.initial.rebalance.delay.ms=0", "-o", "group.min.session.timeout.ms=1000",
 	}, nodeArgs...)})
@@ -86,8 +88,8 @@ func newRun(t *testing.T, app application, nodeArgs ...string) *run {
 	r.committed = startReader(t, r.cluster, r.job.output, kgo.ReadCommitted())
 	r.uncommitted = startReader(t, r.cluster, r.job.output, kgo.ReadUncommitted())
 	r.input = startFeeder(t, r.job.write)
-	r.process = newProcess(t, r.dir, r.classPath)
-	r.process.start(r.job.command())
+	r.process = newProcess(t)
+	r.launch(r.process, r.job.command())
 	if r.job.deploy != nil {
 		r.await("the job is deployed", r.job.deploy)
 	}
@@ -114,8 +116,8 @@ func (r *run) await(what string, check func(context.Context) error) {
 			return
 		case r.t.Failed():
 			r.t.FailNow()
-		case r.process.exited():
-			r.t.Fatalf("waiting until %s: the application exited: %v", what, r.process.cmd.ProcessState)
+		case r.process != nil && !r.process.Running():
+			r.t.Fatalf("waiting until %s: the application exited: %v", what, r.process.Wait())
 		case time.Now().After(deadline):
 			r.t.Fatalf("waiting until %s: %v", what, err)
 		}
@@ -244,14 +246,14 @@ func (r *run) killApplicationInTransaction() {
 // process to look, because a transaction may last only milliseconds.
 func (r *run) pauseApplicationInTransaction() {
 	r.await("the paused application has an open transaction", func(ctx context.Context) error {
-		r.process.signal(syscall.SIGSTOP)
+		r.process.Signal(syscall.SIGSTOP)
 		open, err := r.openTransaction(ctx)
 		if open {
 			time.Sleep(200 * time.Millisecond) // lets a commit that was already sent finish
 			open, err = r.openTransaction(ctx)
 		}
 		if !open {
-			r.process.signal(syscall.SIGCONT)
+			r.process.Signal(syscall.SIGCONT)
 			return cmp.Or(err, errors.New("all output is stable"))
 		}
 		return nil
@@ -275,12 +277,12 @@ func (r *run) killApplicationAndNode() {
 }
 
 func (r *run) restartApplication() {
-	if r.process.exited() {
-		r.t.Fatalf("the application exited by itself: %v", r.process.cmd.ProcessState)
+	if !r.process.Running() {
+		r.t.Fatalf("the application exited by itself: %v", r.process.Wait())
 	}
-	r.process.kill()
+	r.process.Kill9()
 	r.applicationKills++
-	r.process.start(r.job.command())
+	r.launch(r.process, r.job.command())
 }
 
 // verify stops the input and checks the whole output with a new consumer.

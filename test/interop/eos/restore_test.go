@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 	"syscall"
@@ -24,9 +23,7 @@ import (
 // from the middle of a transaction. Restarted there without its local state, the application must count each restored
 // input once.
 func TestStreamsOnARestoredCluster(t *testing.T) {
-	if os.Getenv("TEST_SECONDS") == "0" {
-		t.Skip("not part of the minimal run")
-	}
+	t.Parallel()
 	store := "file://" + t.TempDir()
 	r := newRun(t, application{"streams", streams}, "-o", "remote.storage.url="+store)
 	client := newClient(t, r.cluster)
@@ -42,13 +39,13 @@ func TestStreamsOnARestoredCluster(t *testing.T) {
 	r.catchUp()
 	r.pauseApplicationInTransaction()
 	backUp()
-	r.process.signal(syscall.SIGCONT)
+	r.process.Signal(syscall.SIGCONT)
 	r.catchUp()
 	written := r.input.stop()
 
 	// The source still runs, so that its clients cannot reach a new node on a reused port.
 	source := r.cluster
-	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: diesWithTest, Args: []string{"-o", "restore.from=" + store}})
+	r.cluster = proctest.Run(t, proctest.Config{Nodes: 3, Attr: proctest.DiesWithParent(), Args: []string{"-o", "restore.from=" + store}})
 	r.admin = kadm.NewClient(newClient(t, r.cluster))
 	source.Kill()
 	inputs := r.restoredInputs()
@@ -67,8 +64,8 @@ func TestStreamsOnARestoredCluster(t *testing.T) {
 		}
 		inputs = append(inputs, n)
 	}
-	r.process.kill()
-	r.process.start([]string{"StreamsCount", r.bootstrap(), filepath.Join(r.dir, "new-state")})
+	r.process.Kill9()
+	r.launch(r.process, []string{"StreamsCount", r.bootstrap(), filepath.Join(r.dir, "new-state")})
 	progress := startReader(t, r.cluster, r.job.output, kgo.ReadCommitted())
 	r.await("all inputs are counted", func(context.Context) error { return progress.has(inputs) })
 

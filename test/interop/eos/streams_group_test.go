@@ -3,20 +3,21 @@
 package eos
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 const joinGroup = "join"
@@ -24,16 +25,14 @@ const joinGroup = "join"
 // TestStreamsGroup moves an application with a repartition, a join and standbys from the classic protocol to
 // the streams protocol and back. In between, it kills the group's coordinator and one of two instances.
 func TestStreamsGroup(t *testing.T) {
-	if os.Getenv("TEST_SECONDS") == "0" {
-		t.Skip("the short form runs only TestStreamsGroupStarts")
-	}
+	t.Parallel()
 	r := newJoinRun(t, "classic")
 	r.switchProtocol("streams")
-	second := newProcess(t, t.TempDir(), r.classPath)
-	second.start(joinCommand(r, "streams", 2))
+	second := newProcess(t)
+	r.launch(second, joinCommand(r, "streams", 2))
 	before := r.awaitStreamsGroup(2)
 	r.await("the instances know each other's endpoints", func(context.Context) error {
-		return errors.Join(r.process.printed("active=localhost standbys=1"), second.printed("active=localhost standbys=1"))
+		return errors.Join(printed(r.process, "active=localhost standbys=1"), printed(second, "active=localhost standbys=1"))
 	})
 	r.catchUp()
 
@@ -45,7 +44,7 @@ func TestStreamsGroup(t *testing.T) {
 	r.logf("group epoch %d before the outage and %d after it", before, r.awaitStreamsGroup(2))
 
 	r.logf("killing the first instance")
-	r.process.kill()
+	r.process.Kill9()
 	r.process = second
 	r.applicationKills++
 	r.awaitStreamsGroup(1)
@@ -57,6 +56,7 @@ func TestStreamsGroup(t *testing.T) {
 
 // TestStreamsGroupStarts runs a new application, whose internal topics the broker must create.
 func TestStreamsGroupStarts(t *testing.T) {
+	t.Parallel()
 	r := newJoinRun(t, "streams")
 	r.awaitStreamsGroup(1)
 	r.verify()
@@ -95,10 +95,10 @@ func joinCommand(r *run, protocol string, instance int) []string {
 // the application would process its input again.
 func (r *run) switchProtocol(protocol string) {
 	r.logf("switching to group.protocol=%s", protocol)
-	r.process.signal(syscall.SIGTERM)
-	<-r.process.done
+	r.process.Signal(syscall.SIGTERM)
+	_ = r.process.Wait()
 	stopped := r.process
-	r.process = &process{} // await fails if the current process has exited
+	r.process = nil
 	r.await("the group is empty", func(ctx context.Context) error {
 		groups, err := r.admin.ListGroups(ctx)
 		if state := groups[joinGroup].State; state != "Empty" {
@@ -107,7 +107,7 @@ func (r *run) switchProtocol(protocol string) {
 		return nil
 	})
 	r.process = stopped
-	r.process.start(joinCommand(r, protocol, 1))
+	r.launch(r.process, joinCommand(r, protocol, 1))
 	r.catchUp()
 }
 
@@ -141,10 +141,9 @@ func (r *run) awaitStreamsGroup(members int) (epoch int32) {
 }
 
 // printed returns an error unless the process has written text to its log.
-func (p *process) printed(text string) error {
-	log, err := os.ReadFile(p.log.Name())
-	if !bytes.Contains(log, []byte(text)) {
-		return cmp.Or(err, fmt.Errorf("the log lacks %q", text))
+func printed(p *proctest.Process, text string) error {
+	if !strings.Contains(p.Log(), text) {
+		return fmt.Errorf("the log lacks %q", text)
 	}
 	return nil
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // pipeline passes a sequence of numbers from franz-go through librdkafka, the Java clients and Streams back to
 // franz-go. A loss or duplicate at any stage breaks the sequence.
 type pipeline struct {
 	*cluster
-	kcatConsumer, kcatProducer, java *process
+	kcatConsumer, kcatProducer, java *proctest.Process
 
 	producer, consumer *kgo.Client
 	stopProducing      func()
@@ -40,7 +41,7 @@ func startPipeline(c *cluster) *pipeline {
 
 // connect starts all clients on a cluster. The sequence continues.
 func (p *pipeline) connect(c *cluster) {
-	addr, protocol := c.nodes[0].addr, "classic"
+	addr, protocol := c.nodes[0].Addr, "classic"
 	opts := []kgo.Opt{kgo.ConsumerGroup("franz"), kgo.ConsumeTopics("results"), kgo.FetchIsolationLevel(kgo.ReadCommitted())}
 	if c.release.hasNewGroups() {
 		protocol, opts = "streams", append(opts, kgo.ServerSideBalancer())
@@ -52,8 +53,8 @@ func (p *pipeline) connect(c *cluster) {
 	check(c.t, err)
 	produce.Stdin = pipe
 	p.cluster, p.consumer = c, c.client(opts...)
-	p.kcatConsumer, p.kcatProducer = start(c.t, "kcat-consumer", consume), start(c.t, "kcat-producer", produce)
-	p.java = start(c.t, "java", java(c.t, "applications", "Relays", addr, protocol))
+	p.kcatConsumer, p.kcatProducer = proctest.Start(c.t, "kcat-consumer", consume), proctest.Start(c.t, "kcat-producer", produce)
+	p.java = proctest.Start(c.t, "java", application(c.t, "Relays", addr, protocol))
 
 	p.producer = c.client(kgo.DefaultProduceTopic("to-librdkafka"))
 	p.stopProducing = repeat(c.t, p.produce)
@@ -84,7 +85,7 @@ func (p *pipeline) advance() {
 	p.t.Helper()
 	target := p.produced.Load() + 100
 	wait.For(p.t, "the pipeline", func() error {
-		if p.kcatConsumer.exited() || p.kcatProducer.exited() || p.java.exited() {
+		if !p.kcatConsumer.Running() || !p.kcatProducer.Running() || !p.java.Running() {
 			p.t.Fatal("a client has exited")
 		}
 		ctx, cancel := context.WithTimeout(p.ctx, time.Second)

@@ -17,15 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
-
-const clusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 
 // release is a version of Apache Kafka.
 type release string
 
-const latest release = "4.4.0"
+const latest release = kafka.Latest
 
 var releases = []release{"3.3.2", "3.9.1", latest}
 
@@ -45,7 +44,6 @@ log.cleaner.backoff.ms=500
 log.flush.start.offset.checkpoint.interval.ms=1000
 log.cleaner.dedupe.buffer.size=4194304
 metadata.log.max.record.bytes.between.snapshots=4096
-initial.broker.registration.timeout.ms=600000
 offsets.topic.num.partitions=7
 transaction.state.log.num.partitions=5
 transaction.state.log.min.isr=1
@@ -53,12 +51,14 @@ transaction.max.timeout.ms=86400000
 group.initial.rebalance.delay.ms=0
 `
 
-const kraftSettings = `process.roles=broker,controller
-controller.listener.names=CONTROLLER
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-`
+const kraftSettings = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-const zooKeeperSettings = `authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+// zooKeeperSettings also remove the properties of KRaft.
+const zooKeeperSettings = `process.roles
+node.id
+controller.listener.names
+controller.quorum.voters
+authorizer.class.name=kafka.security.authorizer.AclAuthorizer
 zookeeper.connection.timeout.ms=120000
 `
 
@@ -77,71 +77,57 @@ type cluster struct {
 	t       *testing.T
 	ctx     context.Context
 	release release
-	nodes   []*node
-}
-
-// node has a working directory with server.properties and the log directory, "data".
-type node struct {
-	id                            int
-	dir                           string
-	addr, sasl, controller, admin string
-	*process
+	nodes   []*kafka.Node // their spare addresses have the listener SASL
 }
 
 func newCluster(t *testing.T, r release, size int) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	t.Cleanup(cancel)
-	c := &cluster{t: t, ctx: ctx, release: r}
-	ports, err := proctest.FreePorts(4 * size)
-	check(t, err)
-	var voters []string
-	for i := range size {
-		addr := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", ports[4*i+n]) }
-		n := &node{id: i + 1, dir: t.TempDir(), addr: addr(0), sasl: addr(1), controller: addr(2), admin: addr(3)}
-		c.nodes, voters = append(c.nodes, n), append(voters, fmt.Sprintf("%d@%s", n.id, n.controller))
+	common := []string{
+		settings, kraftSettings,
+		fmt.Sprint("offsets.topic.replication.factor=", size), fmt.Sprint("transaction.state.log.replication.factor=", size),
 	}
-	common := settings + fmt.Sprintf("offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%[1]d\n", size)
 	if r.hasNewGroups() {
-		common += newGroupSettings + fmt.Sprintf("share.coordinator.state.topic.replication.factor=%d\n", size)
+		common = append(common, newGroupSettings, fmt.Sprint("share.coordinator.state.topic.replication.factor=", size))
 	}
-	for _, n := range c.nodes {
-		own := fmt.Sprintf("node.id=%d\nlisteners=PLAINTEXT://%s,SASL://%s,CONTROLLER://%s\ncontroller.quorum.voters=%s\n",
-			n.id, n.addr, n.sasl, n.controller, strings.Join(voters, ",")) + kraftSettings
+	nodes := kafka.Prepare(t, kafka.Config{Release: string(r), Nodes: size, Settings: common}).Nodes
+	for _, n := range nodes {
+		listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,SASL://%s", n.Addr, n.SpareAddr)
 		if r.hasZooKeeper() {
-			own = fmt.Sprintf("broker.id=%d\nlisteners=PLAINTEXT://%s,SASL://%s\nzookeeper.connect=%s\n", n.id, n.addr, n.sasl, c.nodes[0].controller) + zooKeeperSettings
+			check(t, n.Configure(zooKeeperSettings, listeners, fmt.Sprint("broker.id=", n.ID), "zookeeper.connect="+nodes[0].ControllerAddr))
+		} else {
+			check(t, n.Configure(listeners+",CONTROLLER://"+n.ControllerAddr))
 		}
-		check(t, os.WriteFile(filepath.Join(n.dir, "server.properties"), []byte(own+common), 0o644))
 	}
-	return c
+	return &cluster{t: t, ctx: ctx, release: r, nodes: nodes}
 }
 
-func (n *node) data() string { return filepath.Join(n.dir, "data") }
-
-// command makes cmd run in the node's directory.
-func (n *node) command(cmd *exec.Cmd) *exec.Cmd {
-	cmd.Dir = n.dir
-	return cmd
+// chronikOn returns a command that runs Chronik with a node's configuration.
+func (c *cluster) chronikOn(n *kafka.Node, args ...string) *exec.Cmd {
+	return n.Command(binary(c.t), append([]string{"--config", n.PropertiesFile()}, args...)...)
 }
 
 func (c *cluster) format() {
 	for _, n := range c.nodes {
-		run(c.t, n.command(java(c.t, string(c.release), "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", "server.properties")))
+		check(c.t, n.Format())
 	}
 }
 
 // startZooKeeper runs a server at the first node's controller address.
 func (c *cluster) startZooKeeper() {
 	n := c.nodes[0]
-	host, port, _ := strings.Cut(n.controller, ":")
+	host, port, _ := strings.Cut(n.ControllerAddr, ":")
 	config := fmt.Sprintf("dataDir=zookeeper\nclientPortAddress=%s\nclientPort=%s\nadmin.enableServer=false\n", host, port)
-	check(c.t, os.WriteFile(filepath.Join(n.dir, "zookeeper.properties"), []byte(config), 0o644))
-	start(c.t, "zookeeper", n.command(java(c.t, string(c.release), "org.apache.zookeeper.server.ZooKeeperServerMain", "zookeeper.properties")))
+	check(c.t, os.WriteFile(filepath.Join(n.Dir, "zookeeper.properties"), []byte(config), 0o644))
+	cmd, err := n.Java("org.apache.zookeeper.server.ZooKeeperServerMain", "zookeeper.properties")
+	check(c.t, err)
+	proctest.Start(c.t, "zookeeper", cmd)
 }
 
 func (c *cluster) startKafka() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		n.process = start(c.t, fmt.Sprint("kafka-", n.id), n.command(java(c.t, string(c.release), "kafka.Kafka", "server.properties")))
+		check(c.t, n.Start())
 	}
 	c.awaitReplicas()
 	c.t.Log("Kafka", c.release, "is serving")
@@ -156,9 +142,8 @@ func (c *cluster) startChronik(flags ...string) {
 	c.t.Log("Chronik is serving")
 }
 
-func (c *cluster) startChronikNode(n *node, flags ...string) {
-	cmd := chronik(c.t, append([]string{"--config", "server.properties", "--admin-addr", n.admin}, flags...)...)
-	n.process = start(c.t, fmt.Sprint("chronik-", n.id), n.command(cmd))
+func (c *cluster) startChronikNode(n *kafka.Node, flags ...string) {
+	check(c.t, n.Launch(c.chronikOn(n, append([]string{"--admin-addr", "127.0.0.1:0"}, flags...)...)))
 }
 
 func (c *cluster) startImport() {
@@ -167,18 +152,18 @@ func (c *cluster) startImport() {
 }
 
 // offline runs a subcommand of "chronik-server kafka" on a node's files.
-func (c *cluster) offline(n *node, args ...string) string {
+func (c *cluster) offline(n *kafka.Node, args ...string) string {
 	c.t.Helper()
-	return run(c.t, n.command(chronik(c.t, append([]string{"--config", "server.properties", "kafka"}, args...)...)))
+	return run(c.t, c.chronikOn(n, append([]string{"kafka"}, args...)...))
 }
 
 // stop sends a signal to all nodes, and waits until they have exited.
 func (c *cluster) stop(s syscall.Signal) {
 	for _, n := range c.nodes {
-		n.signal(s)
+		n.Signal(s)
 	}
 	for _, n := range c.nodes {
-		<-n.done
+		_ = n.Wait()
 	}
 }
 
@@ -187,10 +172,10 @@ func (c *cluster) awaitReplicas() {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		wait.For(c.t, "all replicas", func() error {
-			if n.exited() {
-				c.t.Fatalf("node %d has exited", n.id)
+			if !n.Running() {
+				c.t.Fatalf("node %d has exited", n.ID)
 			}
-			k := c.client(kgo.SeedBrokers(n.addr))
+			k := c.client(kgo.SeedBrokers(n.Addr))
 			defer k.Close()
 			m, err := kadm.NewClient(k).Metadata(c.ctx)
 			if err != nil || len(m.Brokers) != len(c.nodes) {
@@ -208,7 +193,7 @@ func (c *cluster) awaitReplicas() {
 
 func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	k, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.nodes[0].addr), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.SeedBrokers(c.nodes[0].Addr), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.FetchMaxWait(200 * time.Millisecond),
 	}, opts...)...)
 	check(c.t, err)

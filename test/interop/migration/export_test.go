@@ -18,12 +18,12 @@ func (c *cluster) export(flags ...string) (report string) {
 	c.t.Helper()
 	file := filepath.Join(c.t.TempDir(), "cluster.snapshot")
 	for i, n := range c.nodes {
-		before := checksums(c.t, n.dir)
-		out, _ := n.command(chronik(c.t, "--config", "server.properties", "kafka", "export", "--dry-run", "--snapshot", file)).CombinedOutput()
+		before := checksums(c.t, n.Dir)
+		out, _ := c.chronikOn(n, "kafka", "export", "--dry-run", "--snapshot", file).CombinedOutput()
 		if i == 0 || strings.Contains(string(out), "the snapshot is stale") {
 			c.offline(n, append([]string{"export", "--dry-run", "--write-snapshot", file}, flags...)...)
 		}
-		if changed := before.differences(checksums(c.t, n.dir)); len(changed) > 0 {
+		if changed := before.differences(checksums(c.t, n.Dir)); len(changed) > 0 {
 			c.t.Errorf("a dry run changed %v", changed)
 		}
 	}
@@ -50,11 +50,8 @@ func checksums(t *testing.T, dir string) facts {
 // A cluster that never ran Kafka becomes a dynamic quorum with a separate metadata directory.
 func TestExport(t *testing.T) {
 	c := newCluster(t, latest, 1)
-	file := filepath.Join(c.nodes[0].dir, "server.properties")
-	text, err := os.ReadFile(file)
-	check(t, err)
-	edited := strings.Replace(string(text), "controller.quorum.voters=1@", "metadata.log.dir=metadata\ncontroller.quorum.bootstrap.servers=", 1)
-	check(t, os.WriteFile(file, []byte(edited), 0o644))
+	n := c.nodes[0]
+	check(t, n.Configure("controller.quorum.voters", "controller.quorum.bootstrap.servers="+n.ControllerAddr, "metadata.log.dir=metadata"))
 
 	c.startChronik()
 	c.workload("").start()

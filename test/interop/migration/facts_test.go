@@ -319,7 +319,7 @@ func (o *observer) users() {
 		if user.CredInfos[0].Mechanism == kadm.ScramSha512 {
 			mechanism = auth.AsSha512Mechanism()
 		}
-		k := o.client(kgo.SeedBrokers(o.nodes[0].sasl), kgo.SASL(mechanism))
+		k := o.client(kgo.SeedBrokers(o.nodes[0].SpareAddr), kgo.SASL(mechanism))
 		visible, err := kadm.NewClient(k).ListTopics(o.ctx)
 		k.Close()
 		o.ok(err)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
 
@@ -38,45 +39,47 @@ func TestImageVariables(t *testing.T) {
 		t.Skip("mount namespaces require root")
 	}
 	c, programs := newCluster(t, latest, 3), t.TempDir()
-	run(t, exec.Command("cp", append(filepath.SplitList(classPath(t, string(latest))), programs)...))
-	copyTree(t, chronik(t).Path, filepath.Join(programs, "chronik-server"))
+	jars, err := kafka.Jars(kafka.Server)
+	check(t, err)
+	run(t, exec.Command("cp", append(filepath.SplitList(jars), programs)...))
+	copyTree(t, binary(t), filepath.Join(programs, "chronik-server"))
 	run(t, exec.Command("chmod", "-R", "a+rX", programs))
 	var voters []string
 	for _, n := range c.nodes {
-		voters = append(voters, fmt.Sprintf("%d@%s", n.id, n.controller))
-		run(t, exec.Command("install", "-d", "-o", "1000", n.data()))
+		voters = append(voters, fmt.Sprintf("%d@%s", n.ID, n.ControllerAddr))
+		run(t, exec.Command("install", "-d", "-o", "1000", n.DataDir()))
 	}
-	up := func(image, script string, variables ...string) {
+	up := func(script string, variables ...string) {
 		for _, n := range c.nodes {
-			cmd := exec.Command("unshare", "--mount", "sh", "-c", containerScript, "sh", n.data(), programs, script)
+			cmd := n.Command("unshare", "--mount", "sh", "-c", containerScript, "sh", n.DataDir(), programs, script)
 			cmd.Env = append([]string{
-				"PATH=" + os.Getenv("PATH"), "CLUSTER_ID=" + clusterID, fmt.Sprint("KAFKA_NODE_ID=", n.id),
+				"PATH=" + os.Getenv("PATH"), "CLUSTER_ID=" + kafka.ClusterID, fmt.Sprint("KAFKA_NODE_ID=", n.ID),
 				"KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_CONTROLLER_QUORUM_VOTERS=" + strings.Join(voters, ","),
-				fmt.Sprintf("KAFKA_LISTENERS=PLAINTEXT://%s,CONTROLLER://%s,PLAINTEXT_HOST://%s", n.sasl, n.controller, n.addr),
-				fmt.Sprintf("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://%s,PLAINTEXT_HOST://%s", n.sasl, n.addr),
+				fmt.Sprintf("KAFKA_LISTENERS=PLAINTEXT://%s,CONTROLLER://%s,PLAINTEXT_HOST://%s", n.SpareAddr, n.ControllerAddr, n.Addr),
+				fmt.Sprintf("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://%s,PLAINTEXT_HOST://%s", n.SpareAddr, n.Addr),
 				"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT",
 				"KAFKA_INTER_BROKER_LISTENER_NAME=PLAINTEXT", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
 				"KAFKA_LOG_DIRS=/var/lib/kafka/data", "KAFKA_LOG_RETENTION_MS=-1",
 			}, variables...)
-			n.process = start(t, fmt.Sprint(image, "-", n.id), cmd)
+			check(t, n.Launch(cmd))
 		}
 		c.awaitReplicas()
 	}
 
-	up("kafka", fmt.Sprintf(kafkaImageScript, "java -XX:-UsePerfData -cp '/var/lib/image/*' "+strings.Join(jvm.Flags, " ")))
+	up(fmt.Sprintf(kafkaImageScript, "java -cp '/var/lib/image/*' "+strings.Join(jvm.Flags, " ")))
 	w := c.workload("")
 	w.create(orders, 1)
 	w.produce(orders, 0, 1, "a")
 	c.stop(syscall.SIGTERM)
 
-	up("chronik", "CHRONIK_KAFKA_ENV=true exec /var/lib/image/chronik-server", "CHRONIK_KAFKA_IMPORT=true")
+	up("CHRONIK_KAFKA_ENV=true exec /var/lib/image/chronik-server", "CHRONIK_KAFKA_IMPORT=true")
 	w.produce(orders, 0, 2, "a")
 	w.awaitCommitted(orders, fmt.Sprintf("%040d", 1), fmt.Sprintf("%040d", 2))
 	c.stop(syscall.SIGTERM)
 
 	c.export() // as root
 	for _, n := range c.nodes {
-		if files := run(t, exec.Command("find", n.data(), "!", "-uid", "1000")); files != "" {
+		if files := run(t, exec.Command("find", n.DataDir(), "!", "-uid", "1000")); files != "" {
 			t.Errorf("Kafka's user does not own:\n%s", files)
 		}
 	}

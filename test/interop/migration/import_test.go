@@ -42,11 +42,11 @@ func record(t *testing.T, r release) recording {
 
 	// The files of a paused process are those that a kill would leave, which saves a second run.
 	n := c.nodes[0]
-	n.signal(syscall.SIGSTOP)
-	copyTree(t, n.dir, filepath.Join(rec.dir, "killed"))
-	n.signal(syscall.SIGCONT)
+	n.Signal(syscall.SIGSTOP)
+	copyTree(t, n.Dir, filepath.Join(rec.dir, "killed"))
+	n.Signal(syscall.SIGCONT)
 	c.stop(syscall.SIGTERM)
-	copyTree(t, n.dir, filepath.Join(rec.dir, "clean"))
+	copyTree(t, n.Dir, filepath.Join(rec.dir, "clean"))
 
 	text, err := json.MarshalIndent(rec.facts, "", "  ")
 	check(t, err)
@@ -58,7 +58,7 @@ func record(t *testing.T, r release) recording {
 func (c *cluster) awaitLogStarts() {
 	for _, n := range c.nodes {
 		wait.For(c.t, "the log start checkpoint", func() error {
-			text, err := os.ReadFile(filepath.Join(n.data(), "log-start-offset-checkpoint"))
+			text, err := os.ReadFile(filepath.Join(n.DataDir(), "log-start-offset-checkpoint"))
 			if !strings.Contains(string(text), "\n"+trimmed+" 0 10") {
 				return fmt.Errorf("content %q, error %v", text, err)
 			}
@@ -70,11 +70,12 @@ func (c *cluster) awaitLogStarts() {
 // restore returns a stopped cluster with a copy of the recorded data.
 func (r recording) restore(t *testing.T, shutdown string) *cluster {
 	c := newCluster(t, r.release, 1)
-	copyTree(t, filepath.Join(r.dir, shutdown, "data"), c.nodes[0].data())
+	copyTree(t, filepath.Join(r.dir, shutdown, "data"), c.nodes[0].DataDir())
 	return c
 }
 
 func TestImport(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		t.Run(string(r), func(t *testing.T) {
 			rec := record(t, r)
@@ -122,7 +123,7 @@ func testSkippedMarker(t *testing.T, rec recording) {
 }
 
 func (c *cluster) tearLastBatch(log string) {
-	name := filepath.Join(c.nodes[0].data(), log, "00000000000000000000.log")
+	name := filepath.Join(c.nodes[0].DataDir(), log, "00000000000000000000.log")
 	info, err := os.Stat(name)
 	check(c.t, err)
 	check(c.t, os.Truncate(name, info.Size()-1))
@@ -131,20 +132,21 @@ func (c *cluster) tearLastBatch(log string) {
 func testUndo(t *testing.T, rec recording) {
 	c := rec.restore(t, "clean")
 	n := c.nodes[0]
-	before := checksums(t, n.dir)
+	before := checksums(t, n.Dir)
 	c.startImport()
 	c.workload("").finish()
 	c.workload("later-").start()
 	c.stop(syscall.SIGTERM)
 
-	imported := checksums(t, n.dir)
-	out, err := n.command(java(t, string(c.release), "kafka.Kafka", "server.properties")).CombinedOutput()
-	if changed := imported.differences(checksums(t, n.dir)); err == nil || len(changed) > 0 {
-		t.Fatalf("Kafka did not reject the imported directory, or changed %v:\n%s", changed, out)
+	imported := checksums(t, n.Dir)
+	check(t, n.Start())
+	err := n.Wait()
+	if changed := imported.differences(checksums(t, n.Dir)); err == nil || len(changed) > 0 {
+		t.Fatalf("Kafka did not reject the imported directory, or changed %v:\n%s", changed, n.LogTail(20))
 	}
 
 	c.offline(n, "undo", "--accept")
-	if changed := before.differences(checksums(t, n.dir)); len(changed) > 0 {
+	if changed := before.differences(checksums(t, n.Dir)); len(changed) > 0 {
 		t.Errorf("undo did not restore %v", changed)
 	}
 	c.startKafka()

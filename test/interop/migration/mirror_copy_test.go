@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +20,7 @@ import (
 
 	batches "github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 )
 
 // These topics are written while the destination's nodes are killed.
@@ -39,8 +39,7 @@ func TestMirrorCopy(t *testing.T) {
 		stop := m.source.writeEvents()
 		for i, n := range m.destination.nodes {
 			m.awaitMoreEvents(n)
-			n.signal(os.Kill)
-			<-n.done
+			n.Kill9()
 			copied := m.awaitMoreEvents(m.destination.nodes[(i+1)%3])
 			for p, o := range copied[events] {
 				o.At--
@@ -92,9 +91,9 @@ func (c *cluster) writeEvents() (stop func()) {
 }
 
 // awaitMoreEvents waits until the copy has events that are not yet written, and returns its end offsets.
-func (m *mirrored) awaitMoreEvents(through *node) (copied kadm.Offsets) {
+func (m *mirrored) awaitMoreEvents(through *kafka.Node) (copied kadm.Offsets) {
 	m.t.Helper()
-	source, destination := kadm.NewClient(m.source.client()), kadm.NewClient(m.destination.client(kgo.SeedBrokers(through.addr)))
+	source, destination := kadm.NewClient(m.source.client()), kadm.NewClient(m.destination.client(kgo.SeedBrokers(through.Addr)))
 	defer source.Close()
 	defer destination.Close()
 	before, err := source.ListEndOffsets(m.source.ctx, events)
@@ -129,13 +128,13 @@ func (c *cluster) fetchReplicas(topic string, partition int32, from int64) (repl
 			wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = partition, next, 1<<20
 			req.Rack = rack
 			req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-			resp, err := req.RequestWith(c.ctx, k.Broker(n.id))
+			resp, err := req.RequestWith(c.ctx, k.Broker(n.ID))
 			if err != nil {
 				return nil, err
 			}
 			p := resp.Topics[0].Partitions[0]
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return nil, fmt.Errorf("node %d: %w", n.id, err)
+				return nil, fmt.Errorf("node %d: %w", n.ID, err)
 			}
 			r.start, r.stable, r.end = p.LogStartOffset, p.LastStableOffset, p.HighWatermark
 			for b, rest, err := batches.Next(p.RecordBatches); err == nil; b, rest, err = batches.Next(rest) {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/chronik-stream/chronik/test/harness/proctest/python"
 )
 
@@ -38,7 +40,7 @@ func TestMirrorFailover(t *testing.T) {
 		// No connection is refused in between, so the clients reach the wrong cluster at their coordinators' addresses.
 		t.Log(m.run("failover", "--yes"))
 		m.source.stop(syscall.SIGKILL)
-		redirect(t, m.source.nodes[0].addr, m.destination.nodes[1].addr)
+		redirect(t, m.source.nodes[0].Addr, m.destination.nodes[1].Addr)
 		s.advance(m.destination)
 		s.advance(m.destination)
 		s.awaitCommits(m.destination)
@@ -72,7 +74,7 @@ func redirect(t *testing.T, from, to string) {
 // its own group.
 type survivors struct {
 	t         *testing.T
-	processes []*process
+	processes []*proctest.Process
 	groups    []string
 
 	mu       sync.Mutex
@@ -83,11 +85,11 @@ var producerNames = []string{"java", "librdkafka", "franz"}
 
 func startSurvivors(c *cluster) *survivors {
 	s := &survivors{t: c.t, consumed: map[string]bool{}}
-	addr, protocols := c.nodes[0].addr, []string{"classic"}
+	addr, protocols := c.nodes[0].Addr, []string{"classic"}
 	if c.release.hasNewGroups() {
 		protocols = append(protocols, "consumer")
 	}
-	s.start("java", "", java(c.t, "applications", append([]string{"Endless", addr, events}, protocols...)...))
+	s.start("java", "", application(c.t, "Endless", append([]string{addr, events}, protocols...)...))
 	for _, protocol := range protocols {
 		s.groups = append(s.groups, "java-"+protocol, "librdkafka-"+protocol, "franz-"+protocol)
 		consumer, err := python.Command(c.ctx, "../clients/python/requirements.txt", "../clients/python/group_member.py", events, "bootstrap.servers="+addr,
@@ -127,7 +129,7 @@ func startSurvivors(c *cluster) *survivors {
 // start runs a client. Its output lines, with a prefix, are consumed records.
 func (s *survivors) start(name, prefix string, cmd *exec.Cmd) {
 	cmd.Stdout = &lineWriter{line: func(line string) { s.add(prefix + line) }}
-	s.processes = append(s.processes, start(s.t, name, cmd))
+	s.processes = append(s.processes, proctest.Start(s.t, name, cmd))
 }
 
 func (s *survivors) startFranzConsumer(c *cluster, protocol string) {
@@ -169,8 +171,8 @@ func (s *survivors) await(what string, condition func() error) {
 	s.t.Helper()
 	wait.For(s.t, what, func() error {
 		for _, p := range s.processes {
-			if p.exited() {
-				s.t.Fatalf("%.60q has exited", p.cmd.Args)
+			if !p.Running() {
+				s.t.Fatalf("%s has exited", strings.TrimSuffix(filepath.Base(p.LogFile), ".log"))
 			}
 		}
 		return condition()

@@ -22,8 +22,8 @@ func TestMirrorPromote(t *testing.T) {
 		check(t, p.consumer.CommitUncommittedOffsets(p.ctx))
 		p.consumer.Close()
 		m.source.awaitBacklog("franz", "results")
-		p.java.signal(syscall.SIGTERM)
-		<-p.java.done
+		p.java.Signal(syscall.SIGTERM)
+		_ = p.java.Wait()
 		m.source.awaitBacklog("streams", "to-streams")
 		m.source.awaitBacklog("java", "to-java")
 		p.stopKcat()
@@ -48,8 +48,8 @@ func (p *pipeline) stopKcat() {
 		}
 		return nil
 	})
-	p.kcatConsumer.signal(syscall.SIGTERM)
-	<-p.kcatProducer.done
+	p.kcatConsumer.Signal(syscall.SIGTERM)
+	_ = p.kcatProducer.Wait()
 	for range 10 {
 		p.produce()
 	}

@@ -29,6 +29,7 @@ type mirrored struct {
 
 // forEachSource runs a test once for each kind of source.
 func forEachSource(t *testing.T, test func(*testing.T, *mirrored)) {
+	t.Parallel()
 	for _, name := range []string{string(latest), "3.9.1", "2.8.2", "chronik"} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -40,7 +41,7 @@ func forEachSource(t *testing.T, test func(*testing.T, *mirrored)) {
 security.protocol=SASL_PLAINTEXT
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="mirror" password=%q;
-`, m.source.nodes[0].sasl, password), 0o600))
+`, m.source.nodes[0].SpareAddr, password), 0o600))
 			defer func() {
 				if t.Failed() {
 					t.Log(m.command("describe"))
@@ -88,7 +89,7 @@ func (c *cluster) addMirrorUser() {
 
 // command runs a subcommand of "chronik-server mirror" on the destination.
 func (m *mirrored) command(subcommand string, args ...string) (string, error) {
-	args = append([]string{"mirror", subcommand, mirrorName, "-b", m.destination.nodes[0].addr}, args...)
+	args = append([]string{"mirror", subcommand, mirrorName, "-b", m.destination.nodes[0].Addr}, args...)
 	out, err := chronik(m.t, args...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)

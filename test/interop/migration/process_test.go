@@ -3,13 +3,12 @@
 package migration
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
@@ -18,49 +17,6 @@ func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// process is a program that runs until it is stopped or the test ends.
-type process struct {
-	cmd  *exec.Cmd
-	done chan struct{} // closed when cmd has exited
-}
-
-// start runs cmd with its output in a file, whose end a failed test prints.
-func start(t *testing.T, name string, cmd *exec.Cmd) *process {
-	t.Helper()
-	log, err := os.CreateTemp(t.ArtifactDir(), name+"-*.log")
-	check(t, err)
-	defer log.Close()
-	if cmd.Stderr = log; cmd.Stdout == nil {
-		cmd.Stdout = log
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	check(t, cmd.Start())
-	p := &process{cmd: cmd, done: make(chan struct{})}
-	go func() {
-		_ = cmd.Wait()
-		close(p.done)
-	}()
-	t.Cleanup(func() {
-		p.signal(os.Kill)
-		<-p.done
-		if text, _ := os.ReadFile(log.Name()); t.Failed() {
-			t.Logf("end of the log of %s:\n%s", name, text[max(0, len(text)-4<<10):])
-		}
-	})
-	return p
-}
-
-func (p *process) signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
-
-func (p *process) exited() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -79,35 +35,27 @@ func copyTree(t *testing.T, from, to string) {
 	run(t, exec.Command("cp", "--archive", "--sparse=always", "--no-target-directory", from, to))
 }
 
-// classPaths holds the profiles of java/pom.xml that have been resolved.
-var classPaths = map[string]string{}
-
-// classPath returns the jars of a profile, and the compiled sources in the directory of that name.
-func classPath(t *testing.T, profile string) string {
+// application returns a command that runs one of the programs in the directory java.
+func application(t *testing.T, class string, args ...string) *exec.Cmd {
 	t.Helper()
-	if classPaths[profile] == "" {
-		top, err := proctest.Top()
-		check(t, err)
-		dir := filepath.Join(top, "bin", "java", "migration-"+profile)
-		jars, err := jvm.Resolve("java/pom.xml", profile, dir)
-		check(t, err)
-		classPaths[profile], err = jvm.Compile(jars, dir, []string{"-proc:none"}, "java/"+profile+"/*.java")
-		check(t, err)
-	}
-	return classPaths[profile]
-}
-
-func java(t *testing.T, profile string, args ...string) *exec.Cmd {
+	top, err := proctest.Top()
+	check(t, err)
+	jars, err := kafka.Jars(kafka.Streams)
+	check(t, err)
+	classPath, err := jvm.Compile(jars, filepath.Join(top, "bin", "java", "migration"), []string{"-proc:none"}, "java/*.java")
+	check(t, err)
 	return exec.Command("java", slices.Concat(jvm.Flags, []string{
-		"-XX:-UsePerfData", "-Djava.io.tmpdir=" + t.TempDir(), "-cp", classPath(t, profile),
+		"-Djava.io.tmpdir=" + t.TempDir(), "-cp", classPath,
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true",
-		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=error",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=error", class,
 	}, args)...)
 }
 
-func chronik(t *testing.T, args ...string) *exec.Cmd {
+func binary(t *testing.T) string {
 	t.Helper()
 	bin, err := proctest.Binary()
 	check(t, err)
-	return exec.Command(bin, args...)
+	return bin
 }
+
+func chronik(t *testing.T, args ...string) *exec.Cmd { return exec.Command(binary(t), args...) }

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 )
 
 // troubled is a cluster in which nodes 1 to 3 are controllers, and the last three nodes are brokers. Combined nodes
@@ -63,12 +64,12 @@ func TestTroubledClusters(t *testing.T) {
 func (c troubled) formatDedicated() {
 	var servers, initial []string
 	for _, n := range c.nodes[:3] {
-		servers, initial = append(servers, n.controller), append(initial, fmt.Sprintf("%d@%s:%[1]d%[3]s", n.id, n.controller, clusterID[1:]))
+		servers, initial = append(servers, n.ControllerAddr), append(initial, fmt.Sprintf("%d@%s:%[1]d%[3]s", n.ID, n.ControllerAddr, kafka.ClusterID[1:]))
 	}
 	for _, n := range c.nodes {
-		role, listener, flag := "broker", "PLAINTEXT://"+n.addr, "--no-initial-controllers"
-		if n.id <= 3 {
-			role, listener, flag = "controller", "CONTROLLER://"+n.controller, "--initial-controllers="+strings.Join(initial, ",")
+		role, listener, flag := "broker", "PLAINTEXT://"+n.Addr, "--no-initial-controllers"
+		if n.ID <= 3 {
+			role, listener, flag = "controller", "CONTROLLER://"+n.ControllerAddr, "--initial-controllers="+strings.Join(initial, ",")
 		}
 		properties := fmt.Sprintf(`node.id=%d
 process.roles=%s
@@ -80,9 +81,9 @@ metadata.log.dir=metadata
 min.insync.replicas=2
 log.cleaner.dedupe.buffer.size=4194304
 initial.broker.registration.timeout.ms=600000
-`, n.id, role, listener, strings.Join(servers, ","))
-		check(c.t, os.WriteFile(filepath.Join(n.dir, "server.properties"), []byte(properties), 0o644))
-		run(c.t, n.command(java(c.t, string(c.release), "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", "server.properties", flag)))
+`, n.ID, role, listener, strings.Join(servers, ","))
+		check(c.t, os.WriteFile(n.PropertiesFile(), []byte(properties), 0o644))
+		check(c.t, n.Format(flag))
 	}
 }
 
@@ -94,7 +95,7 @@ func (c troubled) record(dir string) {
 		c.format()
 	}
 	for _, n := range c.nodes {
-		n.process = start(c.t, fmt.Sprint("kafka-", n.id), n.command(java(c.t, string(c.release), "kafka.Kafka", "server.properties")))
+		check(c.t, n.Start())
 	}
 	c.brokers.awaitReplicas()
 	first, second, third := c.brokers.nodes[0], c.brokers.nodes[1], c.brokers.nodes[2]
@@ -105,7 +106,7 @@ func (c troubled) record(dir string) {
 	c.create("late", third, second)
 	c.write("two", troubledTopics...)
 
-	move := kadm.AlterPartitionAssignmentsReq{"moving": {0: {int32(first.id), int32(third.id)}}}
+	move := kadm.AlterPartitionAssignmentsReq{"moving": {0: {int32(first.ID), int32(third.ID)}}}
 	moved, err := kadm.NewClient(c.survivor()).AlterPartitionAssignments(c.ctx, move)
 	check(c.t, cmp.Or(err, moved.Error()))
 
@@ -114,44 +115,44 @@ func (c troubled) record(dir string) {
 		c.stop(syscall.SIGTERM)
 	}
 	c.stop(syscall.SIGKILL)
-	check(c.t, os.RemoveAll(filepath.Join(second.data(), "missing-0")))
+	check(c.t, os.RemoveAll(filepath.Join(second.DataDir(), "missing-0")))
 	if lost := []byte("unreplicated"); !bytes.Contains(c.segments(first, "divergent"), lost) || bytes.Contains(c.segments(third, "divergent"), lost) {
 		c.t.Fatal("the replicas have not diverged")
 	}
 	check(c.t, os.MkdirAll(dir, 0o755))
 	for _, n := range c.nodes {
-		copyTree(c.t, n.dir, filepath.Join(dir, fmt.Sprint(n.id)))
+		copyTree(c.t, n.Dir, filepath.Join(dir, fmt.Sprint(n.ID)))
 	}
 }
 
 // diverge kills a leader that has a record which its followers lack. A waiting fetch may still take the filler.
-func (c troubled) diverge(leader *node, followers ...*node) {
+func (c troubled) diverge(leader *kafka.Node, followers ...*kafka.Node) {
 	k := c.brokers.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	produce := func(value string) {
 		check(c.t, k.ProduceSync(c.ctx, &kgo.Record{Topic: "divergent", Value: []byte(value)}).FirstErr())
 	}
 	produce("filler")
 	for _, n := range followers {
-		n.signal(syscall.SIGSTOP)
-		defer n.signal(syscall.SIGCONT)
+		n.Signal(syscall.SIGSTOP)
+		defer n.Signal(syscall.SIGCONT)
 	}
 	for range 20 {
 		produce("filler")
 	}
 	produce("unreplicated")
-	leader.signal(syscall.SIGKILL)
-	c.nodes[0].signal(syscall.SIGKILL)
-	<-leader.done
+	leader.Signal(syscall.SIGKILL)
+	c.nodes[0].Signal(syscall.SIGKILL)
+	_ = leader.Wait()
 }
 
 func (c troubled) survivor() *kgo.Client {
-	return c.client(kgo.SeedBrokers(c.brokers.nodes[2].addr), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
+	return c.client(kgo.SeedBrokers(c.brokers.nodes[2].Addr), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
 }
 
-func (c troubled) create(name string, replicas ...*node) {
+func (c troubled) create(name string, replicas ...*kafka.Node) {
 	var assignment kmsg.CreateTopicsRequestTopicReplicaAssignment
 	for _, n := range replicas {
-		assignment.Replicas = append(assignment.Replicas, int32(n.id))
+		assignment.Replicas = append(assignment.Replicas, int32(n.ID))
 	}
 	req, k := kmsg.NewPtrCreateTopicsRequest(), c.survivor()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{
@@ -176,25 +177,24 @@ func (c troubled) write(value string, topics ...string) {
 }
 
 // importNode starts Chronik on a recorded node, with the recorded ports, which a dynamic quorum stores in its log.
-func (c troubled) importNode(recorded string, n *node) {
-	copyTree(c.t, filepath.Join(recorded, fmt.Sprint(n.id)), n.dir)
-	properties, err := os.ReadFile(filepath.Join(n.dir, "server.properties"))
+func (c troubled) importNode(recorded string, n *kafka.Node) {
+	copyTree(c.t, filepath.Join(recorded, fmt.Sprint(n.ID)), n.Dir)
+	properties, err := os.ReadFile(n.PropertiesFile())
 	check(c.t, err)
 	if m := regexp.MustCompile(`PLAINTEXT://([\d.:]+)`).FindSubmatch(properties); m != nil {
-		n.addr = string(m[1])
+		n.Addr = string(m[1])
 	}
 	c.offline(n, "check")
-	cmd := chronik(c.t, "--config", "server.properties", "--admin-addr", "127.0.0.1:0", "-o", "kafka.import=true")
-	n.process = start(c.t, fmt.Sprint("chronik-", n.id), n.command(cmd))
+	c.startChronikNode(n, "-o", "kafka.import=true")
 }
 
 func (c troubled) verify() {
 	c.brokers.awaitReplicas()
-	run(c.t, chronik(c.t, "kafka", "finish", "--yes", "--bootstrap-server", c.brokers.nodes[0].addr))
+	run(c.t, chronik(c.t, "kafka", "finish", "--yes", "--bootstrap-server", c.brokers.nodes[0].Addr))
 	c.write("three", troubledTopics...)
 	topics, err := kadm.NewClient(c.survivor()).ListTopics(c.ctx, troubledTopics...)
 	check(c.t, cmp.Or(err, topics.Error()))
-	if got, first := topics["moving"].Partitions[0].Replicas, int32(c.brokers.nodes[0].id); !slices.Equal(got, []int32{first, first + 2}) {
+	if got, first := topics["moving"].Partitions[0].Replicas, int32(c.brokers.nodes[0].ID); !slices.Equal(got, []int32{first, first + 2}) {
 		c.t.Errorf("the reassignment ended with replicas %v", got)
 	}
 	c.brokers.stop(syscall.SIGTERM)
@@ -213,8 +213,8 @@ func (c troubled) verify() {
 }
 
 // segments returns the batches of a topic's only partition on a stopped node.
-func (c troubled) segments(n *node, topic string) (log []byte) {
-	names, err := filepath.Glob(filepath.Join(n.data(), topic+"-0", "*.log"))
+func (c troubled) segments(n *kafka.Node, topic string) (log []byte) {
+	names, err := filepath.Glob(filepath.Join(n.DataDir(), topic+"-0", "*.log"))
 	check(c.t, err)
 	for _, name := range names {
 		segment, err := os.ReadFile(name)

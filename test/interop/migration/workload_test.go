@@ -99,7 +99,7 @@ func (w *workload) configure(kind kmsg.ConfigResourceType, resource, name, value
 	check(w.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
 }
 
-func (w *workload) create(topic string, partitions int32, settings ...string) {
+func (w *workload) create(topic string, partitions int32, settings ...string) kadm.TopicID {
 	configs := map[string]*string{}
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")
@@ -110,11 +110,32 @@ func (w *workload) create(topic string, partitions int32, settings ...string) {
 		created, err = w.adm.CreateTopic(w.ctx, partitions, int16(len(w.nodes)), configs, w.prefix+topic)
 		return err
 	})
-	wait.For(w.t, "topic "+topic, func() error {
-		if topics, err := w.adm.ListTopics(w.ctx, created.Topic); err != nil || topics[created.Topic].ID != created.ID {
-			return fmt.Errorf("topics %v, error %v", topics, err)
+	w.awaitTopic(created.Topic, created.ID, int(partitions))
+	return created.ID
+}
+
+// awaitTopic waits until every broker knows a topic with its partitions, and the leaders serve them. Kafka
+// responds to a change as soon as the controller has committed it, and each broker applies it later.
+func (w *workload) awaitTopic(topic string, id kadm.TopicID, partitions int) {
+	for _, n := range w.nodes {
+		wait.For(w.t, fmt.Sprintf("topic %s on node %d", topic, n.ID), func() error {
+			req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+			resp, err := req.RequestWith(w.ctx, w.k.Broker(n.ID))
+			if err != nil {
+				return err
+			}
+			if known := resp.Topics[0]; known.TopicID != id || len(known.Partitions) != partitions {
+				return fmt.Errorf("metadata %+v", known)
+			}
+			return nil
+		})
+	}
+	wait.For(w.t, "the leaders of "+topic, func() error {
+		ends, err := w.adm.ListEndOffsets(w.ctx, topic)
+		if err == nil && len(ends[topic]) != partitions {
+			return fmt.Errorf("offsets %v", ends)
 		}
-		return nil
+		return errors.Join(err, ends.Error())
 	})
 }
 
@@ -138,9 +159,10 @@ func (w *workload) produce(topic string, partition int32, minute int, keys ...st
 }
 
 func (w *workload) writeLogs() {
-	w.create(orders, 2, "segment.ms=150000", "max.message.bytes=500000")
+	id := w.create(orders, 2, "segment.ms=150000", "max.message.bytes=500000")
 	grown, err := w.adm.UpdatePartitions(w.ctx, 3, w.prefix+orders)
 	check(w.t, errors.Join(err, grown.Error()))
+	w.awaitTopic(w.prefix+orders, id, 3)
 	for _, minute := range []int{0, 1, 2, 3, 4, 9, 6, 7} {
 		w.produce(orders, 0, minute, "a", "b", "c")
 	}

@@ -43,7 +43,7 @@ The test compares the consumed records with the produced ones.
 | Client | Version |
 |---|---|
 `)
-	goMod, pom := readFile(t, "../clients/go.mod"), readFile(t, "../clients/java/pom.xml")
+	goMod, pom := readFile(t, "../clients/go.mod"), readFile(t, "../../harness/kafka/pom.xml")
 	version := func(text, pattern string) string {
 		m := regexp.MustCompile(pattern).FindStringSubmatch(text)
 		if m == nil {
@@ -59,7 +59,7 @@ The test compares the consumed records with the produced ones.
 		{"librdkafka (C), in confluent-kafka-go", version(goMod, `confluent-kafka-go/v2 v(\S+)`)},
 		{"librdkafka (C), in kcat", "the system's version"},
 		{"Apache Kafka (Java)", kafka},
-		{"Apache Kafka (Java)", version(pom, `(?s)<artifactId>kafka-clients</artifactId>\s*<version>([^<]+)`)},
+		{"Apache Kafka (Java)", version(pom, `<id>clients-([^<]+)`)},
 	} {
 		fmt.Fprintf(&b, "| %s | %s |\n", c[0], c[1])
 	}

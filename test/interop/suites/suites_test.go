@@ -188,7 +188,7 @@ func TestSarama(t *testing.T) {
 }
 
 // kafkaTools makes a directory with testdata/docker and the tools of Kafka that sarama's tests run through docker, as
-// test/interop/clients/java/pom.xml has fetched them.
+// test/harness/kafka/pom.xml has fetched them.
 func kafkaTools(t *testing.T) string {
 	t.Helper()
 	top, err := proctest.Top()

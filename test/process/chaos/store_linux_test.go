@@ -6,7 +6,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
-	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/fakes3"
 	"github.com/chronik-stream/chronik/test/harness/history"
 	"github.com/chronik-stream/chronik/test/harness/proctest/hosts"
 )
@@ -26,17 +27,18 @@ func serveStore(t *testing.T, settings map[string]string) *history.Store {
 		t.Fatal(err)
 	}
 	store := history.NewStore()
-	server := &http.Server{Handler: s3Handler(store)}
-	go server.Serve(listener)
+	server := fakes3.Serve(listener, fakes3.Store(store))
 	t.Cleanup(func() {
 		store.Heal()
 		server.Close()
 	})
 	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	history.WithTierProperties(settings, "s3://"+bucket)
-	settings["remote.storage.endpoint.url"] = "http://" + net.JoinHostPort(new(hosts.Network).Addr(hosts.Clients), port)
-	settings["remote.storage.region"] = "us-east-1"
-	settings["remote.storage.access.key.id"], settings["remote.storage.secret.key"] = "chaos", "not-verified"
+	server.Endpoint = "http://" + net.JoinHostPort(new(hosts.Network).Addr(hosts.Clients), port)
+	history.WithTierProperties(settings, fakes3.URL)
+	for _, setting := range server.Settings() {
+		name, value, _ := strings.Cut(setting, "=")
+		settings[name] = value
+	}
 	return store
 }
 

@@ -4,16 +4,14 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
-	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
 
 var record = flag.Bool("record", false, "run TestKafkasResults against Apache Kafka and store its results; needs a JDK and Maven")
@@ -25,40 +23,30 @@ const recording = "testdata/kafka-4.4.0.txt"
 var differences = strings.NewReplacer("earliest=9/0 max-timestamp=8/0", "earliest=9/0 max-timestamp=-1/-1")
 
 // serverProperties configures both brokers, so the test also covers the translation of the plugin's settings.
-const serverProperties = `node.id=1
-process.roles=broker,controller
-listeners=PLAINTEXT://127.0.0.1:%[1]s,CONTROLLER://127.0.0.1:%[2]s
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:%[2]s
-log.dirs=%[3]s/data
-log.retention.check.interval.ms=200
+const serverProperties = `log.retention.check.interval.ms=200
 log.initial.task.delay.ms=100
 remote.log.storage.system.enable=true
 remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
 remote.log.metadata.manager.listener.name=PLAINTEXT
 remote.log.manager.task.interval.ms=200
-rsm.config.dir=%[3]s/remote
+rsm.config.dir=%s
 rlmm.config.remote.log.metadata.topic.replication.factor=1
 rlmm.config.remote.log.metadata.topic.min.isr=1
 rlmm.config.remote.log.metadata.topic.num.partitions=1
 `
 
 func startBroker(t *testing.T) *client {
-	dir, ports := t.TempDir(), freePorts(t, 2)
-	file := filepath.Join(dir, "server.properties")
-	must(t, os.WriteFile(file, fmt.Appendf(nil, serverProperties, ports[0], ports[1], filepath.ToSlash(dir)), 0o600))
+	settings := fmt.Sprintf(serverProperties, filepath.ToSlash(filepath.Join(t.TempDir(), "remote")))
+	cluster := kafka.Prepare(t, kafka.Config{Nodes: 1, Plugins: []string{kafka.TieredPlugin}, Settings: []string{settings}})
+	n := cluster.Nodes[0]
 	if *record {
-		jars, err := jvm.Resolve("../../interop/clients/java/pom.xml", "kafka,tiered", dir)
-		must(t, err)
-		java := slices.Clip(slices.Concat(jvm.Flags, []string{"-cp", jars}))
-		must(t, exec.Command("java", append(java, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", file)...).Run())
-		serve(t, nil, "java", append(java, "kafka.Kafka", file)...)
+		must(t, cluster.Boot(t.Context()))
 	} else {
 		bin, err := proctest.Binary()
 		must(t, err)
-		serve(t, nil, bin, "--config", file, "-o", "admin.addr=127.0.0.1:0")
+		must(t, n.Launch(n.Command(bin, "--config", n.PropertiesFile(), "-o", "admin.addr=127.0.0.1:0")))
 	}
-	c := newClient(t, "127.0.0.1:"+ports[0])
+	c := newClient(t, n.Addr)
 	wait.For(t, "the broker", func() error { return c.create("witness", tiered) })
 	c.produce("witness", 0, 1)
 	return c
@@ -121,6 +109,7 @@ func TestKafkasResults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a broker")
 	}
+	t.Parallel()
 	c := &comparison{client: startBroker(t)}
 	if !*record {
 		content, err := os.ReadFile(recording)

@@ -61,17 +61,10 @@ func freePorts(t *testing.T, n int) (ports []string) {
 // serve runs a server until the test ends. It inherits no configuration from the user.
 func serve(t *testing.T, env []string, program string, args ...string) {
 	t.Helper()
-	var output strings.Builder
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), &output, &output
+	cmd := exec.Command(program, args...)
+	cmd.Dir = t.TempDir()
 	cmd.Env = append(env, "PATH="+os.Getenv("PATH"), "HOME="+cmd.Dir)
-	must(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Wait() // the context has killed it
-		if t.Failed() {
-			t.Logf("%s:\n%s", program, output.String()[max(0, output.Len()-2000):])
-		}
-	})
+	proctest.Start(t, filepath.Base(program), cmd)
 }
 
 func startDirectory(t *testing.T) objectstore.Options {

@@ -20,8 +20,10 @@ import (
 )
 
 func TestStores(t *testing.T) {
+	t.Parallel()
 	for _, name := range config.Items("directory," + os.Getenv("TEST_STORES")) {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			if servers[name] == nil {
 				t.Fatal("TEST_STORES may list minio, seaweedfs and azurite")
 			}

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- One profile for each application of test/interop/eos. Maven only resolves the class paths. -->
+<!-- The applications that test/harness/kafka/pom.xml lacks, one profile each. Maven only resolves the class paths. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>stream.chronik</groupId>
@@ -7,21 +7,6 @@
   <version>1</version>
   <packaging>pom</packaging>
   <profiles>
-    <profile>
-      <id>streams</id>
-      <dependencies>
-        <dependency>
-          <groupId>org.apache.kafka</groupId>
-          <artifactId>kafka-streams</artifactId>
-          <version>4.4.0</version>
-        </dependency>
-        <dependency>
-          <groupId>org.slf4j</groupId>
-          <artifactId>slf4j-simple</artifactId>
-          <version>1.7.36</version>
-        </dependency>
-      </dependencies>
-    </profile>
     <profile>
       <id>connect</id>
       <dependencies>
@@ -33,21 +18,6 @@
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-file</artifactId>
-          <version>4.3.1</version>
-        </dependency>
-        <dependency>
-          <groupId>org.slf4j</groupId>
-          <artifactId>slf4j-simple</artifactId>
-          <version>1.7.36</version>
-        </dependency>
-      </dependencies>
-    </profile>
-    <profile>
-      <id>mirror</id>
-      <dependencies>
-        <dependency>
-          <groupId>org.apache.kafka</groupId>
-          <artifactId>connect-mirror</artifactId>
           <version>4.3.1</version>
         </dependency>
         <dependency>

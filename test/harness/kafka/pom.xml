@@ -1,10 +1,9 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Kafka's own server, tools, MirrorMaker, Streams and Java client, for the tests of test/interop/clients. Nothing is built with Maven: it resolves
-     class paths, once from the network and from then on offline. -->
+<!-- The parts of Apache Kafka that tests and benchmarks run, one profile each. Maven only resolves class paths. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>stream.chronik</groupId>
-  <artifactId>test-clients</artifactId>
+  <artifactId>test-kafka</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
@@ -30,6 +29,36 @@
         </dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>kafka-3.9.1</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka_2.13</artifactId>
+          <version>3.9.1</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>kafka-3.3.2</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka_2.13</artifactId>
+          <version>3.3.2</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>kafka-2.8.2</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka_2.13</artifactId>
+          <version>2.8.2</version>
+        </dependency>
+      </dependencies>
+    </profile>
     <!-- connect-mirror 4.4.0 could not be resolved, so MirrorMaker has its own class path. -->
     <profile>
       <id>mirror</id>
@@ -41,7 +70,7 @@
         </dependency>
       </dependencies>
     </profile>
-    <!-- The LocalTieredStorage plugin, for make bench-tiered. -->
+    <!-- The LocalTieredStorage plugin. -->
     <profile>
       <id>tiered</id>
       <dependencies>
@@ -79,7 +108,7 @@
       </dependencies>
     </profile>
     <profile>
-      <id>share</id>
+      <id>clients</id>
       <dependencies>
         <dependency>
           <groupId>org.apache.kafka</groupId>
