@@ -1,15 +1,22 @@
-// Package backup writes restore points to the object store, and expires them. See docs/development/architecture.md for the design,
-// and package point for what a point contains.
+// Package backup writes restore points to the object store, and expires them. Package point describes what a point
+// contains.
 //
-// The broker that sweeps the store is the coordinator. It keeps the catalog of uploaded records, and writes a point in
-// these steps:
-//
-//  1. The leaders upload large backlogs. This also shows whether a cut can succeed.
-//  2. All brokers hold their high watermarks, the coordinator takes the metadata image, and the brokers report and
-//     release the watermarks. This is the cut.
-//  3. The leaders upload the records up to the cut.
-//  4. The coordinator writes the index, commits its name to the metadata, and then writes the root.
+// The broker that sweeps the store is the coordinator, and keeps the catalog of uploaded records. A cut is the
+// metadata image together with all high watermarks at one instant.
 //
 // Leaders keep no state between calls. They upload from snapshots of their logs, so retention and compaction neither
 // wait for the store nor change what is uploaded. Uploads are paced; see pacer.
+//
+// # Backup path
+//
+//  1. The coordinator has the leaders upload large backlogs, which also shows whether a cut can succeed
+//     (backup/coordinator.go, backup/round.go).
+//  2. All brokers hold their high watermarks while the coordinator reads the metadata, and then report them
+//     (backup/cut.go, replica/hold.go, ADR 10).
+//  3. Each leader checks that its logs continue their backups, and uploads the rest from snapshots. Small
+//     ranges share an object (backup/job.go, backup/upload.go).
+//  4. The coordinator writes the index, commits its name, and writes the root (backup/commit.go,
+//     controller/backup.go).
+//  5. The sweeper deletes expired roots, and then the objects that no point needs (backup/sweep.go,
+//     tier/sweep.go).
 package backup

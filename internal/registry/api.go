@@ -1,13 +1,3 @@
-// Package registry serves the HTTP API of Confluent Schema Registry.
-//
-// A request passes two parts. The Server of any node bounds it, authenticates it and forwards it. The API, on the leader of
-// __schema_registry, routes it, authorizes it and computes the response from an immutable schemas.State. A request
-// therefore takes one round trip between nodes, and no node holds a copy that could be stale.
-//
-// # Concurrency
-//
-// All work runs in the goroutine of its request. Work that grows with schemas or with the registry takes a turn, so that it
-// leaves half of the processors to the broker.
 package registry
 
 import (

@@ -14,4 +14,14 @@
 //   - The sweeper is active on one broker (sweep.go).
 //
 // No manifest stays in memory between steps. Package tier/remote serves reads.
+//
+// # Upload path
+//
+//  1. The leader of a tiered partition verifies its sealed segments below the last stable offset, and uploads
+//     them from the tiered end (tier/upload.go).
+//  2. It writes a manifest. The controller replaces the partition's pointer if the leader epoch and version are
+//     current (tier/leader.go, controller/tier.go, ADR 9).
+//  3. Each replica may now delete its local copy. Total retention and DeleteRecords raise the pointer's start
+//     (storage/tiered.go, storage/retention.go, tier/retention.go).
+//  4. One broker deletes the objects that two sweeps find unreferenced (tier/sweep.go).
 package tier

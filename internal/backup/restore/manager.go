@@ -1,13 +1,3 @@
-// Package restore fills partitions from a restore point, and plans the restore of a topic.
-//
-// The leader of a partition that the metadata marks as restoring downloads the point's batches, and appends them with
-// their original offsets and leader epochs. Followers replicate them as usual. When the ISR has flushed them, the
-// controller opens the partition to clients in a new leader epoch. In a topic restore, it waits for all partitions.
-//
-// The package stores nothing. Every leader appends the same batches, so after a crash or an election, the next one
-// continues at its log end.
-//
-// Each restoring partition that this broker leads has a goroutine, of which a few download at a time.
 package restore
 
 import (

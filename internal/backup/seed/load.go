@@ -1,7 +1,3 @@
-// Package seed turns a restore point into the metadata that a restored cluster starts with.
-//
-// Load selects and reads the point, and Point.Seed places its partitions on the new brokers. Package cluster distributes
-// the result, and package restore then downloads the logs. This package writes nothing and starts no goroutines.
 package seed
 
 import (

@@ -6,6 +6,17 @@
 // error codes, goroutines or clocks. Events arrive as values with their time, and timers and replies are returned as
 // values.
 //
+// # Consumer group path
+//
+//  1. A heartbeat that adds a member or changes a subscription raises the group epoch
+//     (coordinator/group/roster_heartbeat.go).
+//  2. A background job resolves patterns and runs the assignor on a snapshot. Changes of topics and ACLs also
+//     start it (coordinator/jobs.go, coordinator/group/consumer/plan.go).
+//  3. The shard writes the target assignment as one batch, without members that have left
+//     (coordinator/group/roster_target.go).
+//  4. Each heartbeat moves its member toward its target. It receives a partition once no other member holds it
+//     (coordinator/group/membership/reconcile.go).
+//
 // # State
 //
 // Durable state is stored in the log, in Kafka's record formats (docs/development/formats/consumer-offsets.md). Only

@@ -1,6 +1,19 @@
 // Package txn is the state machine of the transaction coordinator. It runs on the partitions of __transaction_state
 // (package coordinator), does no I/O and reads no clock.
 //
+// # Transaction path
+//
+//  1. Before a transaction's first batch for a partition, the leader takes a guard and verifies the transaction
+//     with the coordinator (broker/produce_txn.go, coordinator/txnrpc/txnrpc.go).
+//  2. The log appends the batch unless a marker has voided the guard. The last stable offset stops there
+//     (storage/producers/check.go, storage/producers/transactions.go).
+//  3. The coordinator responds to EndTxn when its decision is committed in __transaction_state
+//     (coordinator/txn/rules.go, coordinator/txn/machine.go).
+//  4. The coordinator retries the markers until all are committed. The producer's next transaction waits for
+//     that (coordinator/binding/markers.go).
+//  5. An abort marker adds an entry to the transaction index, from which fetches list aborted ranges
+//     (storage/aborted.go).
+//
 // # States
 //
 //	Empty ──▶ Ongoing ──▶ PrepareCommit ──▶ CompleteCommit ──▶ Ongoing or Empty

@@ -1,11 +1,3 @@
-// Package fetch delivers the records of the partitions that a broker leads to share groups. It holds the share
-// sessions, lock timers and waiting fetches, and stores each share partition's state with the share coordinator.
-//
-// # Goroutines and locks
-//
-// Each request has a goroutine until its response. Each loaded share partition has one that reads and writes its
-// stored state, and another while it has dead letters. Mutexes are acquired in the order session, Manager,
-// partition, and none is held during I/O.
 package fetch
 
 import (
