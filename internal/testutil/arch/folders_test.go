@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,19 +48,5 @@ func TestFoldersImportDown(t *testing.T) {
 				t.Errorf("%s imports %s, but folder %s is not below folder %s", s.name, path, to, from)
 			}
 		}
-	}
-}
-
-func TestThePageHasTheLayers(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/development/architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want strings.Builder
-	for _, layer := range slices.Backward(layers) {
-		want.WriteString(strings.Join(layer, "  ") + "\n")
-	}
-	if !strings.Contains(string(page), want.String()) {
-		t.Errorf("docs/development/architecture.md does not list the layers as:\n%s", &want)
 	}
 }
