@@ -55,7 +55,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	a.expect(0, "", "consume orders -g billing")
 	b.expect(0, "", "topic create taken")
 
-	b.expect(2, "confirm that with --producers-restarted", "mirror create dr")
+	b.expect(2, "imported from Kafka or upgraded .* confirm that with --producers-restarted", "mirror create dr")
 	b.expect(2, "not a regular expression", "mirror create dr --dry-run --topics *")
 	b.expect(2, `separate alternatives with \|`, "mirror create dr --dry-run --topics a,b")
 	b.expect(2, "such as 50MiB", "mirror create dr --dry-run --max-rate fast")

@@ -121,7 +121,7 @@ func (p *Plan) checkIdentity() error {
 		p.ClusterID = cmp.Or(p.ClusterID, cluster)
 		switch {
 		case cmp.Or(meta["version"], "0") == "0" && meta["broker.id"] != "":
-			p.Findings.block(dir, "the broker runs in ZooKeeper mode", "complete the migration to KRaft with Kafka 3.9, or mirror the topics to a new cluster")
+			p.Findings.block(dir, "the broker runs in ZooKeeper mode, or was migrated from it", "mirror the topics to a new cluster")
 		case syntaxErr != nil || meta["version"] != "1" || node == "" || cluster == "":
 			p.Findings.block(dir, "meta.properties lacks version=1, node.id or cluster.id", "restore the file that kafka-storage wrote")
 		case node != strconv.Itoa(int(o.NodeID)):

@@ -131,7 +131,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 	listed := l.segments
 	switch err := r.read(ctx); {
 	case errors.Is(err, errOldFormat):
-		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or mirror the topic; "+
+		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
 			"in __consumer_offsets, commit or delete the old offsets first")
 	case segment.IsCorrupt(err) && l.replaced(listed):
 		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)

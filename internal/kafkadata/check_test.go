@@ -22,6 +22,15 @@ func TestOldFormatInsideAFlushedSegment(t *testing.T) {
 	}
 }
 
+// A mirror stops at these formats too, so it is no remedy.
+func TestOldFormatIsLeftToMirrorMaker(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.write(ordersFile(0, logSuffix), oldMessage(0, 0)+string(batch(4)))
+	_, err := f.tryImport()
+	f.wantError(err, "copy the topic with MirrorMaker")
+}
+
 // racingFS calls a function before the first opening of a file.
 type racingFS struct {
 	vfs.FS

@@ -244,7 +244,7 @@ func (f *fixture) faults() *vfs.Faults {
 
 func TestBlockedImportChangesNothing(t *testing.T) {
 	for want, change := range map[string]func(*fixture){
-		"ZooKeeper mode":                     func(f *fixture) { f.write(metaName, "version=0\nbroker.id=1\n") },
+		"ZooKeeper mode, or was migrated":    func(f *fixture) { f.write(metaName, "version=0\nbroker.id=1\n") },
 		"belongs to node 2":                  func(f *fixture) { f.write(metaName, strings.Replace(kafkaMeta, "id=1", "id=2", 1)) },
 		"belongs to cluster":                 func(f *fixture) { f.write(metaName, strings.Replace(kafkaMeta, "Mk", "Xy", 1)) },
 		"meta.properties is missing":         func(f *fixture) { f.remove(metaName) },

@@ -13,8 +13,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-const producerRisk = "a producer of this cluster that has been running since before 'cluster upgrade' enabled mirroring can have the " +
-	"producer ID of mirrored records, and then lose writes"
+const producerRisk = "if this cluster was imported from Kafka or upgraded from 0.3.0 or earlier, a producer that has been running " +
+	"since before then can have the producer ID of mirrored records, and lose writes"
 
 // creation is the result of mirror create.
 type creation struct {
@@ -33,15 +33,16 @@ func (c *client) create() *cobra.Command {
 		Long: "Checks that every running node reaches the source, and starts to copy it. By default, the mirror copies all topics\n" +
 			"and the offsets of all groups, including later ones. A topic whose name is in use here is a conflict, and is not\n" +
 			"copied.\n\n" + patternHelp + "\n\n" +
-			"A producer of this cluster that has been running since before mirroring was enabled can lose writes to a promoted\n" +
-			"topic. Restart such producers, and confirm that with --producers-restarted. A cluster that was created with\n" +
-			"mirroring enabled has none.",
+			"A producer that has been running since before an import from Kafka, or since before 'cluster upgrade' enabled\n" +
+			"mirroring, can lose writes to a promoted topic. Restart such producers, and confirm that with\n" +
+			"--producers-restarted. A cluster that started empty on 0.4.0 or later has none, but needs the confirmation too,\n" +
+			"because its metadata does not record the release that created it.",
 		Example: "  chronik-server mirror create legacy --dry-run\n" +
 			"  chronik-server mirror create legacy --exclude-topics 'test-.*' --acls --producers-restarted",
 		Args: nameArg,
 	}
 	settings, req := addSettingsFlags(cmd), &adminv1.CreateMirrorRequest{}
-	cmd.Flags().BoolVar(&req.ProducersRestarted, "producers-restarted", false, "confirm that no producer has been running since before mirroring was enabled")
+	cmd.Flags().BoolVar(&req.ProducersRestarted, "producers-restarted", false, "confirm that no producer has been running since before an import or the upgrade that enabled mirroring")
 	cmd.Flags().BoolVar(&req.ValidateOnly, "dry-run", false, "check the source and show the selected topics, without creating the mirror")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req.Mirror = &clusterv1.Mirror{Name: args[0], Topics: []string{".*"}, Groups: []string{".*"}}

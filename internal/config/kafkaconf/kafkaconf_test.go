@@ -113,6 +113,7 @@ func TestRejections(t *testing.T) {
 		"authorizer.class.name=com.example.Own":                   "custom authorizers",
 		"create.topic.policy.class.name=Own":                      "safeguard",
 		"confluent.log.placement.constraints={}":                  "safeguard",
+		"confluent.value.schema.validation=true":                  "topic alter TOPIC -c confluent.value.schema.validation=true",
 		"config.providers.vault.class=Own":                        "custom config providers",
 		"ssl.keystore.key=begin\nhunter2==":                       ":2: is not of the form name=value",
 		oneVoter + "listeners=CTL://:9093":                        "only controller listeners",

@@ -98,7 +98,7 @@ func (s *Set) dropUnsupported() {
 		switch {
 		case s.isOwn(in):
 		case safeguards.MatchString(name) && in.Text != "" && !strings.EqualFold(in.Text, "false"):
-			s.Reject(name, "is not supported, and ignoring it would remove a safeguard", "remove it to run without that safeguard")
+			s.rejectSafeguard(name)
 		case isProvider && config.ProviderOf(in.Text) == "":
 			s.Reject(name, "custom config providers are not supported", "use ${file:path:key}, ${directory:path:file} or ${env:name}")
 		case p == nil:
@@ -107,6 +107,16 @@ func (s *Set) dropUnsupported() {
 			s.Reject(name, "is empty", "set a value, or remove it to use the default")
 		}
 	}
+}
+
+// rejectSafeguard rejects a property that a node cannot enforce. Schema validation exists, but only for single topics.
+func (s *Set) rejectSafeguard(name string) {
+	if config.KindTopic.Lookup(name) != nil {
+		s.Reject(name, "is a topic setting, and ignoring it here would remove a safeguard",
+			"remove it, and run 'chronik-server topic alter TOPIC -c "+name+"=true' for each topic that needs it")
+		return
+	}
+	s.Reject(name, "is not supported, and ignoring it would remove a safeguard", "remove it to run without that safeguard")
 }
 
 // dropUnknown ignores an unknown property as Kafka does, unless it appears to be about security or durability.

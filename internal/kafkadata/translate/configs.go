@@ -73,7 +73,8 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.add(kafkadata.Dropped, subject, "%s is unknown, or was removed in Kafka 4", name)
 	case name == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(value), "true"):
 		t.block(subject, "it uses Kafka's tiered storage, whose remote segments Chronik cannot read",
-			"copy its records to an untiered topic and delete it, or migrate by mirroring")
+			"copy its records to an untiered topic and delete it, or migrate by mirroring, "+
+				"which needs disk space for the topic's whole history on every replica")
 	case p.NoEffect != "" && (static || invalid != nil):
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
 	case static:

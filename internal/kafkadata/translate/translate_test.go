@@ -67,6 +67,13 @@ func TestBlocking(t *testing.T) {
 	}
 }
 
+func TestATieredTopicWarnsOfTheSpaceForAMirror(t *testing.T) {
+	_, findings := Metadata(replayed(t, setting(config.KindTopic, "orders", "remote.storage.enable=true")), nil)
+	if err := findings.Err(); !strings.Contains(fmt.Sprint(err), "whole history on every replica") {
+		t.Errorf("the remedy does not name the space that a mirror needs: %v", err)
+	}
+}
+
 func TestTopicSettingsOfKafka3(t *testing.T) {
 	for _, c := range []struct {
 		given, want string

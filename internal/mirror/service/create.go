@@ -25,9 +25,10 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 	if img.Mirror(name) != nil {
 		return nil, nil, metadata.Errorf(metadata.CodeDuplicateResource, "mirror %s already exists; 'chronik-server mirror alter' changes it", name)
 	}
+	// A new cluster has no such producer, but its image looks like that of an upgraded one: both have a ProducerIDFloor.
 	if !req.GetProducersRestarted() && !req.GetValidateOnly() {
-		return nil, nil, invalidf("a producer that started before mirroring was enabled may share its producer ID with mirrored records, " +
-			"and lose writes; restart such producers, and confirm that with --producers-restarted")
+		return nil, nil, invalidf("a producer that started before an import, or before mirroring was enabled, may share its producer ID " +
+			"with mirrored records, and lose writes; restart any such producers, and confirm that with --producers-restarted")
 	}
 	selection, err := mirror.NewSelection(req.GetMirror())
 	if err != nil {

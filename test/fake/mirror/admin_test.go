@@ -45,7 +45,7 @@ func TestCreateChecksEveryNode(t *testing.T) {
 		write(3, dst.Node(1).Addr())
 		wantText(t, dst.tryCreate(m), `is cluster \S+ on node \d, but cluster \S+ on node \d`)
 		_, err := mirrors.Create(dst.ctx, dst.kafka, &adminv1.CreateMirrorRequest{Mirror: everything()})
-		wantText(t, err, "--producers-restarted")
+		wantText(t, err, "before an import.*--producers-restarted")
 		if n := len(dst.describeAll()); n != 0 {
 			t.Fatalf("%d mirrors exist", n)
 		}
