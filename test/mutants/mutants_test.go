@@ -15,7 +15,7 @@ import (
 
 //go:generate go test -count=1 -run TestMutantsPage . -update
 
-var update = flag.Bool("update", false, "regenerate docs/development/mutants.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/mutants.md")
 
 type (
 	mutant = mutanttest.Mutant
@@ -128,7 +128,7 @@ func TestMutantsAreCaught(t *testing.T) {
 }
 
 func TestMutantsPage(t *testing.T) {
-	const page = root + "/docs/development/mutants.md"
+	const page = root + "/docs/reference/mutants.md"
 	var want strings.Builder
 	want.WriteString(pageHead)
 	for _, m := range all {
@@ -144,7 +144,7 @@ func TestMutantsPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(page); err != nil || string(got) != want.String() {
-		t.Errorf("docs/development/mutants.md is out of date (%v): run go generate ./test/mutants", err)
+		t.Errorf("docs/reference/mutants.md is out of date (%v): run go generate ./test/mutants", err)
 	}
 }
 
