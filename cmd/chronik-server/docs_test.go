@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,23 +14,32 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// dotted is a name in backticks that may be a property.
-var dotted = regexp.MustCompile("`(-o )?([a-z]+(\\.[a-z]+)+)(=[^`]*)?`")
+const propertyName = `([a-z][a-z0-9]*(?:\.[a-z][a-z0-9]*)+)`
+
+var (
+	// propertyInText matches a name in backticks, or one that a command sets.
+	propertyInText = regexp.MustCompile("`" + propertyName + "(?:(?:=|: )[^`]*)?`|(?:[ `]-[ocX]|config set) \"?" + propertyName + "=")
+	propertyInYAML = regexp.MustCompile(`(?m)^` + propertyName + `:`)
+)
 
 var generatedPages = []string{"cli.md", "compatibility.md", "configuration.md", "metrics.md", "mutants.md", "protocol.md"}
 
-// Properties that the documents name exist.
 func TestDocumentsNameRealProperties(t *testing.T) {
+	named := 0
 	for file, text := range documents(t) {
-		if strings.Contains(file, "formats") || slices.Contains(generatedPages, filepath.Base(file)) {
+		dir := filepath.Base(filepath.Dir(file))
+		if dir == "formats" || dir == "reference" && slices.Contains(generatedPages, filepath.Base(file)) {
 			continue // they name the fields of files, or come from the table of properties
 		}
-		for _, m := range dotted.FindAllStringSubmatch(text, -1) {
-			name := m[2]
-			if !isProperty(name) && !isFileOrCode(name) {
-				t.Errorf("%s names %s, which is no property; did it mean %q?", file, m[0], config.Nearest(name, names()))
+		for _, m := range slices.Concat(propertyInText.FindAllStringSubmatch(text, -1), propertyInYAML.FindAllStringSubmatch(text, -1)) {
+			named++
+			if name := strings.Join(m[1:], ""); !isProperty(name) && !isFile(name) {
+				t.Errorf("%s names %s, which is no property; did it mean %q?", file, name, config.Nearest(name, names()))
 			}
 		}
+	}
+	if named < 100 {
+		t.Fatalf("%d properties were found: are the documents read in the right way?", named)
 	}
 }
 
@@ -44,23 +54,17 @@ func isProperty(name string) bool {
 	}
 	ofClients := []string{
 		"batch.size", "check.crcs", "fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
-		"linger.ms", "partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
+		"linger.ms", "metadata.recovery.strategy", "partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
 	const onlyInKafka3 = "message.format.version"
 	return isFeature || name == onlyInKafka3 || name == metadata.ELRVersion || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
 }
 
-// isFileOrCode tells what has dots too: files, packages, fields of meta.properties, members of Go's.
-func isFileOrCode(name string) bool {
-	for _, end := range []string{".md", ".go", ".db", ".bin", ".json", ".log", ".yaml", ".proto", ".properties", ".txtar", ".tsv", ".metadata", ".index", ".timeindex", ".snapshot", ".wal", ".wal.checkpoint", ".pem", ".original", ".key"} {
+// isFile reports whether a dotted name is a file, or a field of meta.properties.
+func isFile(name string) bool {
+	for _, end := range []string{".md", ".go", ".mod", ".db", ".bin", ".json", ".log", ".yaml", ".proto", ".properties", ".txtar", ".tsv", ".metadata", ".index", ".timeindex", ".snapshot", ".wal", ".wal.checkpoint", ".pem", ".original", ".key"} {
 		if strings.HasSuffix(name, end) {
-			return true
-		}
-	}
-	first, _, _ := strings.Cut(name, ".")
-	for _, code := range []string{"vfs", "clock", "node", "config", "metadata", "controller", "testing", "raft", "record", "storage", "broker", "go", "kmsg"} {
-		if first == code && config.Nearest(name, names()) == "" {
 			return true
 		}
 	}
@@ -172,29 +176,36 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 	}
 }
 
-// documents are the texts of all there are, by name.
+// documents returns the text of every Markdown file of the project, by path.
 func documents(t *testing.T) map[string]string {
 	t.Helper()
 	texts := map[string]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "deploy/*.md", "deploy/*/*.md", "test/*/*.md", "proto/*.md"} {
-		files, err := filepath.Glob(filepath.Join(top, filepath.FromSlash(pattern)))
-		if err != nil {
-			t.Fatal(err)
+	err := filepath.WalkDir(top, func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && file != top && notManual.MatchString(entry.Name()):
+			return fs.SkipDir
+		case filepath.Ext(file) == ".md":
+			texts[file] = readText(t, file)
 		}
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			texts[file] = string(text)
-		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 	return texts
 }
 
-// hasAnchor tells whether a heading of the text has the anchor that GitHub gives it.
+var (
+	// notManual matches the directories with fixtures, build output and the files of other projects.
+	notManual = regexp.MustCompile(`^(\..*|testdata|bin|dist|target|node_modules)$`)
+	fenced    = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+)
+
+// hasAnchor reports whether a heading of the text has the anchor that GitHub gives it.
 func hasAnchor(text, anchor string) bool {
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.Lines(fenced.ReplaceAllString(text, "")) { // a shell comment is no heading
 		if title := strings.TrimLeft(line, "#"); title != line {
 			title = notWord.ReplaceAllString(strings.ToLower(strings.TrimSpace(title)), "")
 			if strings.ReplaceAll(title, " ", "-") == anchor {

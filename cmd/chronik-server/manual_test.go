@@ -9,6 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
 )
 
 // The README's headline figures are copies of results in docs/benchmarks.md.
@@ -22,22 +26,60 @@ func TestHeadlineFiguresMatchTheBenchmarks(t *testing.T) {
 		cells, _, _ := strings.Cut(rest, " |\n")
 		return strings.Split(cells, " | ")
 	}
-	columns, shown := row("Load | Broker"), []string{"p50 ms", "p99 ms", "MB/s", "CPU-s/GB", "Resident MB", "Disk writes"}
+	columns, shown := row("Load | Broker"), []string{"p50 ms", "p99 ms", "MB/s", "Resident MB"}
 	table := strings.Join(shown, " | ") + " |\n|---|" + strings.Repeat("---|", len(shown)) + "\n"
 	for _, load := range []string{"One record at a time", "12 partitions, 1 MB/s", "100 partitions, full speed"} {
-		ours, kafka := row(load+" | Chronik"), row(load+" | Kafka 4.4.0")
+		results := row(load + " | Chronik")
 		table += "| " + load + " |"
 		for _, column := range shown {
-			i := slices.Index(columns, column)
-			table += " " + ours[i] + " / " + kafka[i] + " |"
+			table += " " + results[slices.Index(columns, column)] + " |"
 		}
 		table += "\n"
 	}
-	killed, _, _ := strings.Cut(row("kill -9")[0], " (")
-	silent, _, _ := strings.Cut(row("Network partition")[0], " (")
-	for _, want := range []string{table + "\n", "for " + killed + " after kill -9, and for " + silent + " if"} {
-		if !strings.Contains(readText(t, filepath.Join(top, "README.md")), want) {
-			t.Errorf("the figures in README.md are out of date; it should contain:\n%s", want)
+	if !strings.Contains(readText(t, filepath.Join(top, "README.md")), table+"\n") {
+		t.Errorf("the figures in README.md are out of date; it should contain:\n%s", table)
+	}
+	for _, fault := range []string{"kill -9", "Network partition"} {
+		for _, result := range row(fault) {
+			median, _, _ := strings.Cut(result, " (")
+			if pause, err := time.ParseDuration(strings.ReplaceAll(median, " ", "")); err != nil || pause >= time.Second {
+				t.Errorf("README.md promises a failover in less than a second, but docs/benchmarks.md has %s for %s", median, fault)
+			}
+		}
+	}
+}
+
+// Words are counted as by wc -w. Only reference pages are for look-up, and may be longer.
+func TestPagesAreShort(t *testing.T) {
+	manual := filepath.Join(top, "docs")
+	for file, text := range documents(t) {
+		limit := 2000
+		switch {
+		case file == filepath.Join(top, "README.md"):
+			limit = 1000
+		case !strings.HasPrefix(file, manual) || filepath.Dir(file) == filepath.Join(manual, "reference"):
+			continue
+		}
+		if words := len(strings.Fields(text)); words > limit {
+			t.Errorf("%s has %d words, more than %d: shorten or split it", file, words, limit)
+		}
+	}
+}
+
+func TestMonitoringNamesEveryHealthCheck(t *testing.T) {
+	page := readText(t, filepath.Join(top, "docs", "operations", "monitoring.md"))
+	for _, kind := range problem.Kinds() {
+		if !strings.Contains(page, "`"+string(kind)+"`") {
+			t.Errorf("docs/operations/monitoring.md does not name the check %s", kind)
+		}
+	}
+}
+
+func TestUpgradeNotesNameEveryFeature(t *testing.T) {
+	page := readText(t, filepath.Join(top, "docs", "operations", "upgrades.md"))
+	for _, feature := range metadata.SupportedFeatures() {
+		if feature.Name != metadata.MetadataVersion && !strings.Contains(page, "| `"+feature.Name+"`") {
+			t.Errorf("docs/operations/upgrades.md has no row for the feature %s", feature.Name)
 		}
 	}
 }
@@ -88,13 +130,15 @@ func TestGuaranteesNameRealTests(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	named := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(readText(t, filepath.Join(top, "docs", "guarantees.md")), -1)
-	if len(named) == 0 {
-		t.Error("docs/guarantees.md names no tests")
-	}
-	for _, name := range named {
-		if !declared[name] {
-			t.Errorf("docs/guarantees.md names %s, which does not exist", name)
+	for _, page := range []string{"docs/guarantees.md", "docs/operations/cluster-guarantees.md"} {
+		named := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(readText(t, filepath.Join(top, page)), -1)
+		if len(named) == 0 {
+			t.Errorf("%s names no tests", page)
+		}
+		for _, name := range named {
+			if !declared[name] {
+				t.Errorf("%s names %s, which does not exist", page, name)
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -78,7 +79,7 @@ func blocks(t *testing.T, file, section string) []block {
 }
 
 // TestReadme runs every command block of the README, in order, against the nodes that its own
-// blocks start. The ports are others, so that it runs beside anything else.
+// blocks start. The client examples run after the quick start. The ports are others, so that it runs beside anything else.
 func TestReadme(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs whole nodes: not with -short")
@@ -87,6 +88,7 @@ func TestReadme(t *testing.T) {
 		t.Skip("the README's commands are written for sh, which is not here")
 	}
 	all := blocks(t, "README.md", "")
+	all = slices.Insert(all, len(blocks(t, "README.md", "Quick start")), blocks(t, "docs/applications/README.md", "")...)
 	if len(all) < 5 {
 		t.Fatalf("the README has %d blocks: is it read in the right way?", len(all))
 	}
@@ -139,7 +141,7 @@ func documentScript(blocks []block, ports *strings.Replacer, last string) string
 		fmt.Fprintf(&files, "-- %s --\n%s", name, text)
 		return "$WORK/" + name
 	}
-	for _, b := range blocks {
+	for n, b := range blocks {
 		text := strings.ReplaceAll(ports.Replace(b.text), "cluster status", "cluster status --exit-when-healthy") // a node may be late
 		fmt.Fprintf(&script, "# line %d\n", b.line)
 		switch {
@@ -157,13 +159,12 @@ func documentScript(blocks []block, ports *strings.Replacer, last string) string
 				fmt.Fprintf(&script, "exec sh %s &%s&\n", file(name+".sh", environment+"exec "+command+"\n"), name)
 			}
 			script.WriteString("cd $WORK\nready\n")
-		case b.kind == "container": // make deploy-test builds and runs the image
 		case b.lang == "sh":
 			script.WriteString("stdin password\n") // for who is asked for one
 			if b.kind != "" {                      // a program that need not be there
 				fmt.Fprintf(&script, "[exec:%s] ", b.kind)
 			}
-			fmt.Fprintf(&script, "exec sh -e %s\n", file(fmt.Sprintf("line-%d.sh", b.line), dryInstall(text)))
+			fmt.Fprintf(&script, "exec sh -e %s\n", file(fmt.Sprintf("block-%d.sh", n), dryInstall(text)))
 		case b.lang == "go":
 			fmt.Fprintf(&script, "gorun %s\nstdout '^orders-[0-2]@\\d+: '\n", file("program.go", text))
 		}

@@ -2,16 +2,22 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/cli/kafkatools"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/cli.md anew")
@@ -56,36 +62,111 @@ func validCommand(line string) error {
 	return nil
 }
 
-var commandInText = regexp.MustCompile("(?m)`(chronik-server [^`\n]*)`|^ *(chronik-server .*)$")
-
-// The commands that the manual names are there, with their flags. cli.md is made from them.
-func TestManualNamesRealCommands(t *testing.T) {
-	var files []string
+// manual returns the text of the pages that are written by hand, by path. Continued shell lines are joined.
+func manual(t *testing.T) map[string]string {
+	t.Helper()
+	pages := map[string]string{}
 	for _, pattern := range []string{"*.md", "deploy/*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
-		matches, err := filepath.Glob("../../" + pattern)
+		files, err := filepath.Glob("../../" + pattern)
 		if err != nil {
 			t.Fatal(err)
 		}
-		files = append(files, matches...)
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pages[filepath.ToSlash(file)] = strings.ReplaceAll(string(text), "\\\n", "")
+		}
 	}
-	found := 0
-	for _, file := range files {
-		if filepath.Base(file) == "cli.md" {
-			continue
+	delete(pages, referencePath)
+	return pages
+}
+
+var (
+	codeBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+	longFlag  = regexp.MustCompile(`--([a-z][a-z0-9-]*)`)
+	codeSpan  = regexp.MustCompile("`([^`]+)`")
+	// invocation matches a command up to the end of its line, or up to a shell operator or comment.
+	invocation = regexp.MustCompile(`(?m)(?:^|[ (]|bin/)(chronik-server [a-z-][^\n;&|#)]*)`)
+)
+
+// codeSpans returns the inline code of a page, each span on one line.
+func codeSpans(page string) (spans []string) {
+	for _, m := range codeSpan.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
+		spans = append(spans, strings.Join(strings.Fields(m[1]), " "))
+	}
+	return spans
+}
+
+// commandsOf returns the commands that a page names. Its prose may omit the program, as in `cluster status`.
+func commandsOf(page string, root *cobra.Command) (commands []string) {
+	code := codeBlock.FindAllString(page, -1)
+	for _, span := range codeSpans(page) {
+		first, _, hasMore := strings.Cut(span, " ")
+		if hasMore && slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == first }) {
+			span = "chronik-server " + span
 		}
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range commandInText.FindAllStringSubmatch(string(text), -1) {
+		code = append(code, span)
+	}
+	for _, m := range invocation.FindAllStringSubmatch(strings.Join(code, "\n"), -1) {
+		commands = append(commands, m[1])
+	}
+	slices.Sort(commands)
+	return slices.Compact(commands)
+}
+
+func TestManualNamesRealCommands(t *testing.T) {
+	root, found := (&Program{}).root(), 0
+	for file, page := range manual(t) {
+		for _, line := range commandsOf(page, root) {
 			found++
-			if err := validCommand(m[1] + m[2]); err != nil {
-				t.Errorf("%s: %s: %v", file, m[0], err)
+			var noValue *pflag.ValueRequiredError // prose names a flag without its value
+			if err := validCommand(line); err != nil && !errors.As(err, &noValue) {
+				t.Errorf("%s: %s: %v", file, line, err)
 			}
 		}
 	}
-	if found < 30 {
+	if found < 300 {
 		t.Errorf("%d commands were found: are the documents read in the right way?", found)
+	}
+}
+
+// otherFlags are the flags of other programs that the manual names without their program.
+var otherFlags = map[string]string{
+	"coordinator-epoch": "kafka-transactions.sh",
+	"override":          "kafka-server-start.sh",
+	"ulimit":            "docker run",
+	"wait":              "helm",
+}
+
+func hasFlag(cmd *cobra.Command, name string) bool {
+	return cmd.Flag(name) != nil || slices.ContainsFunc(cmd.Commands(), func(sub *cobra.Command) bool { return hasFlag(sub, name) })
+}
+
+// A flag that a page names without its command belongs to some command, or to a stand-in for one of Kafka's tools.
+func TestManualNamesRealFlags(t *testing.T) {
+	program, found := &Program{}, 0
+	root := program.root()
+	root.InitDefaultHelpFlag()
+	for _, tool := range []string{"kafka-acls", "kafka-configs", "kafka-consumer-groups", "kafka-storage", "kafka-topics"} {
+		root.AddCommand(kafkatools.Command(&command.Globals{Env: &program.Env}, tool))
+	}
+	for file, page := range manual(t) {
+		for _, span := range codeSpans(page) {
+			if !strings.HasPrefix(span, "--") {
+				continue
+			}
+			for _, m := range longFlag.FindAllStringSubmatch(span, -1) {
+				found++
+				if name := m[1]; !hasFlag(root, name) && otherFlags[name] == "" {
+					t.Errorf("%s names --%s, which no command has", file, name)
+				}
+			}
+		}
+	}
+	if found < 50 {
+		t.Errorf("%d flags were found: are the documents read in the right way?", found)
 	}
 }
 
