@@ -24,7 +24,10 @@ const ClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 var ProductionJVM = []string{
 	"-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
 	"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true",
+	logWarnings,
 }
+
+const logWarnings = "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
 
 // Config describes a cluster whose nodes are both brokers and controllers, with a static quorum.
 type Config struct {
@@ -32,7 +35,7 @@ type Config struct {
 	Nodes    int      // their IDs start at 1
 	Release  string   // the default is Latest; pom.xml lists the others
 	Plugins  []string // profiles that are added to the class path
-	JVM      []string // the default is jvm.Flags
+	JVM      []string // all flags of the JVM; the default extends jvm.Flags
 	Env      []string // is added to the environment of each server
 	Settings []string // as for Node.Configure
 }
@@ -54,7 +57,12 @@ func New(config Config) (*Cluster, error) {
 		return nil, err
 	}
 	if config.JVM == nil {
-		config.JVM = jvm.Flags
+		config.JVM = slices.Concat(jvm.Flags, []string{
+			"-Djava.io.tmpdir=" + config.Dir, // a killed JVM leaves its native libraries behind
+			logWarnings,
+			"-Dorg.slf4j.simpleLogger.showDateTime=true",
+			"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=error",
+		})
 	}
 	c := &Cluster{}
 	for i := range config.Nodes {

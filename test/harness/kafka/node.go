@@ -73,13 +73,8 @@ func (n *Node) Java(class string, args ...string) (*exec.Cmd, error) {
 		}
 		classPath = append(classPath, jars)
 	}
-	return n.Command("java", slices.Concat(n.config.JVM, []string{
-		"-Djava.io.tmpdir=" + n.config.Dir, // a killed JVM leaves its native libraries behind
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-Dorg.slf4j.simpleLogger.showDateTime=true",
-		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=error",
-		"-cp", strings.Join(classPath, string(os.PathListSeparator)), class,
-	}, args)...), nil
+	main := []string{"-cp", strings.Join(classPath, string(os.PathListSeparator)), class}
+	return n.Command("java", slices.Concat(n.config.JVM, main, args)...), nil
 }
 
 // Format runs "kafka-storage format" with further flags.
