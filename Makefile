@@ -181,70 +181,21 @@ deploy-test: ## 15 min | root, podman | test the image, compose files, packages,
 
 ##@ Benchmarks
 
-microbench: ## 5 min | - | run the Go benchmarks in internal/
-	$(GO) test -run '^$$' -bench . -benchmem ./internal/...
+NAME := speed
+# A run with ARGS may be partial, so it records its results only with ARGS=-write.
+bench: build ## 20 min | - | run the benchmark NAME (speed) with the flags ARGS; NAME=list lists them; BASELINE=binary
+	cd test/bench && $(GO) run . $(NAME) -bin $(abspath $(BIN)) $(if $(BASELINE),-baseline '$(abspath $(BASELINE))') \
+	  $(if $(filter failover,$(NAME)),$(REPEATS:%=-repeats %)) $(or $(ARGS),-write)
 
-bench: build ## 20 min | - | measure throughput and latency against a minimal broker and kfake, or against BASELINE=binary
-	cd test/bench && $(GO) run ./speed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/development/measurements.md
-
-bench-cluster: build ## 10 min | - | measure the cost of replication
-	cd test/bench && $(GO) run ./cluster -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-bench-txn: build java ## 7 min | JDK, Maven | measure transactions beside Apache Kafka, on three nodes
-	cd test/bench && $(GO) run ./txn -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-bench-keyed: build java ## 14 min | root, JDK, mvn | measure everyday loads beside Apache Kafka (also needs strace); BASELINE=binary of 0.3.0
-	cd test/bench && $(GO) run ./keyed -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/benchmarks.md
-
-bench-journal: build java ## 12 min | root, JDK, mvn | the same on a loop-mounted ext4 with a journal; only prints its table
-	cd test/bench && $(GO) run ./keyed -journal -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))'
+ALIASES := accept attack endure failover growth versus \
+  $(addprefix bench-,backup cluster groups import journal keyed mirror registry share tiered txn)
+.PHONY: $(ALIASES)
+$(ALIASES):
+	$(MAKE) bench NAME=$(@:bench-%=%)
+versus: bench-keyed
 
 bench-console: build ## 2 min | - | measure the web console's lists and searches, for docs/operations/console.md
 	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) TEST_MEASURE=1 $(GO) test -count=1 -timeout 20m -run TestMeasure -v .
 
-.PHONY: bench-groups
-bench-groups: build java ## 4 min | JDK, Maven | measure a consumer group of 500 members beside Apache Kafka
-	cd test/bench && $(GO) run ./groups -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-.PHONY: bench-import
-bench-import: build java ## 4 min | JDK, Maven | measure the import of 5 GiB beside a restart of Apache Kafka; BENCH_DIR keeps the data
-	cd test/bench && $(GO) run ./kafkaimport -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-.PHONY: bench-tiered
-bench-tiered: build java ## 4 min | JDK, Maven | measure cold reads beside Apache Kafka, and produce with a hanging object store
-	cd test/bench && $(GO) run ./tiered -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-.PHONY: bench-backup
-bench-backup: build ## 6 min | - | measure the cost of continuous backup, on three nodes
-	cd test/bench && $(GO) run ./backup -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-.PHONY: bench-mirror
-bench-mirror: build java ## 5 min | JDK, Maven | measure a mirror beside MirrorMaker 2, on three nodes
-	cd test/bench && $(GO) run ./mirror -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-.PHONY: bench-registry
-bench-registry: build ## 3 min | git history | measure schema validation, and a node without a registry beside 0.3.0; BASELINE=its binary
-	cd test/bench && $(GO) run ./registry -bin ../../$(BIN) -baseline '$(abspath $(BASELINE))' -write ../../docs/development/measurements.md
-
-.PHONY: bench-share
-bench-share: build java ## 5 min | JDK, Maven | measure a share group beside Apache Kafka, on three nodes
-	cd test/bench && $(GO) run ./share -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-growth: build ## 5 min | - | measure 5,000 partitions, large fetch sessions and ten million commits
-	cd test/bench && $(GO) run ./growth -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-accept: build ## 2 min | - | measure startup, failover and idle nodes, with and without TLS
-	cd test/bench && $(GO) run ./accept -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-attack: build ## 2 min | - | measure latency and memory beside hostile clients
-	cd test/bench && $(GO) run ./attack -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-versus: build java bench-keyed ## 42 min | JDK, Maven | compare with Apache Kafka, on one node and on three; includes bench-keyed
-	cd test/bench && $(GO) run ./versus -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-endure: build java ## 80 min | JDK, strace | measure slow disks beside Apache Kafka, and 1,000 restarts on busy cores
-	cd test/bench && $(GO) run ./endure -bin ../../$(BIN) -write ../../docs/development/measurements.md
-
-REPEATS ?= 5
-failover: build ## 12 min | root | measure how long writes pause when a leader fails; REPEATS (5)
-	cd test/bench && $(GO) run ./failover -bin ../../$(BIN) -repeats $(REPEATS) -write ../../docs/benchmarks.md
+microbench: ## 5 min | - | run the Go benchmarks in internal/
+	$(GO) test -run '^$$' -bench . -benchmem ./internal/...

@@ -1,4 +1,4 @@
-package main
+package accept
 
 import (
 	"context"
@@ -9,13 +9,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/test/bench/rig"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // demo runs the demonstration and takes its time.
@@ -29,14 +30,14 @@ func (b *bench) demo(ctx context.Context) error {
 	if !strings.Contains(string(out), "PASS") {
 		return fmt.Errorf("the demo did not pass:\n%s", out)
 	}
-	b.report.Measure("`chronik-server demo`", fmt.Sprintf("%.1f s", took.Seconds()))
+	b.Report.Measure("`chronik-server demo`", fmt.Sprintf("%.1f s", took.Seconds()))
 	return nil
 }
 
 // formation starts three nodes in random orders, and two of them again.
 func (b *bench) formation(ctx context.Context) error {
 	var first, later []time.Duration
-	for round := range b.rounds {
+	for round := range b.Rounds {
 		cl, err := proctest.New(proctest.Config{Bin: b.Bin, Dir: filepath.Join(b.Dir, fmt.Sprintf("form-%d-%t", round, b.tls)), Nodes: 3, RaftTLS: b.tls})
 		if err != nil {
 			return err
@@ -68,8 +69,8 @@ func (b *bench) formation(ctx context.Context) error {
 			return err
 		}
 	}
-	b.times("Three nodes ready, first start", first)
-	b.times("Two of three nodes ready after kill -9 of all", later)
+	b.Report.Times(b.label("Three nodes ready, first start"), first)
+	b.Report.Times(b.label("Two of three nodes ready after kill -9 of all"), later)
 	return nil
 }
 
@@ -98,14 +99,14 @@ func (b *bench) failover(ctx context.Context) error {
 	if len(times) != 20 {
 		return fmt.Errorf("%d rounds were reported, want 20\n%s", len(times), out)
 	}
-	b.times("CreateTopics served after kill -9 of the controller", times)
+	b.Report.Times(b.label("CreateTopics served after kill -9 of the controller"), times)
 	return nil
 }
 
 // startEmpty takes the time from exec to /readyz of a single node on an empty directory.
 func (b *bench) startEmpty(ctx context.Context) error {
 	var times []time.Duration
-	for round := range 2*b.rounds + 1 {
+	for round := range 2*b.Rounds + 1 {
 		cl, err := proctest.New(proctest.Config{Bin: b.Bin, Dir: filepath.Join(b.Dir, fmt.Sprintf("empty-%d", round)), Nodes: 1})
 		if err != nil {
 			return err
@@ -121,7 +122,7 @@ func (b *bench) startEmpty(ctx context.Context) error {
 			return err
 		}
 	}
-	b.times("Single node ready, empty directory", times)
+	b.Report.Times(b.label("Single node ready, empty directory"), times)
 	return nil
 }
 
@@ -160,7 +161,7 @@ func (b *bench) startFull(ctx context.Context) error {
 		return err
 	}
 	var times []time.Duration
-	for range b.rounds {
+	for range b.Rounds {
 		if err := n.Stop(); err != nil {
 			return fmt.Errorf("a clean stop ended with %w\n%s", err, n.LogTail(20))
 		}
@@ -173,7 +174,7 @@ func (b *bench) startFull(ctx context.Context) error {
 		}
 		times = append(times, time.Since(start))
 	}
-	b.times("Single node ready, 1,000 partitions and 1 GiB, after a clean shutdown", times)
+	b.Report.Times(b.label("Single node ready, 1,000 partitions and 1 GiB, after a clean shutdown"), times)
 	return nil
 }
 
@@ -190,24 +191,18 @@ func (b *bench) memory(ctx context.Context) error {
 	if err := cl.WaitReady(ctx); err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(10 * time.Second):
+	err = rig.Sleep(ctx, 10*time.Second)
+	if err != nil {
+		return err
 	}
 	worst := 0.0
 	for _, n := range cl.Nodes {
-		p, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
+		resident, err := rig.Resident(n.Pid())
 		if err != nil {
 			return err
 		}
-		m := regexp.MustCompile(`VmRSS:\s+(\d+) kB`).FindSubmatch(p)
-		if m == nil {
-			return errors.New("no VmRSS")
-		}
-		kb, _ := strconv.Atoi(string(m[1]))
-		worst = max(worst, float64(kb)/1024)
+		worst = max(worst, float64(resident)/(1<<20))
 	}
-	b.report.Limit(b.label("Resident memory of an idle node, largest of three"), fmt.Sprintf("%.1f MiB", worst), "<= 45 MiB", worst <= 45)
+	b.Report.Amount(b.label("Resident memory of an idle node, largest of three"), fmt.Sprintf("%.1f MiB", worst), worst)
 	return nil
 }

@@ -1,10 +1,11 @@
-package main
+package attack
 
 import (
 	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+
+	"github.com/chronik-stream/chronik/test/bench/rig"
 )
 
 // attack is a process of attackers. Those of a real one have machines of their own. Here they are not threads of the process that
@@ -31,12 +34,9 @@ type done struct {
 }
 
 // startAttack starts a process of attackers, which waits for begin.
-func startAttack(ctx context.Context, victim string, scale int, only string, secured bool) (*attack, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	a := &attack{cmd: exec.CommandContext(ctx, "nice", "-n", "10", self, "-victim", victim, "-scale", strconv.Itoa(scale), "-only", only, "-secured="+strconv.FormatBool(secured))}
+func startAttack(ctx context.Context, self, victim string, scale int, only string, secured bool) (a *attack, err error) {
+	a = &attack{cmd: exec.CommandContext(ctx, "nice", "-n", "10", self, "attackers",
+		"-victim", victim, "-scale", strconv.Itoa(scale), "-only", only, "-secured="+strconv.FormatBool(secured))}
 	a.cmd.Stderr = os.Stderr
 	if a.in, err = a.cmd.StdinPipe(); err != nil {
 		return nil, err
@@ -73,6 +73,21 @@ func (a *attack) stop() {
 		_ = a.cmd.Process.Kill()
 		_ = a.cmd.Wait()
 	}
+}
+
+// Attackers is the subcommand that attacks a benchmark's node until standard input closes.
+func Attackers(args []string) error {
+	flags := flag.NewFlagSet("attackers", flag.ExitOnError)
+	victim := flags.String("victim", "", "the address of the node")
+	scale := flags.Int("scale", 1, "multiplies the attackers")
+	secured := flags.Bool("secured", false, "whether the listener has TLS and SASL")
+	var only rig.Filter
+	flags.Var(&only, "only", "run the kinds of attackers whose names match this regular expression")
+	_ = flags.Parse(args) // it exits on an error
+	if *victim == "" {
+		return errors.New("-victim is required")
+	}
+	return hostile(context.Background(), attackers(*victim, *scale, &only, *secured))
 }
 
 // hostile is the process of the attackers: it says that it is ready, begins with a line of standard input, and ends with that.

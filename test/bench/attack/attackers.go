@@ -1,4 +1,4 @@
-package main
+package attack
 
 import (
 	"bytes"
@@ -18,6 +18,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/test/bench/rig"
 )
 
 // kind is one kind of attacker: workers that each connect again and again.
@@ -53,7 +55,7 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // attackers are all kinds of an open listener or of one that is secured, or the one of a name.
-func attackers(addr string, scale int, only string, secured bool) []*kind {
+func attackers(addr string, scale int, only *rig.Filter, secured bool) []*kind {
 	all := outsiders()
 	if secured {
 		all = strangers()
@@ -62,7 +64,7 @@ func attackers(addr string, scale int, only string, secured bool) []*kind {
 	for _, k := range all {
 		k.addr = addr
 		k.workers *= scale
-		if only == "" || only == k.name {
+		if only.Selects(k.name) {
 			chosen = append(chosen, k)
 		}
 	}

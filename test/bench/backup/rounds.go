@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
+	"github.com/chronik-stream/chronik/test/harness/fakes3"
 )
 
 const (
@@ -27,7 +28,7 @@ type cluster struct {
 	setup
 	*rig.Broker
 	rig   *rig.Rig
-	store *rig.Gateway
+	store *fakes3.Server
 }
 
 // counters are what a cluster's store has received.
@@ -49,13 +50,14 @@ func (b *bench) compare(ctx context.Context, intervals int, x, y setup) (xs, ys 
 	defer os.RemoveAll(stores)
 	var measurements []func() (cost, error)
 	for _, s := range []setup{x, y} {
-		c := &cluster{setup: s, rig: b.rig}
-		if c.store, err = rig.StartGateway(filepath.Join(stores, fmt.Sprintf("s3-%d-%v", s.partitions, s.backup))); err != nil {
+		c := &cluster{setup: s, rig: b.Rig}
+		c.store, err = fakes3.Start(fakes3.Dir(filepath.Join(stores, fmt.Sprintf("s3-%d-%v", s.partitions, s.backup))))
+		if err != nil {
 			return nil, nil, err
 		}
 		defer c.store.Close()
 		options := append(c.store.Settings(), fmt.Sprint("backup.enable=", s.backup), fmt.Sprint("backup.interval.ms=", b.interval.Milliseconds()))
-		if c.Broker, err = b.rig.Cluster(ctx, 3, options...); err != nil {
+		if c.Broker, err = b.Cluster(ctx, 3, options...); err != nil {
 			return nil, nil, err
 		}
 		defer c.Stop()
@@ -64,11 +66,10 @@ func (b *bench) compare(ctx context.Context, intervals int, x, y setup) (xs, ys 
 		}
 		measurements = append(measurements, func() (cost, error) { return c.round(ctx, intervals, b.interval) })
 	}
-	costs, err := rig.Interleave(b.rounds, measurements...)
+	costs, err := rig.Interleave(b.Rounds, measurements...)
 	if err != nil {
 		return nil, nil, err
 	}
-	fmt.Fprintf(os.Stderr, "rounds: %+v\n", costs)
 	return costs[0], costs[1], nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -11,10 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/test/bench/rig"
 )
 
-const (
-	awayFor = time.Minute
-	mostP99 = 3.0 // times that before
-)
+const awayFor = time.Minute
 
 // steadyLoad is 20 MB/s.
 const steadyLoad = "-topic away -partitions 8 -replication 3 -topic-configs min.insync.replicas=2 -producers 4 -acks all -size 1024 -rate 20000 -linger 5ms"
@@ -72,13 +69,12 @@ func (b *bench) away(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.report.Measure("Catch-up after one minute down at 20 MB/s", fmt.Sprintf("%.1f s", took.Seconds()))
+	b.Report.Measure("Catch-up after one minute down at 20 MB/s", fmt.Sprintf("%.1f s", took.Seconds()))
 	b.p99("Produce p99 during the catch-up", after.Produce.Ack.P99, before.Produce.Ack.P99)
 	return nil
 }
 
 // p99 reports how much a disturbance raised the producers' p99, given in milliseconds.
 func (b *bench) p99(what string, during, before float64) {
-	ratio := during / before
-	b.report.Limit(what+", relative to before", fmt.Sprintf("%.2f (%.1f / %.1f ms)", ratio, during, before), fmt.Sprintf("<= %.1f", mostP99), ratio <= mostP99)
+	b.Report.Ratio(what+", relative to before", rig.Ratio{Of: []float64{during}, To: []float64{before}, Unit: "ms"})
 }

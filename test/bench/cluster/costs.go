@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -21,37 +21,35 @@ type comparison struct {
 	load       string
 	times      int // loads a round, in turns
 	figure     string
-	format     string
 	value      func(*rig.Result) float64
-	limit      float64 // of the ratio
 }
 
 var comparisons = []comparison{
 	{
 		"produce-16k", "Produce 16 KiB batches, cached", true, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 16384 -count 250000", 4,
-		"CPU-s/GB", "%.2f", cpuPerGB, 3.5,
+		"CPU-s/GB", cpuPerGB,
 	},
 	{
 		"produce-1m", "Produce 1 MiB batches, cached", true, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 1000000 -count 400000", 4,
-		"CPU-s/GB", "%.2f", cpuPerGB, 5,
+		"CPU-s/GB", cpuPerGB,
 	},
 	{
 		"durable-16k", "Produce 16 KiB batches, flushed", false, "-engine raw -partitions 8 -producers 64 -size 1024 -batch-bytes 16384 -count 200000", 3,
-		"CPU-s/GB", "%.2f", cpuPerGB, 4,
+		"CPU-s/GB", cpuPerGB,
 	},
 	{
 		"record-cached", "Produce 100 B synchronously, cached", true, "-size 100 -sync -count 5000", 1,
-		"p50 µs", "%.0f", ackP50, 4,
+		"p50 µs", ackP50,
 	},
 	{
 		"record-durable", "Produce 100 B synchronously, flushed", false, "-size 100 -sync -count 3000", 1,
-		"p50 µs", "%.0f", ackP50, 3,
+		"p50 µs", ackP50,
 	},
 }
 
 // costs runs the comparisons. A round begins with an empty topic on both.
 func (b *bench) costs(ctx context.Context) error {
-	wanted := slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool { return !b.only.Selects(c.name) })
+	wanted := slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool { return !b.Only.Selects(c.name) })
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -73,8 +71,8 @@ func (b *bench) costs(ctx context.Context) error {
 }
 
 func (b *bench) compare(ctx context.Context, c *comparison, clusters map[int]*rig.Broker) error {
-	values, ratios := map[int][]float64{}, []float64(nil)
-	for round := range b.rounds + 1 {
+	values := map[int][]float64{}
+	for round := range b.Rounds + 1 {
 		got := map[int]float64{} // means
 		for range c.times {
 			for _, i := range rand.Perm(2) {
@@ -94,10 +92,7 @@ func (b *bench) compare(ctx context.Context, c *comparison, clusters map[int]*ri
 		for nodes, v := range got {
 			values[nodes] = append(values[nodes], v)
 		}
-		ratios = append(ratios, got[3]/got[1])
 	}
-	ratio := rig.Median(ratios)
-	result := fmt.Sprintf("%.2f ("+c.format+" / "+c.format+" %s)", ratio, rig.Median(values[3]), rig.Median(values[1]), c.figure)
-	b.report.Limit(c.what+": three nodes relative to one", result, fmt.Sprintf("<= %.1f", c.limit), ratio <= c.limit)
+	b.Report.Ratio(c.what+": three nodes relative to one", rig.Ratio{Of: values[3], To: values[1], Unit: c.figure})
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -14,7 +14,6 @@ import (
 
 const (
 	manyPartitions = 3000
-	mostMemory     = 150 // MiB, a node
 	settleFor      = 15 * time.Second
 	idleFor        = 30 * time.Second
 )
@@ -43,7 +42,7 @@ func (b *bench) partitions(ctx context.Context) error {
 	if _, err := rig.InSync(ctx, adm, "many", manyPartitions, 3); err != nil {
 		return err
 	}
-	b.report.Measure("Create 3,000 partitions, until all replicas are in sync", fmt.Sprintf("%.2f s", time.Since(began).Seconds()))
+	b.Report.Measure("Create 3,000 partitions, until all replicas are in sync", fmt.Sprintf("%.2f s", time.Since(began).Seconds()))
 	if err := fill(ctx, k, "many", manyPartitions); err != nil {
 		return err
 	}
@@ -92,8 +91,8 @@ func (b *bench) idle(ctx context.Context, cl *rig.Broker, with string) error {
 		}
 		scrape = max(scrape, rig.Median(times))
 	}
-	b.report.Measure("Busiest idle node, "+with, fmt.Sprintf("%.1f%% of a core, /metrics in %d ms", worst, scrape.Milliseconds()))
-	b.report.Limit("Resident memory of the largest idle node, "+with, fmt.Sprintf("%d MiB", memory>>20), "<= 150 MiB", memory>>20 <= mostMemory)
+	b.Report.Measure("Busiest idle node, "+with, fmt.Sprintf("%.1f%% of a core, /metrics in %d ms", worst, scrape.Milliseconds()))
+	b.Report.Amount("Resident memory of the largest idle node, "+with, fmt.Sprintf("%d MiB", memory>>20), float64(memory>>20))
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -85,8 +85,9 @@ func (b *bench) raise(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.report.Measure("Reassignment from 1 to 3 replicas: 300 partitions, 2 GiB, at 10 MB/s", fmt.Sprintf("%.1f s", took.Seconds()))
-	b.report.Limit("Writes rejected during the reassignment", fmt.Sprintf("%.0f", refused-refusedBefore), "0", refused == refusedBefore)
+	b.Report.Measure("Reassignment from 1 to 3 replicas: 300 partitions, 2 GiB, at 10 MB/s", fmt.Sprintf("%.1f s", took.Seconds()))
+	b.Report.Measure("Writes rejected during the reassignment", fmt.Sprintf("%.0f", refused-refusedBefore))
+	b.Report.Verify(refused == refusedBefore, "%.0f writes were rejected during the reassignment", refused-refusedBefore)
 	b.p99("Produce p99 during the reassignment", float64(meanwhile.ValueAtQuantile(99))/1e6, before.Produce.Ack.P99)
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package endure
 
 import (
 	"context"
@@ -12,39 +12,33 @@ import (
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
-// worse is how many times as long as Kafka's the creation of a topic may take.
-const worse = 2
+const relativeToKafka = "Relative to Kafka"
 
 // slowDisks lets clusters work whose flushes all take the same time, ours and Kafka's in turn.
-func slowDisks(ctx context.Context, r *rig.Rig, o options, report *rig.Report) error {
-	columns := []string{"Flush time", "Nodes", "Topic creation", "With Kafka", "Raft leaders lost", "Client errors"}
-	for _, d := range strings.Split(o.delays, ",") {
+func (b *bench) slowDisks(ctx context.Context) error {
+	columns := []string{"Flush time", "Nodes", "Topic creation", relativeToKafka, "Raft leaders lost", "Client errors"}
+	for _, d := range strings.Split(b.delays, ",") {
 		delay, err := time.ParseDuration(d)
 		if err != nil {
 			return err
 		}
-		for _, n := range strings.Split(o.nodes, ",") {
+		for _, n := range strings.Split(b.nodes, ",") {
 			nodes, err := strconv.Atoi(n)
 			if err != nil {
 				return err
 			}
-			ours, lost, err := chronikOnSlowDisks(ctx, r, nodes, delay, o.duration)
+			ours, lost, err := chronikOnSlowDisks(ctx, b.Rig, nodes, delay, b.duration)
 			if err != nil {
 				return fmt.Errorf("%v, %d nodes: %w", delay, nodes, err)
 			}
-			theirs, keepsUp := "not measured", true
-			if o.kafka {
-				k, err := kafkaOnSlowDisks(ctx, r, nodes, delay, o.duration)
-				if err != nil { // it is no fault of ours
-					fmt.Printf("Kafka, %v, %d nodes: %v\n", delay, nodes, err)
-				}
-				if theirs = "no topic"; k != nil && len(k.created) > 0 {
-					theirs = fmt.Sprintf("%d ms", rig.Median(k.created).Milliseconds())
-					keepsUp = rig.Median(ours.created) <= worse*rig.Median(k.created)
-				}
+			theirs := "not measured"
+			if b.kafka {
+				theirs = b.compareWithKafka(ctx, ours, nodes, delay)
 			}
-			report.Row(columns, delay.String(), n, report.Check(fmt.Sprintf("%d ms", rig.Median(ours.created).Milliseconds()), keepsUp), theirs,
-				report.Check(strconv.Itoa(lost), lost == 0), report.Check(strconv.Itoa(len(ours.errors)), len(ours.errors) == 0))
+			b.Report.Row(columns, delay.String(), n, fmt.Sprintf("%d ms", rig.Median(ours.created).Milliseconds()), theirs,
+				strconv.Itoa(lost), strconv.Itoa(len(ours.errors)))
+			b.Report.Verify(lost == 0, "%d nodes with flushes of %v lost %d Raft leaders", nodes, delay, lost)
+			b.Report.Verify(len(ours.errors) == 0, "%d nodes with flushes of %v caused %d client errors", nodes, delay, len(ours.errors))
 			fmt.Printf("   %d records, %d commits\n", ours.records, ours.commits)
 			for i, e := range ours.errors {
 				if i < 5 {
@@ -54,6 +48,22 @@ func slowDisks(ctx context.Context, r *rig.Rig, o options, report *rig.Report) e
 		}
 	}
 	return nil
+}
+
+// compareWithKafka repeats the work with Kafka, and returns the cell that compares the topic creations.
+func (b *bench) compareWithKafka(ctx context.Context, ours *work, nodes int, delay time.Duration) string {
+	theirs, err := kafkaOnSlowDisks(ctx, b.Rig, nodes, delay, b.duration)
+	if err != nil { // a failure of Kafka does not fail the run
+		fmt.Printf("Kafka, %v, %d nodes: %v\n", delay, nodes, err)
+	}
+	if theirs == nil || len(theirs.created) == 0 {
+		return "no topic"
+	}
+	millis := func(w *work) []float64 { return []float64{rig.Median(w.created).Seconds() * 1000} }
+	ratio := rig.Ratio{Of: millis(ours), To: millis(theirs), Unit: "ms"}
+	what := fmt.Sprintf("Topic creation on %d nodes with flushes of %v, relative to Kafka", nodes, delay)
+	b.Report.Compare(what, ratio, b.Report.Recorded(relativeToKafka, delay.String(), strconv.Itoa(nodes)))
+	return ratio.String()
 }
 
 func chronikOnSlowDisks(ctx context.Context, r *rig.Rig, nodes int, delay, duration time.Duration) (w *work, leadersLost int, err error) {
@@ -94,5 +104,5 @@ func kafkaOnSlowDisks(ctx context.Context, r *rig.Rig, nodes int, delay, duratio
 	if err := k.SlowDown(); err != nil {
 		return nil, err
 	}
-	return doWork(patience, k.Bootstrap, duration/2) // for the creations alone, of which there are as many
+	return doWork(patience, k.Cluster.Bootstrap(), duration/2) // for the creations alone, of which there are as many
 }

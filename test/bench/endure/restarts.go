@@ -1,4 +1,4 @@
-package main
+package endure
 
 import (
 	"context"
@@ -6,16 +6,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/bench/rig"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // restarts stops and starts the nodes of three in turn, while as many endless loops as there are cores run beside them.
-func restarts(ctx context.Context, r *rig.Rig, o options, report *rig.Report) error {
-	cl, err := proctest.New(proctest.Config{Bin: r.Bin, Dir: filepath.Join(r.Dir, "restarts"), Nodes: 3})
+func (b *bench) restarts(ctx context.Context) error {
+	cl, err := proctest.New(proctest.Config{Bin: b.Bin, Dir: filepath.Join(b.Dir, "restarts"), Nodes: 3})
 	if err != nil {
 		return err
 	}
@@ -37,7 +35,7 @@ func restarts(ctx context.Context, r *rig.Rig, o options, report *rig.Report) er
 		}()
 	}
 	var times []time.Duration
-	for i := range o.restarts {
+	for i := range b.restartCount {
 		n := cl.Nodes[i%len(cl.Nodes)]
 		if err := n.Stop(); err != nil {
 			return fmt.Errorf("restart %d: node %d did not stop in order: %w\n%s", i, n.ID, err, n.LogTail(20))
@@ -54,7 +52,6 @@ func restarts(ctx context.Context, r *rig.Rig, o options, report *rig.Report) er
 		}
 		times = append(times, time.Since(began))
 	}
-	report.Measure(fmt.Sprintf("Node ready after each of %d restarts, all cores busy", len(times)),
-		fmt.Sprintf("%d ms (worst %d ms)", rig.Median(times).Milliseconds(), slices.Max(times).Milliseconds()))
+	b.Report.Times(fmt.Sprintf("Node ready after each of %d restarts, all cores busy", len(times)), times)
 	return nil
 }

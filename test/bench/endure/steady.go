@@ -1,4 +1,4 @@
-package main
+package endure
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -26,8 +25,8 @@ var quiet = []struct{ what, series string }{
 }
 
 // steady keeps three nodes busy: alone, with hostile clients at one of them, and beside a build that wants every core.
-func steady(ctx context.Context, r *rig.Rig, o options, report *rig.Report) error {
-	cl, err := r.Cluster(ctx, 3, "log.retention.check.interval.ms=1000")
+func (b *bench) steady(ctx context.Context) error {
+	cl, err := b.Cluster(ctx, 3, "log.retention.check.interval.ms=1000")
 	if err != nil {
 		return err
 	}
@@ -41,11 +40,11 @@ func steady(ctx context.Context, r *rig.Rig, o options, report *rig.Report) erro
 		lasts  time.Duration
 		beside func(context.Context, *rig.Rig, *rig.Broker) (end func() error, err error)
 	}{
-		{"Full load alone", o.steady, nil},
-		{"Full load and hostile clients", o.steady / 10, attackers},
-		{"Full load and a build", o.steady / 3, builds},
+		{"Full load alone", b.steadyFor, nil},
+		{"Full load and hostile clients", b.steadyFor / 10, attackers},
+		{"Full load and a build", b.steadyFor / 3, builds},
 	} {
-		if !o.phase.Selects(phase.name) {
+		if !b.phase.Selects(phase.name) {
 			continue
 		}
 		var before []float64
@@ -58,12 +57,12 @@ func steady(ctx context.Context, r *rig.Rig, o options, report *rig.Report) erro
 		}
 		end := func() error { return nil }
 		if phase.beside != nil {
-			if end, err = phase.beside(ctx, r, cl); err != nil {
+			if end, err = phase.beside(ctx, b.Rig, cl); err != nil {
 				return err
 			}
 		}
 		steal := rig.WatchSteal()
-		res, err := r.Load(ctx, cl, strings.Fields(steadyLoad+phase.lasts.String())...)
+		res, err := b.Load(ctx, cl, strings.Fields(steadyLoad+phase.lasts.String())...)
 		steal.Stop()
 		if err := errors.Join(err, end()); err != nil {
 			printLogs(phase.name, cl)
@@ -76,30 +75,27 @@ func steady(ctx context.Context, r *rig.Rig, o options, report *rig.Report) erro
 				return err
 			}
 			ok = ok && n == before[i]
-			cells = append(cells, report.Check(fmt.Sprintf("%.0f", n-before[i]), n == before[i]))
+			cells = append(cells, fmt.Sprintf("%.0f", n-before[i]))
+			b.Report.Verify(n == before[i], "%s: %s: %.0f", phase.name, q.what, n-before[i])
 		}
 		if !ok {
 			printLogs(phase.name, cl)
 		}
-		report.Row(columns, cells...)
+		b.Report.Row(columns, cells...)
 	}
-	return o.phase.Err()
+	return b.phase.Err()
 }
 
-// printLogs shows the end of the nodes' logs. They go with the cluster, and a miss is too rare to wait for another.
+// printLogs shows the end of the nodes' logs. They go with the cluster, and a failure is too rare to wait for another.
 func printLogs(phase string, cl *rig.Broker) {
 	for _, n := range cl.Nodes {
 		fmt.Printf("%s: the log of node %d:\n%s\n", phase, n.ID, n.LogTail(100))
 	}
 }
 
-// attackers are those of make attack.
+// attackers are those of the benchmark "attack".
 func attackers(ctx context.Context, r *rig.Rig, cl *rig.Broker) (end func() error, err error) {
-	tool := filepath.Join(r.Dir, "attack")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", tool, "./attack").CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build attack: %w\n%s", err, out)
-	}
-	cmd := exec.CommandContext(ctx, "nice", "-n", "10", tool, "-victim", cl.Nodes[0].Addr()) // they have machines of their own elsewhere
+	cmd := exec.CommandContext(ctx, "nice", "-n", "10", r.Self, "attackers", "-victim", cl.Nodes[0].Addr()) // they have machines of their own elsewhere
 	until, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -117,13 +113,13 @@ func attackers(ctx context.Context, r *rig.Rig, cl *rig.Broker) (end func() erro
 	}, nil
 }
 
-// builds compiles the tools again and again.
+// builds compiles this program again and again.
 func builds(ctx context.Context, _ *rig.Rig, _ *rig.Broker) (end func() error, err error) {
 	building, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
 		for building.Err() == nil {
-			if out, err := exec.CommandContext(building, "go", "build", "-a", "-o", "/dev/null", "./load").CombinedOutput(); err != nil && building.Err() == nil {
+			if out, err := exec.CommandContext(building, "go", "build", "-a", "-o", "/dev/null", ".").CombinedOutput(); err != nil && building.Err() == nil {
 				ended <- fmt.Errorf("build: %w\n%s", err, out)
 				return
 			}

@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package failover
 
 import (
 	"context"
@@ -22,7 +20,6 @@ const (
 	slowTopic      = "slow"
 	slowPartitions = 4
 	slowFor        = time.Minute      // after the follower has left
-	mostSlowP99    = 2.0              // times that with two replicas
 	settled        = 15 * time.Second // how long p99s are measured
 )
 
@@ -57,15 +54,17 @@ func stutter(c *cluster, n *proctest.Node) (undo func() error, err error) {
 
 // slowFollowers measures what producers notice of a follower that is too slow, and how often it leaves the in-sync sets.
 func slowFollowers(ctx context.Context, bin, logs string, report *rig.Report) error {
-	columns := []string{"Slow follower", "Leaves the ISR after", "Times it leaves (limit 1)", "Produce p99 relative to two replicas (limit 2)", "Rejoins after"}
+	const relativeP99 = "Produce p99 relative to two replicas"
+	columns := []string{"Slow follower", "Leaves the ISR after", "Times it leaves", relativeP99, "Rejoins after"}
 	for _, s := range slownesses {
 		r, err := s.measure(ctx, bin, logs)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
-		ratio := float64(r.p99) / float64(r.two)
-		report.Row(columns, s.name, seconds(r.after), report.Check(strconv.Itoa(r.left), r.left == 1),
-			report.Check(fmt.Sprintf("%.2f (%d / %d ms)", ratio, r.p99.Milliseconds(), r.two.Milliseconds()), ratio <= mostSlowP99), seconds(r.back))
+		p99 := rig.Ratio{Of: []float64{r.p99.Seconds() * 1000}, To: []float64{r.two.Seconds() * 1000}, Unit: "ms"}
+		report.Row(columns, s.name, seconds(r.after), strconv.Itoa(r.left), p99.String(), seconds(r.back))
+		report.Verify(r.left == 1, "%s: the follower left the ISR %d times, want once", s.name, r.left)
+		report.Compare(s.name+": "+relativeP99, p99, report.Recorded(relativeP99, s.name))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 	commits          = 10_000_000
 	committingGroups = 10
 	keysOfGroup      = 100
-	mostSegments     = 3           // of a partition
+	cleanedSegments  = 3           // a partition with more is still being cleaned
 	cleanedWithin    = time.Minute // the cleaner looks every 15 s
 )
 
@@ -57,7 +57,7 @@ func (b *bench) offsetsOver(ctx context.Context, partitions int) error {
 		if most, bytes, err = segments(n.DataDir); err != nil {
 			return err
 		}
-		if most <= mostSegments || time.Since(wait) > cleanedWithin {
+		if most <= cleanedSegments || time.Since(wait) > cleanedWithin {
 			break
 		}
 		if err := rig.Sleep(ctx, time.Second); err != nil {
@@ -65,8 +65,8 @@ func (b *bench) offsetsOver(ctx context.Context, partitions int) error {
 		}
 	}
 	what := fmt.Sprintf("10 million commits, %d-partition offsets topic: ", partitions)
-	b.report.Limit(what+"most segments in a partition", fmt.Sprintf("%d (%d MB in total, %.0f commits/s)", most, bytes/1e6, commits/took.Seconds()),
-		"<= 3", most <= mostSegments)
+	b.Report.Amount(what+"most segments in a partition", fmt.Sprintf("%d (%d MB in total, %.0f commits/s)", most, bytes/1e6, commits/took.Seconds()),
+		float64(most))
 
 	if err := n.Stop(); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (b *bench) offsetsOver(ctx context.Context, partitions int) error {
 	if err := fetchAll(ctx, k); err != nil {
 		return err
 	}
-	b.report.Measure(what+"restart until all groups are loaded", seconds(time.Since(began)))
+	b.Report.Measure(what+"restart until all groups are loaded", seconds(time.Since(began)))
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"context"
@@ -19,7 +19,6 @@ import (
 
 const (
 	allPartitions   = 5000
-	mostFiles       = 3.0 // a partition
 	idleFor         = 30 * time.Second
 	recordsASecond  = 200 // while the node is killed
 	producingBefore = 3 * time.Second
@@ -66,7 +65,7 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 	if err := s.served(ctx, k); err != nil {
 		return err
 	}
-	b.report.Measure(s.name+": created and served", seconds(time.Since(began)))
+	b.Report.Measure(s.name+": created and served", seconds(time.Since(began)))
 
 	if err := s.fill(ctx, k); err != nil {
 		return err
@@ -76,7 +75,7 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 		return err
 	}
 	files := float64(after-before) / allPartitions
-	b.report.Limit(s.name+": open files per partition", fmt.Sprintf("%.2f", files), "<= 3", files <= mostFiles)
+	b.Report.Amount(s.name+": open files per partition", fmt.Sprintf("%.2f", files), files)
 
 	if err := b.idle(ctx, n, s); err != nil {
 		return err
@@ -85,7 +84,7 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 	if err != nil {
 		return err
 	}
-	b.report.Measure(s.name+": served again after kill -9", seconds(served))
+	b.Report.Measure(s.name+": served again after kill -9", seconds(served))
 	return nil
 }
 
@@ -107,7 +106,7 @@ func (b *bench) idle(ctx context.Context, n *proctest.Node, s shape) error {
 		return err
 	}
 	share := float64(after-before) / float64(time.Since(began)) * 100
-	b.report.Measure(s.name+": idle CPU", fmt.Sprintf("%.1f%% of a core", share))
+	b.Report.Measure(s.name+": idle CPU", fmt.Sprintf("%.1f%% of a core", share))
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"context"
@@ -17,7 +17,6 @@ const (
 	fewIdle, manyIdle = 10, 1000
 	wakeUps           = 5000 // a round, enough for /proc's 10 ms
 	sessionRounds     = 5
-	mostSession       = 2.0 // times the cost of the small one
 )
 
 // sessions compares what the broker does for a fetch session over 1,000 idle partitions with one over 10: when a record
@@ -49,7 +48,7 @@ func (b *bench) sessions(ctx context.Context) error {
 		{"delivered record", (*session).wakeUp},
 		{"empty fetch", (*session).poll},
 	} {
-		var ratios, costs, least []float64
+		ratio := rig.Ratio{Unit: "µs"}
 		for round := range sessionRounds + 1 {
 			var now [2]float64
 			for _, i := range rand.Perm(2) {
@@ -59,12 +58,11 @@ func (b *bench) sessions(ctx context.Context) error {
 				}
 			}
 			if round > 0 { // the first warms the heap
-				ratios, costs, least = append(ratios, now[1]/now[0]), append(costs, now[1]), append(least, now[0])
+				ratio.Of = append(ratio.Of, now[1])
+				ratio.To = append(ratio.To, now[0])
 			}
 		}
-		r := rig.Median(ratios)
-		b.report.Limit(fmt.Sprintf("Fetch session: CPU per %s with 1,000 idle partitions, relative to 10", m.what),
-			fmt.Sprintf("%.2f (%.0f / %.0f µs)", r, rig.Median(costs), rig.Median(least)), "<= 2", r <= mostSession)
+		b.Report.Ratio(fmt.Sprintf("Fetch session: CPU per %s with 1,000 idle partitions, relative to 10", m.what), ratio)
 	}
 	return nil
 }

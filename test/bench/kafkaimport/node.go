@@ -1,4 +1,4 @@
-package main
+package kafkaimport
 
 import (
 	"context"
@@ -7,8 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -17,7 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/test/bench/rig"
-	"github.com/chronik-stream/chronik/test/harness/proctest"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 )
 
 const (
@@ -28,12 +26,9 @@ const (
 
 // node is a data directory and its configuration, on which Kafka and Chronik take turns.
 type node struct {
-	bin, dir string
-	mib      int64
-
-	jars, version string
-	addr          string
-	adminPort     int
+	*kafka.Node
+	bin string
+	mib int64
 }
 
 // start is the cost of a start.
@@ -42,50 +37,41 @@ type start struct {
 	read, written int64
 }
 
-func (n *node) properties() string { return filepath.Join(n.dir, "server.properties") }
-
-func (n *node) kafka(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, "java", slices.Concat(rig.KafkaJVM(n.jars), args, []string{n.properties()})...)
-}
-
 func (n *node) client() (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(topic),
+	return kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10), // the defaults of the Java client
 		kgo.MetadataMinAge(20*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
 }
 
-// prepare has Kafka write the records, unless an earlier run has.
-func (n *node) prepare(ctx context.Context) (err error) {
-	if n.jars, n.version, err = rig.KafkaClassPath(); err != nil {
-		return err
-	}
-	ports, err := proctest.FreePorts(3)
+// prepare has Kafka write the records in dir, unless an earlier run has.
+func (n *node) prepare(ctx context.Context, dir string) error {
+	defaults := []string{"initial.broker.registration.timeout.ms"} // a name alone removes the harness's value
+	cluster, err := kafka.New(kafka.Config{Dir: dir, Nodes: 1, JVM: kafka.ProductionJVM, Settings: defaults})
 	if err != nil {
 		return err
 	}
-	n.addr, n.adminPort = fmt.Sprint("127.0.0.1:", ports[0]), ports[2]
-	properties := fmt.Sprintf(`process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://%s,CONTROLLER://127.0.0.1:%d
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:%[2]d
-log.dirs=%s/data
-`, n.addr, ports[1], n.dir)
-	if err := errors.Join(os.MkdirAll(n.dir, 0o755), os.WriteFile(n.properties(), []byte(properties), 0o600)); err != nil {
-		return err
-	}
-	marker := filepath.Join(n.dir, fmt.Sprint("prepared-", n.mib))
-	if _, err := os.Stat(marker); err == nil {
+	n.Node = cluster.Nodes[0]
+	marker := filepath.Join(n.Dir, fmt.Sprint("prepared-", n.mib))
+	_, err = os.Stat(marker)
+	if err == nil {
 		return nil
 	}
-	if out, err := n.kafka(ctx, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c").CombinedOutput(); err != nil {
-		return fmt.Errorf("format Kafka's directory: %w\n%s", err, out)
+	err = n.Format()
+	if err != nil {
+		return err
 	}
-	if err := n.while(ctx, n.kafka(ctx, "kafka.Kafka"), n.fill); err != nil {
+	server, err := n.kafkaServer()
+	if err != nil {
+		return err
+	}
+	err = n.while(ctx, server, n.fill)
+	if err != nil {
 		return err
 	}
 	return os.WriteFile(marker, nil, 0o600)
 }
+
+func (n *node) kafkaServer() (*exec.Cmd, error) { return n.Java("kafka.Kafka", n.PropertiesFile()) }
 
 func (n *node) records() int64 { return n.mib << 20 / recordBytes }
 
@@ -114,34 +100,40 @@ func (n *node) while(ctx context.Context, server *exec.Cmd, work func(context.Co
 	if err != nil {
 		return err
 	}
-	var log strings.Builder
-	server.Stdout, server.Stderr = &log, &log
-	if err := server.Start(); err != nil {
+	err = n.Launch(server)
+	if err != nil {
 		client.Close()
 		return err
 	}
 	running, exited := context.WithCancel(ctx)
-	done := make(chan struct{})
 	go func() {
-		_ = server.Wait() // the JVM's exit code reports the signal
+		_ = n.Wait()
 		exited()
-		close(done)
 	}()
 	for client.Ping(running) != nil && running.Err() == nil {
 		time.Sleep(20 * time.Millisecond)
 	}
 	err = work(running, client)
 	client.Close()
-	_ = server.Process.Signal(syscall.SIGTERM) // it may have exited
-	if <-done; err != nil {
-		return fmt.Errorf("%s: %w\n%s", server.Path, err, &log)
+	defer context.AfterFunc(ctx, n.Kill9)() // an interrupt does not wait for the shutdown
+	_ = n.Stop()                            // the JVM's exit code reports the signal
+	if err != nil {
+		return fmt.Errorf("%s: %w\n%s", server.Path, err, n.LogTail(50))
 	}
 	return nil
 }
 
+func (n *node) restartKafka(ctx context.Context) (start, error) {
+	server, err := n.kafkaServer()
+	if err != nil {
+		return start{}, err
+	}
+	return n.measure(ctx, server)
+}
+
 func (n *node) importAndUndo(ctx context.Context) (start, error) {
-	s, err := n.measure(ctx, exec.CommandContext(ctx, n.bin, "--config", n.properties(), "-o", "kafka.import=true", "-o", fmt.Sprint("admin.addr=127.0.0.1:", n.adminPort)))
-	if out, undoErr := exec.CommandContext(ctx, n.bin, "kafka", "undo", "--accept", "--config", n.properties()).CombinedOutput(); undoErr != nil {
+	s, err := n.measure(ctx, n.Command(n.bin, "--config", n.PropertiesFile(), "-o", "kafka.import=true", "-o", "admin.Addr="+n.SpareAddr))
+	if out, undoErr := exec.CommandContext(ctx, n.bin, "kafka", "undo", "--accept", "--config", n.PropertiesFile()).CombinedOutput(); undoErr != nil {
 		err = errors.Join(err, fmt.Errorf("undo: %w\n%s", undoErr, out))
 	}
 	return s, err
@@ -149,11 +141,11 @@ func (n *node) importAndUndo(ctx context.Context) (start, error) {
 
 // measure starts a server on uncached logs.
 func (n *node) measure(ctx context.Context, server *exec.Cmd) (s start, err error) {
-	if _, err := os.Stat(filepath.Join(n.dir, "data", ".kafka_cleanshutdown")); err != nil {
+	if _, err := os.Stat(filepath.Join(n.DataDir(), ".kafka_cleanshutdown")); err != nil {
 		return s, fmt.Errorf("the last shutdown was not clean: %w", err)
 	}
 	syscall.Sync()
-	files, _ := filepath.Glob(filepath.Join(n.dir, "data", topic+"-*", "*"))
+	files, _ := filepath.Glob(filepath.Join(n.DataDir(), topic+"-*", "*"))
 	for _, name := range files {
 		f, err := vfs.OS{}.Open(name)
 		if err != nil {

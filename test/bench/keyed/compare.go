@@ -1,4 +1,4 @@
-package main
+package keyed
 
 import (
 	"context"
@@ -43,12 +43,6 @@ type trial struct {
 	load   load
 }
 
-// ratio is a result, relative to a reference, with an upper limit.
-type ratio struct {
-	what                    string
-	value, reference, limit float64
-}
-
 // compare measures a load on all clusters and reports it.
 func (b *bench) compare(ctx context.Context, l load) (err error) {
 	if l.java {
@@ -57,10 +51,9 @@ func (b *bench) compare(ctx context.Context, l load) (err error) {
 		}
 		defer b.java.stop()
 	}
-	limits, limited := baselineLimits[l]
 	var trials []trial
 	for _, broker := range b.brokers() {
-		if broker != b.baseline || limited || l.rate == 0 {
+		if broker != b.baseline || slices.Contains(baselineLoads, l) {
 			trials = append(trials, trial{broker, l})
 		}
 	}
@@ -68,64 +61,73 @@ func (b *bench) compare(ctx context.Context, l load) (err error) {
 	if l == wide {
 		trials = append(trials, narrow)
 	}
-	medians, err := b.interleave(ctx, trials)
+	results, err := b.interleave(ctx, trials)
 	if err != nil {
 		return err
 	}
 	for _, t := range trials {
 		cells := []string{t.load.String(), t.broker.Name}
-		for _, v := range medians[t] {
-			cells = append(cells, rig.Significant(v))
+		for i := range figureNames {
+			cells = append(cells, rig.Significant(rig.Median(column(results[t], i))))
 		}
 		if t != narrow {
-			b.report.Row(slices.Concat([]string{"Load", "Broker"}, figureNames[:]), cells...)
+			b.Report.Row(slices.Concat([]string{"Load", "Broker"}, figureNames[:]), cells...)
 		}
 	}
-	limit := func(other trial, name string, limits figures) {
-		reference, measured := medians[other]
-		for i, limit := range limits {
-			if measured && limit > 0 {
-				what := fmt.Sprintf("%v: %s relative to %s", l, figureNames[i], name)
-				b.ratios = append(b.ratios, ratio{what, medians[trial{b.ours, l}][i], reference[i], limit})
-			}
-		}
-	}
-	limit(trial{b.baseline, l}, "the baseline", limits)
-	limit(trial{b.kafka, oneAtATime}, "Kafka", figures{p50: 1})
-	limit(narrow, fmt.Sprintf("%d partitions", narrow.load.partitions), figures{cpu: 1.5})
+	b.relate(l, narrow, results)
 	return nil
 }
 
-// interleave runs each trial once per round, in rotating order, and returns the medians.
-func (b *bench) interleave(ctx context.Context, trials []trial) (map[trial]figures, error) {
-	var measurements []func() ([]float64, error)
+// relate compares Chronik's figures of a load with those of the other trials that ran.
+func (b *bench) relate(l load, narrow trial, results map[trial][]figures) {
+	ratio := func(other trial, index int) namedRatio {
+		ours := results[trial{b.ours, l}]
+		return namedRatio{l.String(), rig.Ratio{Of: column(ours, index), To: column(results[other], index), Unit: figureNames[index]}}
+	}
+	baseline := trial{b.baseline, l}
+	if results[baseline] != nil {
+		b.againstBaseline = append(b.againstBaseline, ratio(baseline, p50), ratio(baseline, cpu), ratio(baseline, diskWrites))
+	}
+	if l == wide {
+		r := ratio(narrow, cpu)
+		r.what += fmt.Sprintf(": CPU relative to %d partitions", narrow.load.partitions)
+		b.ratios = append(b.ratios, r)
+	}
+	if b.kafka == nil {
+		return
+	}
+	// Under the other loads, Kafka's latency is mostly queueing for the CPU, and varies too much to be a reference.
+	stable := []int{cpu}
+	if l == oneAtATime {
+		stable = append(stable, p50)
+	}
+	for _, index := range stable {
+		r := ratio(trial{b.kafka, l}, index)
+		recorded := b.Report.Recorded(r.Unit, r.what, b.ours.Name) / b.Report.Recorded(r.Unit, r.what, b.kafka.Name)
+		b.Report.Compare(fmt.Sprintf("%s: %s relative to Kafka", r.what, r.Unit), r.Ratio, recorded)
+	}
+}
+
+// interleave runs each trial once per round, in rotating order.
+func (b *bench) interleave(ctx context.Context, trials []trial) (map[trial][]figures, error) {
+	var measurements []func() (figures, error)
 	for _, t := range trials {
 		if err := b.prepare(ctx, t); err != nil {
 			return nil, err
 		}
-		measurements = append(measurements, func() ([]float64, error) {
-			f, err := b.measure(ctx, t)
-			return f[:], err
-		})
+		measurements = append(measurements, func() (figures, error) { return b.measure(ctx, t) })
 	}
-	results, err := rig.Interleave(b.opts.rounds, measurements...)
-	byTrial := map[trial]figures{}
+	results, err := rig.Interleave(b.Rounds, measurements...)
+	byTrial := map[trial][]figures{}
 	for i, rounds := range results {
-		byTrial[trials[i]] = figures(medians(rounds))
+		byTrial[trials[i]] = rounds
 	}
 	return byTrial, err
 }
 
-// medians returns the median of each column.
-func medians(rows [][]float64) (result []float64) {
-	for i := range rows[0] {
-		var column []float64
-		for _, row := range rows {
-			column = append(column, row[i])
-		}
-		result = append(result, rig.Median(column))
-	}
-	return result
+// column returns one figure of every round.
+func column(rounds []figures, index int) []float64 {
+	return rig.Each(rounds, func(f figures) float64 { return f[index] })
 }
 
 // prepare creates the topic and writes to every partition, so that no measurement includes creating files.
@@ -133,14 +135,14 @@ func (b *bench) prepare(ctx context.Context, t trial) error {
 	_, err := b.Load(ctx, t.broker, strings.Fields(fmt.Sprintf("-topic %s -partitions %d -replication %d -partitioner rr -count %d",
 		t.load.topic(), t.load.partitions, nodes, 2*t.load.partitions))...)
 	if err == nil && t.load.java { // connects the clients and compiles their code
-		_, err = b.java.run(t, b.opts.duration)
+		_, err = b.java.run(t, b.duration)
 	}
 	return err
 }
 
 func (b *bench) measure(ctx context.Context, t trial) (f figures, err error) {
 	disk, err := b.Writes(func() (err error) {
-		f, err = b.run(ctx, t)
+		f, err = b.runTrial(ctx, t)
 		return err
 	})
 	f[diskWrites], f[written] = float64(disk.Operations), float64(disk.Bytes)/1e6
@@ -148,12 +150,12 @@ func (b *bench) measure(ctx context.Context, t trial) (f figures, err error) {
 	return f, err
 }
 
-// run returns all figures of a trial except those of the disk.
-func (b *bench) run(ctx context.Context, t trial) (figures, error) {
+// runTrial returns all figures of a trial except those of the disk.
+func (b *bench) runTrial(ctx context.Context, t trial) (figures, error) {
 	if t.load.java {
-		return b.java.run(t, b.opts.duration)
+		return b.java.run(t, b.duration)
 	}
-	res, err := b.Load(ctx, t.broker, append(t.load.args(b.opts.duration), "-events")...)
+	res, err := b.Load(ctx, t.broker, append(t.load.args(b.duration), "-events")...)
 	if err != nil {
 		return figures{}, err
 	}
@@ -185,7 +187,7 @@ func (b *bench) warmUpKafka(ctx context.Context) error {
 		}
 	}
 	var costs []float64
-	for start := time.Now(); len(costs) == 0 || time.Since(start) < b.opts.warmUp; {
+	for start := time.Now(); len(costs) == 0 || time.Since(start) < b.warmUp; {
 		f, err := b.measure(ctx, paced)
 		if err == nil {
 			_, err = b.measure(ctx, synchronous)
@@ -195,7 +197,7 @@ func (b *bench) warmUpKafka(ctx context.Context) error {
 		}
 		costs = append(costs, f[cpu])
 	}
-	b.report.Caption(fmt.Sprintf("Kafka warmed up for %.0f s, from %.0f to %.0f CPU-s/GB at 1 MB/s.",
-		b.opts.warmUp.Seconds(), costs[0], costs[len(costs)-1]))
+	b.Report.Caption(fmt.Sprintf("Kafka warmed up for %.0f s, from %.0f to %.0f CPU-s/GB at 1 MB/s.",
+		b.warmUp.Seconds(), costs[0], costs[len(costs)-1]))
 	return nil
 }

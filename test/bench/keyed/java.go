@@ -1,4 +1,4 @@
-package main
+package keyed
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/test/bench/events"
 	"github.com/chronik-stream/chronik/test/bench/rig"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
 
@@ -23,11 +24,11 @@ type javaClient struct {
 }
 
 func startJavaClient(ctx context.Context, dir string) (*javaClient, error) {
-	jars, err := os.ReadFile("../../bin/java/kafka/classpath")
+	jars, err := kafka.Jars(kafka.Server)
 	if err != nil {
-		return nil, fmt.Errorf("%w; make java fetches the Java client", err)
+		return nil, err
 	}
-	classPath, err := jvm.Compile(string(jars), dir, []string{"-proc:none", "-Xlint:all,-path", "-Werror"}, "keyed/*.java")
+	classPath, err := jvm.Compile(jars, dir, []string{"-proc:none", "-Xlint:all,-path", "-Werror"}, "keyed/*.java")
 	if err != nil {
 		return nil, err
 	}

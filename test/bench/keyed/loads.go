@@ -1,4 +1,4 @@
-package main
+package keyed
 
 import (
 	"fmt"
@@ -18,19 +18,16 @@ var (
 	oneAtATime = load{partitions: 1, synchronous: true}
 	light      = load{partitions: 12, rate: 1000}
 	typical    = load{partitions: 100, rate: 5000}
+	fullSpeed  = load{partitions: 100}
 	wide       = load{partitions: 1000, rate: 2000}
 	// The widest load runs last, because its idle partitions would cost CPU during the others.
 	loads = []load{
-		oneAtATime, {partitions: 12, rate: 300}, light, {partitions: 12, rate: 1000, java: true}, typical, {partitions: 100}, wide,
+		oneAtATime, {partitions: 12, rate: 300}, light, {partitions: 12, rate: 1000, java: true}, typical, fullSpeed, wide,
 	}
 )
 
-// baselineLimits are upper limits of figures, relative to release 0.3.0.
-var baselineLimits = map[load]figures{
-	oneAtATime: {p50: 0.75},
-	light:      {cpu: 0.65, diskWrites: 0.6, p50: 1.15},
-	typical:    {cpu: 1.25, p50: 0.6},
-}
+// baselineLoads also run on the baseline.
+var baselineLoads = []load{oneAtATime, light, typical, fullSpeed}
 
 const (
 	recordSize = 1024

@@ -1,10 +1,9 @@
-package main
+package keyed
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -58,13 +57,14 @@ func (b *bench) neighbor(ctx context.Context) error {
 			return b.probeBesideLoad(ctx, broker, probes)
 		}
 	}
-	results, err := rig.Interleave(b.opts.rounds, withLinger(nil), withLinger(new("0")))
+	results, err := rig.Interleave(b.Rounds, withLinger(nil), withLinger(new("0")))
 	if err != nil {
 		return err
 	}
-	byDefault, without := medians(results[0]), medians(results[1])
 	for i, p := range probes {
-		b.ratios = append(b.ratios, ratio{"Neighbor's " + p.name + ": p50 ms relative to no linger", byDefault[i], without[i], 1.5})
+		latency := func(p50s []float64) float64 { return p50s[i] }
+		ratio := rig.Ratio{Of: rig.Each(results[0], latency), To: rig.Each(results[1], latency), Unit: "ms"}
+		b.ratios = append(b.ratios, namedRatio{"Neighbor's " + p.name + ": p50 relative to no linger", ratio})
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func setLinger(ctx context.Context, admin *kadm.Client, value *string) error {
 func (b *bench) probeBesideLoad(ctx context.Context, broker *rig.Broker, probes []probe) (p50s []float64, err error) {
 	loaded := make(chan error, 1)
 	go func() {
-		_, err := b.Load(ctx, broker, background.args(b.opts.duration+time.Second)...)
+		_, err := b.Load(ctx, broker, background.args(b.duration+time.Second)...)
 		loaded <- err
 	}()
 	defer func() { err = errors.Join(err, <-loaded) }()
@@ -121,7 +121,7 @@ func (b *bench) probeBesideLoad(ctx context.Context, broker *rig.Broker, probes 
 	}
 	for _, p := range probes {
 		var latencies []time.Duration
-		for end := time.Now().Add(b.opts.duration / time.Duration(len(probes))); time.Now().Before(end); {
+		for end := time.Now().Add(b.duration / time.Duration(len(probes))); time.Now().Before(end); {
 			start := time.Now()
 			if err := p.run(); err != nil {
 				return nil, fmt.Errorf("%s: %w", p.name, err)
@@ -130,6 +130,5 @@ func (b *bench) probeBesideLoad(ctx context.Context, broker *rig.Broker, probes 
 		}
 		p50s = append(p50s, rig.Median(latencies).Seconds()*1000)
 	}
-	fmt.Fprintf(os.Stderr, "neighbor: %.2f\n", p50s)
 	return p50s, nil
 }

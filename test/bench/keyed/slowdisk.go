@@ -1,4 +1,4 @@
-package main
+package keyed
 
 import (
 	"context"
@@ -27,11 +27,11 @@ func (b *bench) slowDisk(ctx context.Context) error {
 			return res.E2E.P50, nil
 		}
 	}
-	results, err := rig.Interleave(b.opts.rounds, latencyOver(2*b.opts.duration), latencyOver(b.opts.duration/2))
+	results, err := rig.Interleave(b.Rounds, latencyOver(2*b.duration), latencyOver(b.duration/2))
 	if err != nil {
 		return err
 	}
-	const what = "Slow disk: p50 ms relative to a load a quarter as long"
-	b.ratios = append(b.ratios, ratio{what, rig.Median(results[0]), rig.Median(results[1]), 1.5})
+	const what = "Slow disk: p50 relative to a load a quarter as long"
+	b.ratios = append(b.ratios, namedRatio{what, rig.Ratio{Of: results[0], To: results[1], Unit: "ms"}})
 	return nil
 }

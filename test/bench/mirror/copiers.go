@@ -1,4 +1,4 @@
-package main
+package mirror
 
 import (
 	"context"
@@ -8,26 +8,28 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 )
 
 // chronik mirrors the backlog into a new cluster with default settings.
 func (b *bench) chronik(ctx context.Context) (cost, error) {
-	file := filepath.Join(b.rig.Dir, "source.properties")
+	file := filepath.Join(b.Dir, "source.properties")
 	if err := os.WriteFile(file, []byte("bootstrap.servers="+b.source.Addr), 0o600); err != nil {
 		return cost{}, err
 	}
-	destination, err := b.rig.Cluster(ctx, 3, "mirror.source.kafka.config="+file)
+	destination, err := b.Cluster(ctx, 3, "mirror.source.kafka.config="+file)
 	if err != nil {
 		return cost{}, err
 	}
 	defer destination.Stop()
-	create := exec.CommandContext(ctx, b.rig.Bin, "mirror", "create", "kafka", "--topics", topic, "--producers-restarted", "--bootstrap-server", destination.Addr)
+	create := exec.CommandContext(ctx, b.Bin, "mirror", "create", "kafka", "--topics", topic, "--producers-restarted", "--bootstrap-server", destination.Addr)
 	if out, err := create.CombinedOutput(); err != nil {
 		return cost{}, fmt.Errorf("mirror create: %w: %s", err, out)
 	}
@@ -43,16 +45,16 @@ type mirrorMaker struct {
 }
 
 func (b *bench) startMirrorMaker(ctx context.Context) (*mirrorMaker, error) {
-	jars, err := os.ReadFile("../../bin/java/mirror/classpath")
+	jars, err := kafka.Jars(kafka.MirrorMaker)
 	if err != nil {
-		return nil, fmt.Errorf("%w; make java fetches MirrorMaker", err)
+		return nil, err
 	}
-	version := regexp.MustCompile(`connect-mirror-([\d.]+)\.jar`).FindSubmatch(jars)
+	version := regexp.MustCompile(`connect-mirror-([\d.]+)\.jar`).FindStringSubmatch(jars)
 	if version == nil {
-		return nil, errors.New("the class path has no MirrorMaker; run make java")
+		return nil, errors.New("the class path has no MirrorMaker")
 	}
-	m := &mirrorMaker{bench: b, jars: string(jars), version: string(version[1])}
-	m.destination, err = b.rig.Kafka(ctx, 3, 0)
+	m := &mirrorMaker{bench: b, jars: jars, version: version[1]}
+	m.destination, err = b.Kafka(ctx, 3, 0)
 	return m, err
 }
 
@@ -79,12 +81,13 @@ to.producer.linger.ms=20
 
 func (m *mirrorMaker) round(ctx context.Context) (cost, error) {
 	m.rounds++
-	alias, file := fmt.Sprint("from", m.rounds), filepath.Join(m.rig.Dir, "mm2.properties")
+	alias, file := fmt.Sprint("from", m.rounds), filepath.Join(m.Dir, "mm2.properties")
 	if err := os.WriteFile(file, fmt.Appendf(nil, makerProperties, alias, m.source.Addr, m.destination.Addr, topic), 0o600); err != nil {
 		return cost{}, err
 	}
 	var output strings.Builder
-	cmd := exec.CommandContext(ctx, "java", append(rig.KafkaJVM(m.jars), "org.apache.kafka.connect.mirror.MirrorMaker", file, "--clusters", "to")...)
+	main := []string{"-cp", m.jars, "org.apache.kafka.connect.mirror.MirrorMaker", file, "--clusters", "to"}
+	cmd := exec.CommandContext(ctx, "java", slices.Concat(kafka.ProductionJVM, main)...)
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Start(); err != nil {
 		return cost{}, err
@@ -96,7 +99,7 @@ func (m *mirrorMaker) round(ctx context.Context) (cost, error) {
 	if err != nil {
 		return cost{}, fmt.Errorf("%w\n%s", err, output.String()[max(0, output.Len()-2000):])
 	}
-	client, err := rig.Client(m.destination.Bootstrap)
+	client, err := rig.Client(m.destination.Cluster.Bootstrap())
 	if err != nil {
 		return cost{}, err
 	}

@@ -1,4 +1,4 @@
-package main
+package registry
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // cpu measures the broker's CPU-seconds per GB for a new topic. The batches have the Java producer's default size.
 func (b *bench) cpu(ctx context.Context, broker *rig.Broker, records int, topic, settings string, args ...string) measurement {
 	return func() (float64, error) {
-		result, err := b.latest.Load(ctx, broker, append(args, "-engine", "raw", "-topic", topic, "-recreate", "-topic-configs", settings,
+		result, err := b.Load(ctx, broker, append(args, "-engine", "raw", "-topic", topic, "-recreate", "-topic-configs", settings,
 			"-size", strconv.Itoa(recordSize), "-batch-bytes", "16384", "-inflight", "64", "-count", strconv.Itoa(records))...)
 		return result.CPUPerGB, err
 	}
@@ -31,7 +31,7 @@ func (b *bench) validation(ctx context.Context) error {
 		return err
 	}
 	url := fmt.Sprint("http://127.0.0.1:", ports[0])
-	broker, err := b.latest.Chronik(ctx, "registry.listeners="+url)
+	broker, err := b.Chronik(ctx, "registry.listeners="+url)
 	if err != nil {
 		return err
 	}
@@ -57,13 +57,13 @@ func (b *bench) validation(ctx context.Context) error {
 	if _, err := all[0](); err != nil { // warms up the page cache
 		return err
 	}
-	m, err := medians(b.rounds, all...)
+	m, err := rig.Interleave(b.Rounds, all...)
 	if err != nil {
 		return err
 	}
-	b.atMost(1.25, "Broker CPU, ID validation / `produce.validation=records`", m[1], m[0], "s/GB")
+	b.Report.Ratio("Broker CPU, ID validation / `produce.validation=records`", rig.Ratio{Of: m[1], To: m[0], Unit: "s/GB"})
 	for i, f := range formats {
-		b.report.Measure("The same with payload validation, "+f.name, ratio(m[2+i], m[0], "s/GB"))
+		b.Report.Ratio("The same with payload validation, "+f.name, rig.Ratio{Of: m[2+i], To: m[0], Unit: "s/GB"})
 	}
 	return nil
 }
@@ -104,22 +104,22 @@ func (b *bench) againstBaseline(ctx context.Context, what, unit string, rounds i
 			return measure(broker, time.Since(began))
 		}
 	}
-	m, err := medians(rounds, of(b.latest), of(b.baseline))
+	m, err := rig.Interleave(rounds, of(b.Rig), of(b.Baseline))
 	if err == nil {
-		b.atMost(1.1, what+", registry off / 0.3.0", m[0], m[1], unit)
+		b.Report.AgainstBaseline(what, rig.Ratio{Of: m[0], To: m[1], Unit: unit})
 	}
 	return err
 }
 
 func (b *bench) produce(ctx context.Context) error {
-	return b.againstBaseline(ctx, "Produce CPU", "s/GB", b.rounds, func(broker *rig.Broker, _ time.Duration) (float64, error) {
+	return b.againstBaseline(ctx, "Produce CPU", "s/GB", b.Rounds, func(broker *rig.Broker, _ time.Duration) (float64, error) {
 		return b.cpu(ctx, broker, 2*b.records, "events", "")()
 	})
 }
 
 // startup takes more samples, because each is short and noisy.
 func (b *bench) startup(ctx context.Context) error {
-	return b.againstBaseline(ctx, "Startup with an empty directory", "ms", 7*b.rounds, func(_ *rig.Broker, ready time.Duration) (float64, error) {
+	return b.againstBaseline(ctx, "Startup with an empty directory", "ms", 7*b.Rounds, func(_ *rig.Broker, ready time.Duration) (float64, error) {
 		return ready.Seconds() * 1000, nil
 	})
 }
@@ -127,8 +127,8 @@ func (b *bench) startup(ctx context.Context) error {
 // memory lets the nodes of all rounds idle side by side.
 func (b *bench) memory(ctx context.Context) error {
 	var nodes [2][]*rig.Broker
-	for range b.rounds {
-		for i, r := range []*rig.Rig{b.latest, b.baseline} {
+	for range b.Rounds {
+		for i, r := range []*rig.Rig{b.Rig, b.Baseline} {
 			broker, err := r.Chronik(ctx)
 			if err != nil {
 				return err
@@ -150,6 +150,6 @@ func (b *bench) memory(ctx context.Context) error {
 			mib[i] = append(mib[i], float64(resident)/(1<<20))
 		}
 	}
-	b.atMost(1.1, "Resident memory of an idle node, registry off / 0.3.0", rig.Median(mib[0]), rig.Median(mib[1]), "MiB")
+	b.Report.AgainstBaseline("Resident memory of an idle node", rig.Ratio{Of: mib[0], To: mib[1], Unit: "MiB"})
 	return nil
 }

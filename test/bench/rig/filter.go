@@ -2,36 +2,42 @@ package rig
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 )
 
-// Filter is a flag that selects measurements by a part of their names; all of them if it is not given.
+// Filter is a flag that selects measurements whose names match a regular expression. The zero value selects all.
 type Filter struct {
-	part    string
+	pattern *regexp.Regexp
 	matched bool
 	names   []string
 }
 
-func (f *Filter) String() string { return f.part }
+// String implements flag.Value.
+func (f *Filter) String() string {
+	if f.pattern == nil {
+		return ""
+	}
+	return f.pattern.String()
+}
 
-// Set is that of flag.Value.
-func (f *Filter) Set(part string) error {
-	f.part = part
-	return nil
+// Set implements flag.Value.
+func (f *Filter) Set(pattern string) (err error) {
+	f.pattern, err = regexp.Compile(pattern)
+	return err
 }
 
 // Selects reports whether the measurement of that name is to run.
 func (f *Filter) Selects(name string) bool {
 	f.names = append(f.names, name)
-	selected := strings.Contains(name, f.part)
+	selected := f.pattern == nil || f.pattern.MatchString(name)
 	f.matched = f.matched || selected
 	return selected
 }
 
-// Err is an error if no name was selected: a run that has measured nothing must not pass for one that met all limits.
+// Err returns an error if the pattern has matched no name, because a run that measured nothing must not pass.
 func (f *Filter) Err() error {
-	if f.matched {
+	if f.pattern == nil || f.matched {
 		return nil
 	}
-	return fmt.Errorf("nothing was measured: %q is in none of the names %q", f.part, f.names)
+	return fmt.Errorf("nothing was measured: %q matches none of the names %q", f, f.names)
 }

@@ -1,52 +1,106 @@
 package rig
 
 import (
-	"encoding/json"
-	"flag"
+	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"runtime"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
 
 // Report collects the results of one run as Markdown tables, and prints them as they arrive.
 //
-// Only results that carry over to another machine have limits: ratios within the run, counts and memory. A time is
-// reported with Measure and never fails a run.
+// A run fails on a wrong result or a regression. Only ratios within the run, counts and memory can regress.
+// A time depends too much on the machine.
 type Report struct {
-	target     string // of make
-	loadBefore string
-	out        io.Writer
-	body       strings.Builder
-	columns    []string // of the open table
-	missed     int
+	origin   Origin
+	page     string
+	recorded string // the section of the page, if its run is comparable
+	out      io.Writer
+	body     strings.Builder
+	columns  []string // of the open table
+
+	compared, unreferenced int
+	wrong, regressions     []error
 }
 
-// NewReport starts the report of a make target.
-func NewReport(target string) *Report {
-	return &Report{target: target, loadBefore: LoadAverage(), out: os.Stdout}
-}
+const resultColumn = "Result"
 
-// Measure adds a result that has no limit.
-func (r *Report) Measure(what, result string) { r.Limit(what, result, "", true) }
-
-// Limit adds a result with its limit. The run fails unless ok is true.
-func (r *Report) Limit(what, result, limit string, ok bool) {
-	r.Row([]string{"Measurement", "Result", "Limit"}, what, r.Check(result, ok), limit)
-}
-
-// Check returns the cell of a result. Unless ok is true, it marks the cell and the run fails.
-func (r *Report) Check(cell string, ok bool) string {
-	if ok {
-		return cell
+// NewReport starts a report that prints to out. The page has the recorded results, and may be empty.
+func NewReport(origin Origin, page string, out io.Writer) (*Report, error) {
+	r := &Report{origin: origin, page: page, out: out}
+	if page == "" {
+		return r, nil
 	}
-	r.missed++
-	return cell + " **missed**"
+	p, err := readPage(page, origin.name)
+	if err != nil {
+		return nil, err
+	}
+	if origin.comparable(p.section) {
+		r.recorded = p.section
+	}
+	return r, nil
+}
+
+// Measure adds a result that cannot fail the run.
+func (r *Report) Measure(what, result string) {
+	r.Row([]string{"Measurement", resultColumn}, what, result)
+}
+
+// Times adds the median and the worst of repeated durations.
+func (r *Report) Times(what string, times []time.Duration) {
+	r.Measure(what, fmt.Sprintf("%d ms (worst %d ms)", Median(times).Milliseconds(), slices.Max(times).Milliseconds()))
+}
+
+// Amount adds a count or a size, and compares it with the recorded one. The result starts with a number in the
+// unit of the rounds.
+func (r *Report) Amount(what, result string, rounds ...float64) {
+	r.Measure(what, result)
+	r.compare(what, rounds, r.Recorded(resultColumn, what), LowerIsBetter, recordedTolerance)
+}
+
+// Ratio adds a ratio, and compares it with the recorded one.
+func (r *Report) Ratio(what string, ratio Ratio) {
+	r.Measure(what, ratio.String())
+	r.Compare(what, ratio, r.Recorded(resultColumn, what))
+}
+
+// AgainstBaseline adds the ratio of the measured binary to the baseline, and compares it with 1.
+func (r *Report) AgainstBaseline(what string, ratio Ratio) {
+	what += ", relative to the baseline"
+	r.Measure(what, ratio.String())
+	r.compare(what, ratio.rounds(), 1, ratio.Direction, baselineTolerance)
+}
+
+// Recorded returns the recorded figure in a column of the row that starts with the key's cells. It returns 0 if
+// there is none, or if the recorded run is not comparable.
+func (r *Report) Recorded(column string, key ...string) float64 {
+	return lookUp(r.recorded, column, key)
+}
+
+// Compare compares a ratio with the recorded one, without adding a row.
+func (r *Report) Compare(what string, ratio Ratio, recorded float64) {
+	r.compare(what, ratio.rounds(), recorded, ratio.Direction, recordedTolerance)
+}
+
+func (r *Report) compare(what string, rounds []float64, reference float64, direction Direction, tolerance float64) {
+	if reference == 0 || math.IsNaN(reference) || math.IsInf(reference, 0) {
+		r.unreferenced++
+		return
+	}
+	r.compared++
+	if regressed(rounds, reference, direction, tolerance) {
+		r.regressions = append(r.regressions, fmt.Errorf("regression: %s: %.3g in the rounds, against %.3g", what, rounds, reference))
+	}
+}
+
+// Verify records a wrong result unless ok is true. The run continues, and fails at its end.
+func (r *Report) Verify(ok bool, format string, args ...any) {
+	if !ok {
+		r.wrong = append(r.wrong, fmt.Errorf("wrong result: "+format, args...))
+	}
 }
 
 // Row adds a row. It starts a new table if the previous row had other columns.
@@ -56,15 +110,6 @@ func (r *Report) Row(columns []string, cells ...string) {
 		r.printf("\n| %s |\n%s|\n", strings.Join(columns, " | "), strings.Repeat("|---", len(columns)))
 	}
 	r.printf("| %s |\n", strings.Join(cells, " | "))
-}
-
-// Significant formats a number with at least three digits.
-func Significant(v float64) string {
-	digits := 0
-	for w := v; w < 100 && digits < 3; w *= 10 {
-		digits++
-	}
-	return strconv.FormatFloat(v, 'f', digits, 64)
 }
 
 // Caption adds a paragraph that introduces the next table.
@@ -77,62 +122,31 @@ func (r *Report) printf(format string, args ...any) {
 	fmt.Fprintf(io.MultiWriter(r.out, &r.body), format, args...)
 }
 
-// Finish replaces the target's section of page with the report, unless page is empty. It returns an error if a
-// result missed its limit.
-func (r *Report) Finish(page string) error {
-	origin := r.origin(flag.CommandLine)
-	fmt.Fprintf(r.out, "\n%s", origin)
-	if page != "" {
-		if err := replaceSection(page, r.target, origin+r.body.String()); err != nil {
-			return err
-		}
-	}
-	if r.missed > 0 {
-		return fmt.Errorf("%d results missed their limits", r.missed)
-	}
-	return nil
+// Policy tells Finish what to do with a report.
+type Policy struct {
+	Write  bool // replace the recorded results
+	Accept bool // print regressions without failing
 }
 
-// origin names the command, the version, the date and the machine of the run.
-func (r *Report) origin(flags *flag.FlagSet) string {
-	command := "`make " + r.target + "`"
-	var set []string
-	flags.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"bin", "baseline", "write", "logs"}, f.Name) { // local paths
-			set = append(set, fmt.Sprintf("-%s=%s", f.Name, f.Value))
-		}
-	})
-	if len(set) > 0 {
-		command += " (`" + strings.Join(set, " ") + "`)"
+// Finish returns the wrong results and the regressions. A run that fails is never recorded, because it would
+// become the reference of the next one.
+func (r *Report) Finish(policy Policy) error {
+	if r.body.Len() == 0 {
+		return errors.Join(r.wrong...)
 	}
-	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	return fmt.Sprintf("%s, Chronik %s, %s: %d cores, Linux %s, %s, %s; load average %s before and %s after.\n", command, measuredVersion(flags),
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), strings.TrimSpace(string(kernel)), runtime.GOARCH,
-		runtime.Version(), r.loadBefore, LoadAverage())
-}
-
-// measuredVersion returns the version of the binary that the flag -bin names.
-func measuredVersion(flags *flag.FlagSet) string {
-	if bin := flags.Lookup("bin"); bin != nil {
-		var v struct{ Version string }
-		if out, err := exec.Command(bin.Value.String(), "version", "--format", "json").Output(); err == nil && json.Unmarshal(out, &v) == nil {
-			return v.Version
-		}
+	origin := r.origin.String()
+	fmt.Fprintf(r.out, "\n%s\nFigures checked for regressions: %d. Without a comparable recorded result: %d.\n",
+		origin, r.compared, r.unreferenced)
+	failures := r.wrong
+	switch {
+	case len(r.regressions) == 0:
+	case policy.Accept:
+		fmt.Fprintln(r.out, errors.Join(r.regressions...))
+	default:
+		failures = slices.Concat(failures, r.regressions, []error{errors.New("if the regression is intended, repeat the run with -accept")})
 	}
-	return "(unknown version)"
-}
-
-// replaceSection replaces everything between the markers of a target, so that a section never mixes two runs.
-func replaceSection(page, target, section string) error {
-	begin, end := fmt.Sprintf("<!-- make %s: begin -->\n", target), fmt.Sprintf("<!-- make %s: end -->\n", target)
-	text, err := os.ReadFile(page)
-	if err != nil {
-		return err
+	if len(failures) > 0 || !policy.Write || r.page == "" {
+		return errors.Join(failures...)
 	}
-	before, rest, ok := strings.Cut(string(text), begin)
-	_, after, ok2 := strings.Cut(rest, end)
-	if !ok || !ok2 {
-		return fmt.Errorf("%s lacks the markers %q and %q", page, strings.TrimSpace(begin), strings.TrimSpace(end))
-	}
-	return os.WriteFile(page, []byte(before+begin+section+end+after), 0o644)
+	return replaceSection(r.page, r.origin.name, origin+r.body.String())
 }

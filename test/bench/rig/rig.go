@@ -1,4 +1,4 @@
-// Package rig is what measurements run on: the tools, the brokers that are compared, and their load.
+// Package rig is what benchmarks run on: the brokers that are compared, their load, and the report.
 //
 // Every broker is a process of its own on a free port of loopback, with its files in the rig's directory.
 package rig
@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,18 +21,23 @@ import (
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
-// Rig builds the tools once and keeps everything in one scratch directory.
+// Rig starts brokers and loads, and keeps everything in one scratch directory.
 type Rig struct {
-	Bin string // chronik-server
-	Dir string // scratch; Close removes it
+	Bin  string // chronik-server
+	Dir  string // scratch; Close removes it
+	Self string // this program, whose subcommands are the load tool and the other brokers
 
 	volume string // holds the brokers' directories: Dir, or a mount below it
 	made   *int   // brokers so far, for the names of their directories
 }
 
-// New builds the tools, whose packages lie in the working directory, for measurements of the binary bin.
-func New(ctx context.Context, bin string) (*Rig, error) {
+// New returns a rig for measurements of the binary bin.
+func New(bin string) (*Rig, error) {
 	bin, err := filepath.Abs(bin)
+	if err != nil {
+		return nil, err
+	}
+	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
@@ -41,14 +45,7 @@ func New(ctx context.Context, bin string) (*Rig, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Rig{Bin: bin, Dir: dir, volume: dir, made: new(int)}
-	for _, tool := range []string{"load", "floor", "kfake"} {
-		if out, err := exec.CommandContext(ctx, "go", "build", "-o", r.tool(tool), "./"+tool).CombinedOutput(); err != nil {
-			r.Close()
-			return nil, fmt.Errorf("build %s: %w\n%s", tool, err, out)
-		}
-	}
-	return r, nil
+	return &Rig{Bin: bin, Dir: dir, Self: self, volume: dir, made: new(int)}, nil
 }
 
 // Close removes the scratch directory.
@@ -65,8 +62,6 @@ func (r *Rig) WithBinary(bin string) (view *Rig, err error) {
 	view.Bin, err = filepath.Abs(bin)
 	return view, err
 }
-
-func (r *Rig) tool(name string) string { return filepath.Join(r.Dir, "tools", name) }
 
 // Broker is a running broker, or a cluster of them.
 type Broker struct {
@@ -196,7 +191,7 @@ func (r *Rig) other(ctx context.Context, name string, flags ...string) (*Broker,
 	addr := l.Addr().String()
 	l.Close()
 	dir := r.newDir(name)
-	cmd := exec.Command(r.tool(name), append([]string{"-addr", addr, "-dir", dir}, flags...)...)
+	cmd := exec.Command(r.Self, append([]string{name, "-addr", addr, "-dir", dir}, flags...)...)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -281,11 +276,11 @@ func (r *Result) Resident() float64 {
 func (r *Rig) Load(ctx context.Context, b *Broker, args ...string) (Result, error) {
 	var res Result
 	pids := strings.Trim(fmt.Sprint(b.pids()), "[]")
-	args = append([]string{"-bootstrap", b.Addr, "-pid", pids, "-dir", b.data}, args...)
+	args = append([]string{"load", "-bootstrap", b.Addr, "-pid", pids, "-dir", b.data}, args...)
 	if b.TLS {
 		args = append(args, "-tls")
 	}
-	out, err := exec.CommandContext(ctx, r.tool("load"), args...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, r.Self, args...).CombinedOutput()
 	if err != nil {
 		return res, fmt.Errorf("load on %s: %w\n%s", b.Name, err, out)
 	}
@@ -300,18 +295,4 @@ func (r *Rig) Load(ctx context.Context, b *Broker, args ...string) (Result, erro
 		return res, fmt.Errorf("load on %s: %s", b.Name, out)
 	}
 	return res, nil
-}
-
-// Median of a series that is not empty.
-func Median[T int | float64 | time.Duration](v []T) T {
-	s := slices.Clone(v)
-	slices.Sort(s)
-	return s[len(s)/2]
-}
-
-// LoadAverage is the load of the machine over the last minute.
-func LoadAverage() string {
-	load, _ := os.ReadFile("/proc/loadavg")
-	first, _, _ := strings.Cut(string(load), " ")
-	return first
 }

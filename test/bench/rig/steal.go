@@ -33,7 +33,7 @@ func watchSteal(read func() (processorTicks, error)) *Steal {
 	return s
 }
 
-// Worst tells the share of the worst second so far, or why it is not known: a zero would clear the host of a miss.
+// Worst tells the share of the worst second so far, or why it is not known: a zero would wrongly clear the host.
 func (s *Steal) Worst() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

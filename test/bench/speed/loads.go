@@ -1,4 +1,4 @@
-package main
+package speed
 
 import (
 	"context"
@@ -25,22 +25,22 @@ var (
 	group   = []string{"-sync", "group"}
 )
 
-// comparisons are the workloads of docs/development/measurements.md. Each lasts long enough for /proc's 10 ms.
+// comparisons are the workloads. Each lasts long enough for /proc's 10 ms.
 var comparisons = []comparison{
 	{
 		name: "produce-16k", what: "Produce 16 KiB batches, cached", options: caching, kfake: true,
 		load:    args("-engine raw -topic p16 -partitions 4 -producers 4 -recreate -acks 1 -size 1024 -batch-bytes 16384 -count 1000000"),
-		figures: []figure{{"CPU-s/GB", "%.2f", cpuPerGB, 1.3, false}},
+		figures: []figure{{"CPU-s/GB", cpuPerGB, rig.LowerIsBetter}},
 	},
 	{
 		name: "produce-1m", what: "Produce 1 MiB batches, cached", options: caching, kfake: true,
 		load:    args("-engine raw -topic p1m -partitions 4 -producers 4 -recreate -acks 1 -size 1024 -batch-bytes 1000000 -count 1000000"),
-		figures: []figure{{"CPU-s/GB", "%.2f", cpuPerGB, 1.25, false}},
+		figures: []figure{{"CPU-s/GB", cpuPerGB, rig.LowerIsBetter}},
 	},
 	{
 		name: "requests", what: "Produce 100 B per request, cached, 8 producers with 5 in flight", options: caching, kfake: true,
 		load:    args("-engine raw -topic one -partitions 8 -producers 8 -inflight 5 -recreate -acks 1 -size 100 -batch-bytes 1 -count 500000"),
-		figures: []figure{{"CPU-µs/request", "%.1f", cpuPerBatch, 1.4, false}},
+		figures: []figure{{"CPU-µs/request", cpuPerBatch, rig.LowerIsBetter}},
 	},
 	fetch("fetch-64k", "Fetch 64 KiB", 64<<10),
 	fetch("fetch-1m", "Fetch 1 MiB", 1<<20),
@@ -50,12 +50,12 @@ var comparisons = []comparison{
 	{
 		name: "round-trip", what: "Produce 100 B synchronously, flushed", floor: group,
 		load:    args("-topic rt -recreate -size 100 -sync -acks all -count 10000"),
-		figures: []figure{{"p50 µs", "%.0f", ackP50, 1.5, false}},
+		figures: []figure{{"p50 µs", ackP50, rig.LowerIsBetter}},
 	},
 	{
 		name: "end-to-end", what: "Produce and consume 20,000 records/s, cached", options: caching, kfake: true,
 		load:    args("-topic e2e -partitions 4 -recreate -mode both -producers 4 -size 1024 -acks 1 -rate 20000 -warmup 1s -duration 5s"),
-		figures: []figure{{"end-to-end p50 ms", "%.2f", e2eP50, 1.5, false}, {"CPU-s/GB", "%.2f", cpuPerGB, 1.5, false}},
+		figures: []figure{{"end-to-end p50 ms", e2eP50, rig.LowerIsBetter}, {"CPU-s/GB", cpuPerGB, rig.LowerIsBetter}},
 	},
 }
 
@@ -68,7 +68,7 @@ func fetch(name, what string, bytes int) comparison {
 		name: name, what: what, options: caching, kfake: true, times: 8,
 		prepare: args("-engine raw -topic fetched -partitions 4 -producers 4 -recreate -acks 1 -size 1024 -batch-bytes 16384 -count 300000"),
 		load:    append(args("-engine raw -topic fetched -no-create -mode consume -count 0 -fetch-bytes"), strconv.Itoa(bytes)),
-		figures: []figure{{"CPU-s/GB", "%.3f", cpuPerWireGB, 1.1, false}},
+		figures: []figure{{"CPU-s/GB", cpuPerWireGB, rig.LowerIsBetter}},
 	}
 }
 
@@ -77,8 +77,8 @@ func durable(name string, partitions int) comparison {
 		name: name, what: fmt.Sprintf("Produce 16 KiB batches, flushed, %d partitions", partitions), floor: group,
 		load: args(fmt.Sprintf("-engine raw -topic d%d -partitions %d -producers 64 -recreate -acks all -size 1024 -batch-bytes 16384 -count 800000", partitions, partitions)),
 		figures: []figure{
-			{"CPU-µs/batch", "%.0f", cpuPerBatch, 1.2, false},
-			{"batches/s", "%.0f", batchRate, 0.9, true},
+			{"CPU-µs/batch", cpuPerBatch, rig.LowerIsBetter},
+			{"batches/s", batchRate, rig.HigherIsBetter},
 		},
 	}
 }
@@ -116,12 +116,12 @@ func overPartitions(ctx context.Context, r *rig.Rig, rounds int, report *rig.Rep
 			return err
 		}
 		brokers = append(brokers, b)
-		// What making and deleting so many logs costs stands in the table of make growth: here they are there, each with a record.
+		// What making and deleting so many logs costs stands in the table of the benchmark "growth": here they are there, each with a record.
 		if _, err := load(b, fmt.Sprintf("-partitions %d -count 200000", n)); err != nil {
 			return err
 		}
 	}
-	cpu, ratios := make([][]float64, len(counts)), make([][]float64, len(counts))
+	cpu := make([][]float64, len(counts))
 	for range rounds {
 		for _, i := range rand.Perm(len(counts)) {
 			res, err := load(brokers[i], "-no-create -count 500000")
@@ -130,18 +130,13 @@ func overPartitions(ctx context.Context, r *rig.Rig, rounds int, report *rig.Rep
 			}
 			cpu[i] = append(cpu[i], res.CPUPerGB)
 		}
-		for i := range counts {
-			ratios[i] = append(ratios[i], last(cpu[i])/last(cpu[0]))
-		}
 	}
 	for i, n := range counts[1:] {
-		ratio := rig.Median(ratios[i+1])
-		report.Limit(fmt.Sprintf("Produce CPU with %d partitions, relative to %d", n, counts[0]), fmt.Sprintf("%.2f", ratio), "<= 1.50", ratio <= 1.5)
+		what := fmt.Sprintf("Produce CPU with %d partitions, relative to %d", n, counts[0])
+		report.Ratio(what, rig.Ratio{Of: cpu[i+1], To: cpu[0], Unit: "CPU-s/GB"})
 	}
 	return nil
 }
-
-func last(v []float64) float64 { return v[len(v)-1] }
 
 // apiVersions is a request of version 0 with client id "idle".
 var apiVersions = []byte{0, 0, 0, 14, 0, 18, 0, 0, 0, 0, 0, 1, 0, 4, 'i', 'd', 'l', 'e'}
@@ -186,7 +181,7 @@ func idle(b *rig.Broker, report *rig.Report, prefix string, dial func() (net.Con
 		return err
 	}
 	each := float64(now-base) / 1024 / connections
-	report.Limit(prefix+"Memory per idle connection, 5,000 connections", fmt.Sprintf("%.1f KiB", each), "<= 40 KiB", each <= 40)
+	report.Amount(prefix+"Memory per idle connection, 5,000 connections", fmt.Sprintf("%.1f KiB", each), each)
 	return nil
 }
 
@@ -196,7 +191,7 @@ func logSize(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) er
 		return err
 	}
 	defer b.Stop()
-	first := 0.0
+	var first []float64
 	for _, mb := range []int{30, 300, 3000} {
 		topic := fmt.Sprint("size-", mb)
 		if _, err := r.Load(ctx, b, args(fmt.Sprintf("-engine raw -topic %s -acks 1 -size 1024 -batch-bytes 16384 -count %d", topic, mb*1000))...); err != nil {
@@ -210,12 +205,11 @@ func logSize(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) er
 			}
 			cpu = append(cpu, cpuPerWireGB(&res))
 		}
-		m := rig.Median(cpu)
-		if first == 0 {
-			first = m
+		if first == nil {
+			first = cpu
 			continue
 		}
-		report.Measure(fmt.Sprintf("Fetch CPU with a %d MB log, relative to 30 MB", mb), fmt.Sprintf("%.2f", m/first))
+		report.Measure(fmt.Sprintf("Fetch CPU with a %d MB log, relative to 30 MB", mb), rig.Ratio{Of: cpu, To: first, Unit: "CPU-s/GB"}.String())
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
-package main
+package speed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -35,9 +36,9 @@ func minimums(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) e
 				took[i] = append(took[i], 1000*res.Consume.Seconds)
 			}
 		}
-		medians := []float64{rig.Median(took[0]), rig.Median(took[1]), rig.Median(took[2])}
-		ratio := slices.Max(medians) / slices.Min(medians)
-		report.Limit("Read time with `fetch.min.bytes` from 1 B to 8 MiB, slowest relative to fastest, "+segment.name, fmt.Sprintf("%.2f", ratio), "<= 1.30", ratio <= 1.3)
+		slices.SortFunc(took, func(a, b []float64) int { return cmp.Compare(rig.Median(a), rig.Median(b)) })
+		report.Ratio("Read time with `fetch.min.bytes` from 1 B to 8 MiB, slowest relative to fastest, "+segment.name,
+			rig.Ratio{Of: took[len(took)-1], To: took[0], Unit: "ms"})
 	}
 	return nil
 }

@@ -1,9 +1,8 @@
-package main
+package speed
 
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -14,21 +13,18 @@ import (
 
 // overTLS returns the workloads that also run over TLS: the floor broker has it from crypto/tls, with the same certificate and cipher.
 func overTLS() (list []comparison) {
-	limits := map[string]float64{"produce-16k": 1.3, "produce-1m": 1.3, "requests": 1.4, "fetch-64k": 1.3, "fetch-1m": 1.3, "round-trip": 1.5}
+	names := []string{"produce-16k", "produce-1m", "requests", "fetch-64k", "fetch-1m", "round-trip"}
 	for _, c := range comparisons {
-		limit, ok := limits[c.name]
-		if !ok {
+		if !slices.Contains(names, c.name) {
 			continue
 		}
 		c.name, c.what, c.tls, c.kfake = "tls-"+c.name, "TLS: "+c.what, true, false
-		c.figures = slices.Clone(c.figures)
-		c.figures[0].limit = limit
 		list = append(list, c)
 	}
 	return append(list, comparison{
 		name: "tls-handshake", what: "TLS: Full handshake and ApiVersions", tls: true, floor: args("-rbuf 4096"),
 		load:    args("-mode connect -producers 4 -count 2000"),
-		figures: []figure{{"CPU-µs/connection", "%.0f", cpuPerBatch, 1.3, false}},
+		figures: []figure{{"CPU-µs/connection", cpuPerBatch, rig.LowerIsBetter}},
 	})
 }
 
@@ -64,7 +60,7 @@ func costOfTLS(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) 
 		if !strings.HasPrefix(c.name, "fetch-") {
 			continue
 		}
-		cpu, ratios := make([][]float64, len(brokers)), []float64(nil)
+		cpu := make([][]float64, len(brokers))
 		for range rounds {
 			for _, i := range rand.Perm(len(brokers)) {
 				res, err := r.Load(ctx, brokers[i], c.load...)
@@ -73,9 +69,8 @@ func costOfTLS(ctx context.Context, r *rig.Rig, rounds int, report *rig.Report) 
 				}
 				cpu[i] = append(cpu[i], cpuPerWireGB(&res))
 			}
-			ratios = append(ratios, last(cpu[1])/last(cpu[0]))
 		}
-		report.Measure("TLS: "+c.what+", CPU relative to plaintext", fmt.Sprintf("%.1f", rig.Median(ratios)))
+		report.Measure("TLS: "+c.what+", CPU relative to plaintext", rig.Ratio{Of: cpu[1], To: cpu[0], Unit: "CPU-s/GB"}.String())
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package tiered
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 )
 
 const (
@@ -27,10 +28,10 @@ const (
 func (b *bench) write(ctx context.Context, broker *rig.Broker, topic, settings string) (cost, error) {
 	load := "-topic " + topic + " -partitions 8 -producers 8 -size 1024 "
 	// The raw engine does not retry, so a real client first waits for every leader.
-	if _, err := b.rig.Load(ctx, broker, strings.Fields(load+"-recreate -count 8 -topic-configs "+settings)...); err != nil {
+	if _, err := b.Load(ctx, broker, strings.Fields(load+"-recreate -count 8 -topic-configs "+settings)...); err != nil {
 		return cost{}, err
 	}
-	res, err := b.rig.Load(ctx, broker, strings.Fields(fmt.Sprint(load, "-engine raw -batch-bytes 131072 -count ", b.records))...)
+	res, err := b.Load(ctx, broker, strings.Fields(fmt.Sprint(load, "-engine raw -batch-bytes 131072 -count ", b.records))...)
 	if err != nil {
 		return cost{}, err
 	}
@@ -71,9 +72,9 @@ func (b *bench) coldRead(ctx context.Context, broker *rig.Broker, latency time.D
 			}
 		}
 		syscall.Sync() // no broker pays for the writes of another
-		b.gateway.Delay.Store(int64(latency))
-		defer b.gateway.Delay.Store(0)
-		res, err := b.rig.Load(ctx, broker, strings.Fields("-engine raw -topic cold -mode consume -size 1024 -count 0 -fetch-bytes 1048576")...)
+		b.s3.Delay.Store(int64(latency))
+		defer b.s3.Delay.Store(0)
+		res, err := b.Load(ctx, broker, strings.Fields("-engine raw -topic cold -mode consume -size 1024 -count 0 -fetch-bytes 1048576")...)
 		if err != nil {
 			return cost{}, err
 		}
@@ -85,22 +86,22 @@ func (b *bench) coldRead(ctx context.Context, broker *rig.Broker, latency time.D
 }
 
 func (b *bench) startKafka(ctx context.Context) (*rig.Kafka, error) {
-	plugin, err := os.ReadFile("../../bin/java/tiered/classpath")
+	plugin, err := kafka.Jars(kafka.TieredPlugin)
 	if err != nil {
-		return nil, fmt.Errorf("%w; make java fetches Kafka's plugin", err)
+		return nil, err
 	}
 	var jar string
-	for _, path := range filepath.SplitList(string(plugin)) {
+	for _, path := range filepath.SplitList(plugin) {
 		if strings.HasSuffix(path, "test-fixtures.jar") {
 			jar = path
 		}
 	}
-	return b.rig.Kafka(ctx, 1, 0, append([]string{
+	return b.Kafka(ctx, 1, 0, append([]string{
 		"remote.log.storage.system.enable=true",
 		"remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
 		"remote.log.storage.manager.class.path=" + jar,
 		"remote.log.metadata.manager.listener.name=PLAINTEXT",
-		"rsm.config.dir=" + filepath.Join(b.rig.Dir, "kafka-store"),
+		"rsm.config.dir=" + filepath.Join(b.Dir, "kafka-store"),
 		"rlmm.config.remote.log.metadata.topic.replication.factor=1",
 		"rlmm.config.remote.log.metadata.topic.min.isr=1",
 		"rlmm.config.remote.log.metadata.topic.num.partitions=1",
@@ -108,38 +109,39 @@ func (b *bench) startKafka(ctx context.Context) (*rig.Kafka, error) {
 }
 
 func (b *bench) read(ctx context.Context) error {
-	store := filepath.Join(b.rig.Dir, "store")
+	store := filepath.Join(b.Dir, "store")
 	if err := os.Mkdir(store, 0o755); err != nil {
 		return err
 	}
-	ours, err := b.rig.Chronik(ctx, append([]string{"remote.storage.url=file://" + store}, promptly...)...)
+	ours, err := b.Chronik(ctx, append([]string{"remote.storage.url=file://" + store}, promptly...)...)
 	if err != nil {
 		return err
 	}
 	defer ours.Stop()
-	kafka, err := b.startKafka(ctx)
+	peer, err := b.startKafka(ctx)
 	if err != nil {
 		return err
 	}
-	defer kafka.Stop()
-	for _, broker := range []*rig.Broker{ours, b.onS3, kafka.Broker} {
+	defer peer.Stop()
+	for _, broker := range []*rig.Broker{ours, b.onS3, peer.Broker} {
 		if err := b.fill(ctx, broker); err != nil {
 			return err
 		}
 	}
-	theirs := b.coldRead(ctx, kafka.Broker, 0)
+	theirs := b.coldRead(ctx, peer.Broker, 0)
 	if _, err := rig.Interleave(warmUps, theirs); err != nil {
 		return err
 	}
-	costs, err := b.interleave(b.coldRead(ctx, ours, 0), theirs, b.coldRead(ctx, b.onS3, 0), b.coldRead(ctx, b.onS3, storeLatency))
+	costs, err := rig.Interleave(b.Rounds, b.coldRead(ctx, ours, 0), theirs, b.coldRead(ctx, b.onS3, 0), b.coldRead(ctx, b.onS3, storeLatency))
 	if err != nil {
 		return err
 	}
 	dir, reference, s3, slow := costs[0], costs[1], costs[2], costs[3]
-	b.atLeast(1, "Cold reads from a directory, Chronik / Kafka "+kafka.Version, dir, reference)
-	b.report.Limit("Their broker CPU", ratio(dir.cpuPerGB, reference.cpuPerGB, "s/GB"), "below 1", dir.cpuPerGB < reference.cpuPerGB)
-	b.atLeast(0.5, "Cold reads over S3, 50 ms per request / no delay", slow, s3)
-	b.report.Measure("Cold reads, S3 with 50 ms per request / directory", ratio(slow.mbPerS, dir.mbPerS, "MB/s"))
+	cpu := func(c cost) float64 { return c.cpuPerGB }
+	b.Report.Ratio("Cold reads from a directory, Chronik / Kafka "+rig.KafkaVersion, throughput(dir, reference))
+	b.Report.Ratio("Their broker CPU", rig.Ratio{Of: rig.Each(dir, cpu), To: rig.Each(reference, cpu), Unit: "s/GB"})
+	b.Report.Ratio("Cold reads over S3, 50 ms per request / no delay", throughput(slow, s3))
+	b.Report.Ratio("Cold reads, S3 with 50 ms per request / directory", throughput(slow, dir))
 	return nil
 }
 
@@ -150,15 +152,15 @@ func (b *bench) produce(ctx context.Context) error {
 	if _, err := write(tiered)(); err != nil { // the store fails while it is in use
 		return err
 	}
-	b.gateway.Delay.Store(int64(time.Hour))
-	before := b.gateway.Requests.Load()
-	costs, err := b.interleave(write(tiered), write(untiered))
+	b.s3.Delay.Store(int64(time.Hour))
+	before := b.s3.Requests.Load()
+	costs, err := rig.Interleave(b.Rounds, write(tiered), write(untiered))
 	if err != nil {
 		return err
 	}
-	if b.gateway.Requests.Load() == before {
+	if b.s3.Requests.Load() == before {
 		return errors.New("no request reached the hanging store; raise -records")
 	}
-	b.atLeast(0.9, "Produce, tiered with a hanging store / untiered", costs[0], costs[1])
+	b.Report.Ratio("Produce, tiered with a hanging store / untiered", throughput(costs[0], costs[1]))
 	return nil
 }

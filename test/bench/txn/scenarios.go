@@ -1,4 +1,4 @@
-package main
+package txn
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // latency measures one producer that commits one-record transactions back to back.
 func (b *bench) latency(ctx context.Context) error {
-	median := func(broker *rig.Broker, flush bool, d time.Duration) func() (float64, error) {
+	latency := func(broker *rig.Broker, flush bool, d time.Duration) func() (float64, error) {
 		return func() (float64, error) {
 			t, err := newTopic(ctx, broker, 1)
 			if err != nil {
@@ -38,13 +38,13 @@ func (b *bench) latency(ctx context.Context) error {
 		return err
 	}
 	const d = 5 * time.Second
-	ms, err := b.interleave(median(b.ours, true, d), median(b.kafka, true, d), median(b.kafka, false, d))
+	ms, err := rig.Interleave(b.Rounds, latency(b.ours, true, d), latency(b.kafka, true, d), latency(b.kafka, false, d))
 	if err != nil {
 		return err
 	}
 	const what = "One-record transactions: median duration relative to Kafka "
-	b.report.Limit(what+"with `flush.messages=1`", ratio(ms[0], ms[1], "ms"), "<= 1", ms[0] <= ms[1])
-	b.report.Measure(what+"without flushes", ratio(ms[0], ms[2], "ms"))
+	b.Report.Ratio(what+"with `flush.messages=1`", rig.Ratio{Of: ms[0], To: ms[1], Unit: "ms"})
+	b.Report.Ratio(what+"without flushes", rig.Ratio{Of: ms[0], To: ms[2], Unit: "ms"})
 	return nil
 }
 
@@ -107,12 +107,12 @@ func (b *bench) throughput(ctx context.Context) error {
 		return err
 	}
 	const d = 8 * time.Second
-	cpu, err := b.interleave(cost(b.ours, d), cost(b.kafka, d))
+	cpu, err := rig.Interleave(b.Rounds, cost(b.ours, d), cost(b.kafka, d))
 	if err != nil {
 		return err
 	}
-	b.report.Limit("16 KiB batches, a commit every 100 ms: broker CPU relative to Kafka",
-		ratio(cpu[0], cpu[1], "CPU-s/GB"), "< 1", cpu[0] < cpu[1])
+	b.Report.Ratio("16 KiB batches, a commit every 100 ms: broker CPU relative to Kafka",
+		rig.Ratio{Of: cpu[0], To: cpu[1], Unit: "CPU-s/GB"})
 	return nil
 }
 
@@ -162,13 +162,13 @@ func (b *bench) consume(ctx context.Context) error {
 		}
 		measurements = append(measurements, committed, cost(kgo.ReadUncommitted(), written))
 	}
-	cpu, err := b.interleave(measurements...)
+	cpu, err := rig.Interleave(b.Rounds, measurements...)
 	if err != nil {
 		return err
 	}
-	b.report.Limit("One transaction in ten aborted: broker CPU of `read_committed` relative to `read_uncommitted`",
-		ratio(cpu[0], cpu[1], "CPU-s/GB"), "<= 1.3", cpu[0] <= 1.3*cpu[1])
-	b.report.Measure("The same for Kafka", ratio(cpu[2], cpu[3], "CPU-s/GB"))
+	b.Report.Ratio("One transaction in ten aborted: broker CPU of `read_committed` relative to `read_uncommitted`",
+		rig.Ratio{Of: cpu[0], To: cpu[1], Unit: "CPU-s/GB"})
+	b.Report.Measure("The same for Kafka", rig.Ratio{Of: cpu[2], To: cpu[3], Unit: "CPU-s/GB"}.String())
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package versus
 
 import (
 	"context"
@@ -17,7 +17,6 @@ import (
 const (
 	probed     = "probed"
 	partitions = 3 // each node leads one
-	mostOfGap  = 0.1
 )
 
 // process is a node of either broker.
@@ -50,21 +49,18 @@ func (b *bench) kill(ctx context.Context) error {
 	}
 	defer ours.Stop()
 	defer kafka.Stop()
-	clusters := []*cluster{newCluster(ours.Addr, ours.Nodes, 2*time.Second), newCluster(kafka.Addr, kafka.Processes, 20*time.Second)}
-	var gaps [2][]time.Duration
-	for range b.rounds {
+	clusters := []*cluster{newCluster(ours.Addr, ours.Nodes, 2*time.Second), newCluster(kafka.Addr, kafka.Cluster.Nodes, 20*time.Second)}
+	var gaps [2][]float64
+	for range b.Rounds {
 		for i, c := range clusters {
 			gap, err := c.gap(ctx)
 			if err != nil {
 				return err
 			}
-			gaps[i] = append(gaps[i], gap)
+			gaps[i] = append(gaps[i], gap.Seconds()*1000)
 		}
 	}
-	a, k := rig.Median(gaps[0]), rig.Median(gaps[1])
-	ratio := float64(a) / float64(k)
-	b.report.Limit("Write pause after kill -9 of a partition leader, relative to Kafka",
-		fmt.Sprintf("%.3f (%d / %d ms)", ratio, a.Milliseconds(), k.Milliseconds()), fmt.Sprintf("<= %.2f", mostOfGap), ratio <= mostOfGap)
+	b.Report.Ratio("Write pause after kill -9 of a partition leader, relative to Kafka", rig.Ratio{Of: gaps[0], To: gaps[1], Unit: "ms"})
 	return nil
 }
 

@@ -1,9 +1,10 @@
-package main
+package versus
 
 import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,7 +64,7 @@ func figures(r *rig.Result) [3]float64 {
 
 // compare runs the rows for a number of nodes.
 func (b *bench) compare(ctx context.Context, nodes int) error {
-	wanted := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !b.only.Selects(fmt.Sprintf("%d/%s", nodes, r.name)) })
+	wanted := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !b.Only.Selects(fmt.Sprintf("%d/%s", nodes, r.name)) })
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -107,7 +108,7 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 	var values [2][3][]float64 // side, figure, round
 	steal := rig.WatchSteal()
 	defer steal.Stop()
-	for round := range b.rounds + 1 {
+	for round := range b.Rounds + 1 {
 		for _, i := range rand.Perm(len(sides)) {
 			if err := b.newTopic(ctx, sides[i], nodes, r.partitions, r.flushed); err != nil {
 				return err
@@ -139,16 +140,15 @@ func (b *bench) row(ctx context.Context, r *row, sides []*rig.Broker, nodes int)
 			}
 		}
 	}
-	cells := []string{strconv.Itoa(nodes), r.what}
-	for j := range values[0] {
-		ours, kafkas := rig.Median(values[0][j]), rig.Median(values[1][j])
-		cell := rig.Significant(ours) + " / " + rig.Significant(kafkas)
-		if ours >= kafkas {
-			cell += " (worst CPU steal " + steal.Worst() + ")"
-		}
-		cells = append(cells, b.report.Check(cell, ours < kafkas))
+	fmt.Fprintf(os.Stderr, "%d/%s: worst CPU steal %s\n", nodes, r.name, steal.Worst())
+	key, metrics := []string{strconv.Itoa(nodes), r.what}, []string{"CPU-s/GB", "p99 ms", "Resident MB"}
+	cells := slices.Clone(key)
+	for j, metric := range metrics {
+		ratio := rig.Ratio{Of: values[0][j], To: values[1][j]}
+		cells = append(cells, rig.Significant(rig.Median(ratio.Of))+" / "+rig.Significant(rig.Median(ratio.To)))
+		b.Report.Compare(fmt.Sprintf("%d/%s: %s relative to Kafka", nodes, r.name, metric), ratio, b.Report.Recorded(metric, key...))
 	}
-	b.report.Row([]string{"Nodes", "Workload", "CPU-s/GB", "p99 ms", "Resident MB"}, cells...)
+	b.Report.Row(append([]string{"Nodes", "Workload"}, metrics...), cells...)
 	return nil
 }
 

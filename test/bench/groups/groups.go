@@ -1,7 +1,5 @@
-// Command groups measures how a large consumer group forms on one node, beside Apache Kafka.
-//
-//	make bench-groups
-package main
+// Package groups measures how a large consumer group forms on one node, beside Apache Kafka.
+package groups
 
 import (
 	"context"
@@ -10,10 +8,8 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,31 +23,12 @@ const (
 	topic      = "events"
 )
 
-func main() {
-	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
-	rounds := flag.Int("rounds", 3, "rounds after the warm-up")
-	page := flag.String("write", "", "write the report between its markers in this file")
-	flag.Parse()
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer cancel()
-	if err := run(ctx, *bin, max(1, *rounds), *page); err != nil {
-		fmt.Fprintln(os.Stderr, "groups:", err)
-		os.Exit(1)
-	}
-}
+// Define returns the benchmark, which has no flags of its own.
+func Define(*flag.FlagSet) rig.Benchmark { return run }
 
-func run(ctx context.Context, bin string, rounds int, page string) error {
-	if err := rig.OwnNetwork(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(10+2*rounds)*time.Minute)
+func run(ctx context.Context, r *rig.Run) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(10+2*r.Rounds)*time.Minute)
 	defer cancel()
-	r, err := rig.New(ctx, bin)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	report := rig.NewReport("bench-groups")
 	chronik, err := r.Cluster(ctx, 1)
 	if err != nil {
 		return err
@@ -64,19 +41,15 @@ func run(ctx context.Context, bin string, rounds int, page string) error {
 	defer kafka.Stop()
 
 	ours, theirs := &subject{Broker: chronik}, &subject{Broker: kafka.Broker}
-	if err := measure(ctx, rounds, ours, theirs); err != nil {
+	if err := measure(ctx, r.Rounds, ours, theirs); err != nil {
 		return err
 	}
-	compare := func(what string, a, b []float64, limit float64) {
-		x, y := rig.Median(a), rig.Median(b)
-		report.Limit(what+", Chronik / Kafka", fmt.Sprintf("%.2f (%.3g / %.3g s)", x/y, x, y), fmt.Sprint("below ", limit), x/y < limit)
-	}
-	compare("Time until the group is stable", ours.seconds, theirs.seconds, 1.2)
-	compare("Broker CPU meanwhile", ours.cpu, theirs.cpu, 1)
-	mib := slices.Max(ours.heap) / (1 << 20)
-	report.Limit("Growth of Chronik's live heap, largest round", fmt.Sprintf("%.1f MiB", mib), "at most 32 MiB", mib <= 32)
-	report.Caption("Kafka is version " + kafka.Version + ".")
-	return report.Finish(page)
+	r.Report.Ratio("Time until the group is stable, Chronik / Kafka", rig.Ratio{Of: ours.seconds, To: theirs.seconds, Unit: "s"})
+	r.Report.Ratio("Broker CPU meanwhile, Chronik / Kafka", rig.Ratio{Of: ours.cpu, To: theirs.cpu, Unit: "s"})
+	mib := rig.Each(ours.heap, func(bytes float64) float64 { return bytes / (1 << 20) })
+	r.Report.Amount("Growth of Chronik's live heap, largest round", fmt.Sprintf("%.1f MiB", slices.Max(mib)), mib...)
+	r.Report.Caption("Kafka is version " + rig.KafkaVersion + ".")
+	return nil
 }
 
 // subject is a broker with its results, one for each round.

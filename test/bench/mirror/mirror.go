@@ -1,18 +1,13 @@
-// Command mirror compares a Chronik mirror with MirrorMaker 2 and an Apache Kafka destination. Both copy the same
+// Package mirror compares a Chronik mirror with MirrorMaker 2 and an Apache Kafka destination. Both copy the same
 // backlog from Apache Kafka to three replicas.
-//
-//	make bench-mirror
-package main
+package mirror
 
 import (
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,7 +24,7 @@ const (
 )
 
 type bench struct {
-	rig     *rig.Rig
+	*rig.Run
 	source  *rig.Kafka
 	records int64
 }
@@ -37,39 +32,24 @@ type bench struct {
 // cost is the result of one round.
 type cost struct{ megabytesPerSecond, cpuPerGB float64 }
 
-func main() {
+// Define adds the flags of the benchmark, and returns it.
+func Define(flags *flag.FlagSet) rig.Benchmark {
 	b := &bench{}
-	bin := flag.String("bin", "../../bin/chronik-server", "the binary to measure")
-	rounds := flag.Int("rounds", 3, "interleaved rounds")
-	flag.Int64Var(&b.records, "records", 1_500_000, "records in the backlog")
-	page := flag.String("write", "", "write the report between its markers in this file")
-	flag.Parse()
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer cancel()
-	if err := b.run(ctx, *bin, *rounds, *page); err != nil {
-		fmt.Fprintln(os.Stderr, "mirror:", err)
-		os.Exit(1)
-	}
+	flags.Int64Var(&b.records, "records", 1_500_000, "records in the backlog")
+	return b.run
 }
 
-func (b *bench) run(ctx context.Context, bin string, rounds int, page string) (err error) {
-	if err := rig.OwnNetwork(); err != nil {
-		return err
-	}
+func (b *bench) run(ctx context.Context, run *rig.Run) (err error) {
+	b.Run = run
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
-	if b.rig, err = rig.New(ctx, bin); err != nil {
-		return err
-	}
-	defer b.rig.Close()
-	report := rig.NewReport("bench-mirror")
-	if b.source, err = b.rig.Kafka(ctx, 1, 0); err != nil {
+	if b.source, err = b.Kafka(ctx, 1, 0); err != nil {
 		return err
 	}
 	defer b.source.Stop()
 	load := fmt.Sprintf("-topic %s -partitions %d -producers %[2]d -size %d -count %d -compression lz4 -batch-bytes 131072 -linger 20ms -buffer-bytes 4000000",
 		topic, partitions, recordSize, b.records)
-	if _, err := b.rig.Load(ctx, b.source.Broker, strings.Fields(load)...); err != nil {
+	if _, err := b.Load(ctx, b.source.Broker, strings.Fields(load)...); err != nil {
 		return err
 	}
 	maker, err := b.startMirrorMaker(ctx)
@@ -77,30 +57,18 @@ func (b *bench) run(ctx context.Context, bin string, rounds int, page string) (e
 		return err
 	}
 	defer maker.destination.Stop()
-	costs, err := rig.Interleave(rounds, func() (cost, error) { return b.chronik(ctx) }, func() (cost, error) { return maker.round(ctx) })
+	costs, err := rig.Interleave(b.Rounds, func() (cost, error) { return b.chronik(ctx) }, func() (cost, error) { return maker.round(ctx) })
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(os.Stderr, "rounds: %+v\n", costs)
-	ours, theirs := median(costs[0]), median(costs[1])
-	report.Caption(fmt.Sprintf("MirrorMaker %s, Apache Kafka %s.", maker.version, b.source.Version))
-	report.Limit("Throughput, Chronik / MirrorMaker", ratio(ours.megabytesPerSecond, theirs.megabytesPerSecond, "MB/s"),
-		"at least 2", ours.megabytesPerSecond >= 2*theirs.megabytesPerSecond)
-	report.Limit("CPU, Chronik / MirrorMaker and its destination", ratio(ours.cpuPerGB, theirs.cpuPerGB, "s/GB"),
-		"at most 0.33", 3*ours.cpuPerGB <= theirs.cpuPerGB)
-	return report.Finish(page)
-}
-
-func ratio(x, y float64, unit string) string {
-	return fmt.Sprintf("%.2f (%s / %s %s)", x/y, rig.Significant(x), rig.Significant(y), unit)
-}
-
-func median(rounds []cost) cost {
-	var throughput, cpu []float64
-	for _, c := range rounds {
-		throughput, cpu = append(throughput, c.megabytesPerSecond), append(cpu, c.cpuPerGB)
-	}
-	return cost{rig.Median(throughput), rig.Median(cpu)}
+	throughput := func(c cost) float64 { return c.megabytesPerSecond }
+	cpu := func(c cost) float64 { return c.cpuPerGB }
+	b.Report.Caption(fmt.Sprintf("MirrorMaker %s, Apache Kafka %s.", maker.version, rig.KafkaVersion))
+	b.Report.Ratio("Throughput, Chronik / MirrorMaker",
+		rig.Ratio{Of: rig.Each(costs[0], throughput), To: rig.Each(costs[1], throughput), Unit: "MB/s", Direction: rig.HigherIsBetter})
+	b.Report.Ratio("CPU, Chronik / MirrorMaker and its destination",
+		rig.Ratio{Of: rig.Each(costs[0], cpu), To: rig.Each(costs[1], cpu), Unit: "s/GB"})
+	return nil
 }
 
 // measure watches a destination that has begun to copy the backlog, and charges it the CPU time of the processes.

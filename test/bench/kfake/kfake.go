@@ -1,9 +1,8 @@
-// Command kfake runs franz-go's kfake with its file mode, as a process that can be measured.
-package main
+// Package kfake runs franz-go's kfake with its file mode, as a process that can be measured.
+package kfake
 
 import (
 	"flag"
-	"fmt"
 	"net"
 	"os"
 	"os/signal"
@@ -13,14 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-func main() {
-	addr := flag.String("addr", "127.0.0.1:0", "where it listens")
-	dir := flag.String("dir", "", "where its files go")
-	flag.Parse()
-	if err := run(*addr, *dir); err != nil {
-		fmt.Fprintln(os.Stderr, "kfake:", err)
-		os.Exit(1)
-	}
+// Main serves until the process receives a signal.
+func Main(args []string) error {
+	flags := flag.NewFlagSet("kfake", flag.ExitOnError)
+	addr := flags.String("addr", "127.0.0.1:0", "where it listens")
+	dir := flags.String("dir", "", "where its files go")
+	_ = flags.Parse(args) // it exits on an error
+	return run(*addr, *dir)
 }
 
 func run(addr, dir string) error {

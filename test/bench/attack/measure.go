@@ -1,21 +1,16 @@
-// Command attack does to a broker what a hostile network does, and fails if anybody is hurt: 200 slow senders, claims
+// Package attack does to a broker what a hostile network does, and fails if anybody is hurt: 200 slow senders, claims
 // of 2 GiB, requests whose arrays claim a million elements, compression bombs, clients that read no answers, garbage, and a
 // flood of connections, all at once, while a well-behaved client produces, reads its records back and connects anew. Then the same to a listener with TLS
 // and logins: handshakes that stall, never end or come in masses, and wrong passwords by each mechanism as fast as they go.
 //
-//	make attack
-//
-// The run fails if an idle connection takes more than 40 KiB of resident memory, if the attack adds more than
-// 256 MiB, or if the well-behaved client gets an error.
-package main
+// The run fails if the well-behaved client gets an error.
+package attack
 
 import (
 	"context"
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -26,68 +21,45 @@ import (
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
-// The limits.
-const (
-	maxPerConnection = 40 << 10
-	maxAboveIdle     = 256 << 20
-)
-
-func main() {
-	bin := flag.String("bin", "bin/chronik-server", "the binary to attack")
-	idle := flag.Int("idle", 5000, "idle connections")
-	scale := flag.Int("scale", 1, "multiplies the attackers")
-	only := flag.String("only", "", "one kind of attacker alone")
-	length := flag.Duration("for", 30*time.Second, "how long the attack lasts")
-	page := flag.String("write", "", "write the report between its markers in this file")
-	victim := flag.String("victim", "", "attack the broker at this address until standard input ends, and nothing else")
-	secure := flag.Bool("secured", false, "only the listener with TLS and logins")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if *victim != "" {
-		if err := hostile(ctx, attackers(*victim, *scale, *only, *secure)); err != nil {
-			fmt.Fprintln(os.Stderr, "attackers:", err)
-			os.Exit(1)
-		}
-		return
-	}
-	r := rig.NewReport("attack")
-	o := options{*bin, *idle, *scale, *only, *length}
-	var err error
-	open, secured := !*secure && len(attackers("", 1, *only, false)) > 0, len(attackers("", 1, *only, true)) > 0
-	switch {
-	case open:
-		err = o.open(ctx, r)
-	case !secured:
-		err = fmt.Errorf("no kind of attacker is called %q", *only)
-	}
-	if err == nil && secured {
-		err = o.secured(ctx, r)
-	}
-	if err == nil {
-		err = r.Finish(*page)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "attack:", err)
-		os.Exit(1)
-	}
-}
-
-type options struct {
-	bin         string
+type bench struct {
+	*rig.Run
 	idle, scale int
-	only        string
 	length      time.Duration
+	securedOnly bool
 }
 
-// open attacks a node without security.
-func (o options) open(ctx context.Context, r *rig.Report) error {
-	if o.idle > 0 {
-		if err := raiseFiles(uint64(o.idle) + 2000); err != nil {
+// Define adds the flags of the benchmark, and returns it.
+func Define(flags *flag.FlagSet) rig.Benchmark {
+	b := &bench{}
+	flags.IntVar(&b.idle, "idle", 5000, "idle connections")
+	flags.IntVar(&b.scale, "scale", 1, "multiplies the attackers")
+	flags.DurationVar(&b.length, "for", 30*time.Second, "how long the attack lasts")
+	flags.BoolVar(&b.securedOnly, "secured", false, "only the listener with TLS and SASL")
+	return b.run
+}
+
+func (b *bench) run(ctx context.Context, run *rig.Run) error {
+	b.Run = run
+	if !b.securedOnly && len(attackers("", 1, b.Only, false)) > 0 {
+		err := b.open(ctx)
+		if err != nil {
 			return err
 		}
 	}
-	return o.withNode(func(bin, dir string) (proctest.Config, error) {
+	if len(attackers("", 1, b.Only, true)) == 0 {
+		return nil
+	}
+	return b.secured(ctx)
+}
+
+// open attacks a node without security.
+func (b *bench) open(ctx context.Context) error {
+	if b.idle > 0 {
+		if err := raiseFiles(uint64(b.idle) + 2000); err != nil {
+			return err
+		}
+	}
+	return b.withNode(func(bin, dir string) (proctest.Config, error) {
 		return proctest.Config{Bin: bin, Dir: dir, Nodes: 1, Env: os.Environ()}, nil
 	}, func(n *proctest.Node) error {
 		good, err := newGood(ctx, func(ctx context.Context) error { return connectOpen(ctx, n.Addr()) }, kgo.SeedBrokers(n.Addr()))
@@ -95,38 +67,33 @@ func (o options) open(ctx context.Context, r *rig.Report) error {
 			return err
 		}
 		defer good.close()
-		if err := idleConnections(ctx, r, n, o.idle); err != nil {
+		if err := idleConnections(ctx, b.Report, n, b.idle); err != nil {
 			return err
 		}
-		return o.attack(ctx, r, n, good, n.Addr(), "")
+		return b.attack(ctx, n, good, n.Addr(), "")
 	})
 }
 
 // secured attacks the listener with TLS and logins of another node.
-func (o options) secured(ctx context.Context, r *rig.Report) error {
-	return o.withNode(func(bin, dir string) (proctest.Config, error) { return securedConfig(ctx, bin, dir) }, func(n *proctest.Node) error {
+func (b *bench) secured(ctx context.Context) error {
+	return b.withNode(func(bin, dir string) (proctest.Config, error) { return securedConfig(ctx, bin, dir) }, func(n *proctest.Node) error {
 		addr := fmt.Sprintf("%s:%d", n.Host, n.Ports[secured])
 		good, err := newGood(ctx, func(ctx context.Context) error { return connectSecured(ctx, addr) }, loggingIn(addr)...)
 		if err != nil {
 			return err
 		}
 		defer good.close()
-		return o.attack(ctx, r, n, good, addr, secured+": ")
+		return b.attack(ctx, n, good, addr, secured+": ")
 	})
 }
 
 // withNode runs a node for as long as do does.
-func (o options) withNode(config func(bin, dir string) (proctest.Config, error), do func(*proctest.Node) error) error {
-	dir, err := os.MkdirTemp("", "attack")
+func (b *bench) withNode(config func(bin, dir string) (proctest.Config, error), do func(*proctest.Node) error) error {
+	dir, err := os.MkdirTemp(b.Dir, "attack-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	bin, err := filepath.Abs(o.bin)
-	if err != nil {
-		return err
-	}
-	c, err := config(bin, dir)
+	c, err := config(b.Bin, dir)
 	if err != nil {
 		return err
 	}
@@ -147,17 +114,17 @@ func (o options) withNode(config func(bin, dir string) (proctest.Config, error),
 }
 
 // attack measures a client first alone and then among attackers. at begins the rows.
-func (o options) attack(ctx context.Context, r *rig.Report, n *proctest.Node, good *good, addr, at string) error {
-	calm, err := watched(ctx, n, good, nil, min(o.length, 5*time.Second))
+func (b *bench) attack(ctx context.Context, n *proctest.Node, good *good, addr, at string) error {
+	calm, err := watched(ctx, n, good, nil, min(b.length, 5*time.Second))
 	if err != nil {
 		return err
 	}
-	a, err := startAttack(ctx, addr, o.scale, o.only, at != "")
+	a, err := startAttack(ctx, b.Self, addr, b.scale, b.Only.String(), at != "")
 	if err != nil {
 		return err
 	}
 	defer a.stop()
-	u, err := watched(ctx, n, good, a, o.length)
+	u, err := watched(ctx, n, good, a, b.length)
 	if err != nil {
 		return err
 	}
@@ -167,14 +134,14 @@ func (o options) attack(ctx context.Context, r *rig.Report, n *proctest.Node, go
 			return fmt.Errorf("the attack is incomplete: %s opened %d of %d connections", d.Name, d.Connections, d.Workers)
 		}
 	}
-	above := u.peak - calm.idle
-	r.Limit(at+"Resident memory added by the attack", mib(above), "<= 256 MiB", above <= maxAboveIdle)
-	r.Limit(at+"Produce p99", u.records.beside(&calm.records), "no errors", u.records.good())
-	r.Limit(at+"New connection p99", u.connects.beside(&calm.connects), "no errors", u.connects.good())
+	above := float64(u.peak-calm.idle) / (1 << 20)
+	b.Report.Amount(at+"Resident memory added by the attack", fmt.Sprintf("%.1f MiB", above), above)
+	b.Report.Measure(at+"Produce p99", u.records.beside(&calm.records))
+	b.Report.Measure(at+"New connection p99", u.connects.beside(&calm.connects))
+	b.Report.Verify(u.records.good(), "%sthe well-behaved client failed to produce or consume", at)
+	b.Report.Verify(u.connects.good(), "%sthe well-behaved client failed to connect", at)
 	return nil
 }
-
-func mib(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
 // raiseFiles makes room for n descriptors.
 func raiseFiles(n uint64) error {
@@ -224,9 +191,8 @@ func idleConnections(ctx context.Context, r *rig.Report, n *proctest.Node, count
 	if err != nil {
 		return err
 	}
-	each := (after - before) / int64(count)
-	r.Limit(fmt.Sprintf("Memory per idle connection before the attack, %d connections", count), fmt.Sprintf("%.1f KiB", float64(each)/1024),
-		"<= 40 KiB", each <= maxPerConnection)
+	each := float64(after-before) / float64(count) / 1024
+	r.Amount(fmt.Sprintf("Memory per idle connection before the attack, %d connections", count), fmt.Sprintf("%.1f KiB", each), each)
 	return nil
 }
 

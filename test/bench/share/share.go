@@ -1,0 +1,100 @@
+// Package share measures a share group on three nodes beside Apache Kafka: the rate at which eight consumers accept
+// a backlog, and the broker CPU that this takes.
+package share
+
+import (
+	"context"
+	"flag"
+	"syscall"
+	"time"
+
+	"github.com/chronik-stream/chronik/test/bench/rig"
+)
+
+const nodes = 3
+
+// quickAssignment shortens the wait for a stable group, which is not measured.
+var quickAssignment = []string{"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500"}
+
+type bench struct {
+	*rig.Run
+	records int
+	warmUp  time.Duration
+}
+
+// Define adds the flags of the benchmark, and returns it.
+func Define(flags *flag.FlagSet) rig.Benchmark {
+	b := &bench{}
+	flags.IntVar(&b.records, "records", 400_000, "records in the backlog")
+	flags.DurationVar(&b.warmUp, "warm-up", 90*time.Second, "how long Kafka delivers records before it is measured")
+	return b.run
+}
+
+func (b *bench) run(ctx context.Context, run *rig.Run) error {
+	b.Run = run
+	ctx, cancel := context.WithTimeout(ctx, b.warmUp+time.Duration(b.Rounds)*5*time.Minute)
+	defer cancel()
+	kafka, err := b.Kafka(ctx, nodes, 0, quickAssignment...)
+	if err != nil {
+		return err
+	}
+	defer kafka.Stop()
+	chronik, err := b.Cluster(ctx, nodes, quickAssignment...)
+	if err != nil {
+		return err
+	}
+	defer chronik.Stop()
+
+	results, err := b.measure(ctx, chronik, kafka.Broker)
+	if err != nil {
+		return err
+	}
+	b.compare("Kafka with flushed state", results[0], results[1])
+	b.compare("Kafka's defaults", results[0], results[2])
+	b.Report.Caption("Kafka is version " + rig.KafkaVersion + ".")
+	return nil
+}
+
+func (b *bench) compare(peer string, ours, theirs []result) {
+	thousands := func(r result) float64 { return r.rate / 1000 }
+	cpu := func(r result) float64 { return r.cpu }
+	b.Report.Ratio("Records per second, Chronik / "+peer,
+		rig.Ratio{Of: rig.Each(ours, thousands), To: rig.Each(theirs, thousands), Unit: "thousand", Direction: rig.HigherIsBetter})
+	b.Report.Ratio("Broker CPU, Chronik / "+peer, rig.Ratio{Of: rig.Each(ours, cpu), To: rig.Each(theirs, cpu), Unit: "CPU-s/GB"})
+}
+
+// measure returns the rounds of Chronik, of Kafka with flushed state, and of Kafka's defaults.
+func (b *bench) measure(ctx context.Context, chronik, kafka *rig.Broker) ([][]result, error) {
+	ours, err := newQueue(ctx, chronik, b.records, map[string]*string{"write.caching": new("true")})
+	if err != nil {
+		return nil, err
+	}
+	defer ours.client.Close()
+	theirs, err := newQueue(ctx, kafka, b.records, map[string]*string{})
+	if err != nil {
+		return nil, err
+	}
+	defer theirs.client.Close()
+	syscall.Sync() // writing back the backlog would delay the flushes of the state
+
+	if err := ours.warmUp(ctx, 0); err != nil {
+		return nil, err
+	}
+	if err := theirs.warmUp(ctx, b.warmUp); err != nil {
+		return nil, err
+	}
+	drainKafka := func(flush bool) func() (result, error) {
+		return func() (result, error) {
+			if err := rig.FlushEveryRecord(ctx, theirs.admin, flush, "__share_group_state"); err != nil {
+				return result{}, err
+			}
+			return theirs.drain(ctx)
+		}
+	}
+	return rig.Interleave(b.Rounds, func() (result, error) { return ours.drain(ctx) }, drainKafka(true), drainKafka(false))
+}
+
+type result struct {
+	rate float64 // records per second
+	cpu  float64 // CPU-s/GB
+}
