@@ -2,7 +2,6 @@ package fetch
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -107,14 +106,18 @@ func (m *Manager) rewindOffsets(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	err := m.o.RewindOffsets(ctx)
+	overdue := 0
 	for _, p := range due {
-		if p.rewound = err == nil; err != nil {
-			p.fail(fmt.Errorf("cannot rewind the offsets of consumer groups: %w", err))
-			continue
+		p.rewound = err == nil
+		if err != nil {
+			p.fail(err)
+			if p.overdue() != nil {
+				overdue++
+			}
 		}
-		p.mu.Lock()
-		p.trouble = trouble{}
-		p.mu.Unlock()
+	}
+	if overdue > 0 { // a truncating partition has no status that could show the error
+		m.o.Logger.Warn("cannot rewind consumer group offsets for a failback; retrying", "partitions", overdue, "error", err)
 	}
 }
 

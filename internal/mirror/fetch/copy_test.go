@@ -1,0 +1,241 @@
+package fetch
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestBatchesAreCopiedUnchangedByAConsumer(t *testing.T) {
+	for name, id := range map[string]metadata.ID{"with topic IDs": {7}, "without topic IDs": {}} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, func(t *testing.T, b *broker) {
+				b.source.change(func(s *sourceState) { s.topicID = id })
+				b.source.produce(0, 3, 1)
+				b.mirrorTopic()
+				b.source.produce(0, 2)
+				b.source.produce(1, 5)
+				pass(time.Second)
+				b.wantComplete(0)
+				b.wantComplete(1)
+				if s := b.status(0); s.GetSourceEnd() != 6 || s.GetHighWatermark() != 6 || s.GetLastEpoch() != 5 {
+					t.Errorf("got the status %v, want offset 6 in epoch 5 on both sides", s)
+				}
+				// A replica would need CLUSTER_ACTION, and read_committed would stall at an open transaction.
+				for _, f := range b.source.takeFetches() {
+					if f.ReplicaID != -1 || f.IsolationLevel != 0 || f.Topics[0].Partitions[0].CurrentLeaderEpoch != 5 {
+						t.Fatalf("got %+v, want the fetch of a read_uncommitted consumer in leader epoch 5", f)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestTheLogStartFollowsTheSource(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.source.produce(0, 3, 3, 3)
+		b.source.change(func(s *sourceState) { s.expire(3) })
+		b.mirrorTopic()
+		b.wantComplete(0)
+		if start := b.offsets(0).Start; start != 3 {
+			t.Errorf("a new copy starts at offset %d, want 3", start)
+		}
+
+		b.source.change(func(s *sourceState) { s.expire(6) })
+		pass(5 * time.Second)
+		if start := b.offsets(0).Start; start != 6 {
+			t.Errorf("the copy starts at offset %d, want 6", start)
+		}
+	})
+}
+
+func TestABadResponseIsRepeatedAndDelaysNoOtherPartition(t *testing.T) {
+	type result = kmsg.FetchResponseTopicPartition
+	for _, tc := range []struct {
+		name   string
+		tamper func(*result)
+		want   string
+	}{
+		{"a log start beyond the copy", func(r *result) { r.LogStartOffset = 7 }, "corrupt"},
+		{"a negative high watermark", func(r *result) { r.HighWatermark = -1 }, "corrupt"},
+		{"a wrong checksum beside a new log start", func(r *result) {
+			if len(r.RecordBatches) > 0 && record.Batch(r.RecordBatches).BaseOffset() == 6 {
+				r.RecordBatches[len(r.RecordBatches)-1]++
+				r.LogStartOffset = 3
+			}
+		}, "corrupt"},
+		{"an omitted partition", func(r *result) { r.Partition = 9 }, "omits the partition"},
+		{"another leader", func(r *result) { r.ErrorCode = kerr.NotLeaderForPartition.Code }, "NOT_LEADER"},
+		{"no permission", func(r *result) { r.ErrorCode = kerr.TopicAuthorizationFailed.Code }, "grant the mirror's user READ"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			mirroring(t, func(t *testing.T, b *broker) {
+				b.source.change(func(s *sourceState) {
+					s.tamper = tc.tamper
+					s.produce(0, 1)
+					s.produce(1, 1)
+				})
+				pass(15 * time.Second)
+				b.wantError(tc.want)
+				b.wantNotStopped()
+				b.wantComplete(1)
+				if offsets := b.offsets(0); offsets.Start != 0 || offsets.End != 6 {
+					t.Fatalf("the copy has changed: %+v", offsets)
+				}
+
+				b.source.change(func(s *sourceState) { s.tamper = nil })
+				pass(5 * time.Second)
+				b.wantComplete(0)
+			})
+		})
+	}
+}
+
+func TestAThrottledFetchIsNoError(t *testing.T) {
+	mirroring(t, func(_ *testing.T, b *broker) {
+		b.source.change(func(s *sourceState) { s.throttled = 30 })
+		pass(2 * time.Second)
+		b.wantComplete(0)
+		b.source.produce(0, 1)
+		pass(2 * time.Second)
+		b.wantComplete(0)
+	})
+}
+
+func TestTheLocalEpochStaysAboveTheCopiedOnes(t *testing.T) {
+	for name, above := range map[string]int32{"the same epoch": 0, "a higher epoch": 500} {
+		t.Run(name, func(t *testing.T) {
+			mirroring(t, func(t *testing.T, b *broker) {
+				epoch := b.state().LeaderEpoch + above
+				b.source.change(func(s *sourceState) {
+					s.produce(0, 1)
+					s.epoch = epoch
+					s.produce(0, 1)
+				})
+				pass(3 * time.Second)
+				b.wantComplete(0)
+				if local := b.state().LeaderEpoch; local <= epoch {
+					t.Errorf("the leader epoch is %d, but the log has records of epoch %d", local, epoch)
+				}
+			})
+		})
+	}
+}
+
+func TestAGapStopsACompactedTopicOnlyAfterALongLag(t *testing.T) {
+	for _, tc := range []struct {
+		name, policy string
+		lag          time.Duration
+		stops        bool
+	}{
+		{"within delete.retention.ms", "compact", 10 * time.Second, false},
+		{"beyond delete.retention.ms", "compact", 30 * time.Second, true},
+		{"without compaction", "delete", 30 * time.Second, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			onBroker(t, func(_ *testing.T, b *broker) {
+				b.source.produce(0, 3)
+				b.mirrorTopic("cleanup.policy="+tc.policy, "delete.retention.ms=20000")
+				b.change(pause)
+				pass(tc.lag)
+				b.source.change(func(s *sourceState) {
+					s.logs[0].end += 2
+					s.produce(0, 1)
+				})
+				b.change(resume)
+				pass(15 * time.Second)
+				if tc.stops {
+					b.wantStopped("a tombstone or transaction marker may be missing")
+					b.wantEnd(3)
+				} else {
+					b.wantNotStopped()
+					b.wantEnd(6)
+				}
+			})
+		})
+	}
+}
+
+// produceLarge appends batches of one record of a size.
+func (f *fakeSource) produceLarge(index int32, batches, size int) {
+	f.change(func(s *sourceState) {
+		for range batches {
+			s.append(index, record.NewBuilder(), 1, size)
+		}
+	})
+}
+
+func (b *broker) limitRate(bytesPerSecond int64) {
+	b.t.Helper()
+	b.do(&clusterv1.Command{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{
+		Mirror: &clusterv1.Mirror{Name: mirrorName, MaxBytesPerSecond: bytesPerSecond},
+	}}})
+}
+
+func TestPartitionsShareTheRateLimit(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.limitRate(100_000)
+		b.mirrorTopic()
+		// Each batch exceeds the limits of a fetch, so only the first partition of a request gets one.
+		b.source.produceLarge(0, 10, 100_000)
+		b.source.produceLarge(1, 10, 100_000)
+		pass(10 * time.Second)
+		for index := range int32(2) {
+			if end := b.offsets(index).End; end < 4 || end > 6 {
+				t.Errorf("partition %d has %d batches after ten seconds, want about 5", index, end)
+			}
+		}
+
+		b.limitRate(0)
+		b.wantComplete(0)
+		b.wantComplete(1)
+	})
+}
+
+func TestTheLeaderStays16MiBAheadOfItsFollowersAtMost(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.elect(1, 1, 2)
+		b.source.produceLarge(0, 5, 4<<20)
+		b.source.produce(1, 1)
+		pass(2 * time.Second)
+		b.wantEnd(6 + 4)
+		b.wantComplete(1)
+
+		b.elect(1, 1)
+		b.wantEnd(6 + 5)
+	})
+}
+
+func TestTheWindowOpensWithTheHighWatermark(t *testing.T) {
+	var w window
+	w.add(10, 8<<20)
+	w.add(20, 8<<20)
+	if !w.full(9) {
+		t.Error("the window is open with 16 MiB uncommitted")
+	}
+	if w.full(10) {
+		t.Error("the window is full with 8 MiB uncommitted")
+	}
+}
+
+func TestAFetchGrowsWithItsResponsesAndShrinksWhenIdle(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.source.produceLarge(0, 60, 50_000)
+		pass(10 * time.Second)
+		b.wantComplete(0)
+		var largest int32
+		for _, f := range b.source.takeFetches() {
+			largest = max(largest, f.MaxBytes)
+		}
+		if idle := b.memory.Used(); largest <= 1<<20 || largest > 8<<20 || idle != 64<<10 {
+			t.Errorf("the largest fetch has %d bytes, and an idle one reserves %d; want 1 to 8 MiB, and 64 KiB", largest, idle)
+		}
+	})
+}

@@ -1,0 +1,5 @@
+//go:build !synctests
+
+package fetch
+
+const synctestsTag = false
