@@ -71,4 +71,24 @@ var balancerMutants = []mutant{
 			New:  `len(current)%2 == 0 && !MUTATED {`,
 		}},
 	},
+	{
+		Name:  "balancer-ignores-min-isr",
+		Bug:   "a rebalance continues while a partition is below its min ISR",
+		Tests: tests{"internal/controller/balancer": "TestARebalanceWaitsForAHealthyCluster"},
+		Edits: []edit{{
+			File: "internal/controller/balancer/moves.go",
+			Old:  `case len(a.short) > 0 &&`,
+			New:  `case !MUTATED && len(a.short) > 0 &&`,
+		}},
+	},
+	{
+		Name:  "balancer-overcommits-destination",
+		Bug:   "moves that start together do not fit on their destination together",
+		Tests: tests{"internal/controller/balancer": "TestMovesOfOneStepShareTheFreeSpace"},
+		Edits: []edit{{
+			File: "internal/controller/balancer/moves.go",
+			Old:  `room.take(node, m.Size)`,
+			New:  `if !MUTATED { room.take(node, m.Size) }`,
+		}},
+	},
 }

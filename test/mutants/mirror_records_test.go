@@ -21,4 +21,34 @@ var mirrorRecordMutants = []mutant{
 			New:  `case len(state.GetUnconfirmed()) == 0 || MUTATED && len(state.GetUnconfirmed()) == 1:`,
 		}},
 	},
+	{
+		Name:  "mirror-appends-after-silent-reconnect",
+		Bug:   "a mirror appends a response from a new connection without comparing the logs",
+		Tests: tests{"internal/mirror/fetch": "TestAReconnectWithoutAnErrorIsNotTrusted"},
+		Edits: []edit{{
+			File: "internal/mirror/fetch/copy.go",
+			Old:  `if w.client.Connects(w.broker) != connects {`,
+			New:  `if w.client.Connects(w.broker) != connects && !MUTATED {`,
+		}},
+	},
+	{
+		Name:  "mirror-skips-expired-records",
+		Bug:   "a mirror discards its copy and continues at the source's log start, after the source has expired records that were not copied",
+		Tests: tests{"internal/mirror/fetch": "TestALossStopsTheTopicAndKeepsTheCopy"},
+		Edits: []edit{{
+			File: "internal/mirror/fetch/copy.go",
+			Old:  `return !begun && sourceStart`,
+			New:  `return (!begun || MUTATED) && sourceStart`,
+		}},
+	},
+	{
+		Name:  "cutover-ignores-the-isr",
+		Bug:   "a mirrored partition accepts writes before its ISR has the copied records",
+		Tests: tests{"internal/mirror/fetch": "TestACutoverWaitsForTheISR"},
+		Edits: []edit{{
+			File: "internal/mirror/fetch/report.go",
+			Old:  `if !p.copy.Replicated() {`,
+			New:  `if !p.copy.Replicated() && !MUTATED {`,
+		}},
+	},
 }

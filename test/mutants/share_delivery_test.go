@@ -121,4 +121,34 @@ var shareDeliveryMutants = []mutant{
 			New:  `Admit(need) || MUTATED {`,
 		}},
 	},
+	{
+		Name:  "share-delivers-without-lease",
+		Bug:   "a leader that may have been replaced delivers records to a share group",
+		Tests: tests{"internal/share/fetch": "TestALeaderWithoutALeaseDeliversNothing"},
+		Edits: []edit{{
+			File: "internal/share/fetch/acquire.go",
+			Old:  `!p.source.Superseded()`,
+			New:  `(!p.source.Superseded() || MUTATED)`,
+		}},
+	},
+	{
+		Name:  "share-locks-outlive-another-leader",
+		Bug:   "a broker keeps its locks although another broker may have led the partition in between",
+		Tests: tests{"internal/share/fetch": "TestWhichLeaderChangesReleaseLocks"},
+		Edits: []edit{{
+			File: "internal/share/fetch/partition.go",
+			Old:  `epoch > known+1:`,
+			New:  `epoch > known+1 && !MUTATED:`,
+		}},
+	},
+	{
+		Name:  "share-delivers-aborted-records",
+		Bug:   "a share group with read_committed receives the records of aborted transactions",
+		Tests: tests{"internal/share/fetch": "TestIsolationLevels"},
+		Edits: []edit{{
+			File: "internal/share/fetch/layout.go",
+			Old:  `gap := aborts.aborted(b) ||`,
+			New:  `gap := aborts.aborted(b) && !MUTATED ||`,
+		}},
+	},
 }
