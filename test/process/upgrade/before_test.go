@@ -25,10 +25,7 @@ const advice = "'chronik-server cluster upgrade'"
 // TestBeforeTheUpgrade runs this version on a data directory of 0.1.0. Until the cluster has the newest features, users and ACLs are refused with
 // the advice to get them, and every start names the properties that were ignored and count now: those of the node, of the cluster and of topics.
 func TestBeforeTheUpgrade(t *testing.T) {
-	dir := t.TempDir()
-	if err := unpack(filepath.Join("testdata", v010.version, "one-killed.tar.gz"), dir); err != nil {
-		t.Fatal(err)
-	}
+	dir := unpack(t, filepath.Join("testdata", v010.version, "one-killed.tar.gz"))
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()

@@ -1,16 +1,10 @@
 package upgrade
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
-	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,12 +23,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
-
-// go test ./test/process/upgrade -run TestEarlierData/VERSION -update
-var update = flag.Bool("update", false, "regenerate the data directories with the binary of their release")
-
-// timeMark begins the line of a view that says when it was.
-const timeMark = "at "
 
 // fixture is a set of data directories that a release has written.
 type fixture struct {
@@ -57,6 +45,8 @@ func TestEarlierData(t *testing.T) {
 		{v020, "three-replicated", 3, 3, true},
 		{v030, "one-power-cut", 1, 1, false},
 		{v030, "three-replicated", 3, 3, true},
+		{v040, "one-power-cut", 1, 1, false},
+		{v040, "three-replicated", 3, 3, true},
 	} {
 		t.Run(d.version+"/"+d.name, func(t *testing.T) {
 			base := filepath.Join("testdata", d.version, d.name)
@@ -64,28 +54,15 @@ func TestEarlierData(t *testing.T) {
 			if *update {
 				writeEarlierData(t, d, archive, saw)
 			}
-			text, err := os.ReadFile(saw)
-			if err != nil {
-				t.Fatal(err)
-			}
-			dir := t.TempDir()
-			if err := unpack(archive, dir); err != nil {
-				t.Fatal(err)
-			}
-			synctest.Test(t, func(t *testing.T) {
-				openEarlierData(t, d, dir, strings.Split(strings.TrimSpace(string(text)), "\n"))
-			})
+			dir := unpack(t, archive)
+			synctest.Test(t, func(t *testing.T) { openEarlierData(t, d, dir, loadView(t, saw)) })
 		})
 	}
 }
 
 // openEarlierData runs this version on data directories, on the day on which they were written: nothing in them has expired.
-func openEarlierData(t *testing.T, d fixture, dir string, saw []string) {
-	wrote, err := time.Parse(time.RFC3339, strings.TrimPrefix(saw[0], timeMark))
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(time.Until(wrote))
+func openEarlierData(t *testing.T, d fixture, dir string, saw savedView) {
+	time.Sleep(time.Until(saw.at))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
 	options := testcluster.Options{Nodes: d.nodes, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond}
@@ -122,7 +99,7 @@ func openEarlierData(t *testing.T, d fixture, dir string, saw []string) {
 		return lines
 	}
 	start()
-	compare(t, "earlier data", saw[1:], look())
+	compare(t, "earlier data", saw.lines, look())
 
 	k := new()
 	defer k.Close()
@@ -311,13 +288,7 @@ func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 	}
 	dir := t.TempDir()
 	cl := proctest.Run(t, proctest.Config{Bin: d.binary(t), Dir: dir, Nodes: d.nodes, Args: args})
-	new := func(opts ...kgo.Opt) *kgo.Client {
-		k, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cl.Bootstrap()...)}, opts...)...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return k
-	}
+	new := clientsOf(t, cl)
 	member := fill(ctx, t, new, d)
 	defer member.Close()
 	cutPower := func() {}
@@ -333,7 +304,7 @@ func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines = slices.Insert(lines, 0, timeMark+time.Now().UTC().Format(time.RFC3339))
+	saveView(t, saw, lines)
 	if d.nodes == 1 {
 		cl.Kill()
 		cutPower()
@@ -347,65 +318,5 @@ func writeEarlierData(t *testing.T, d fixture, archive, saw string) {
 			}
 		}
 	}
-	if err := errors.Join(os.WriteFile(saw, []byte(strings.Join(lines, "\n")+"\n"), 0o644), pack(dir, archive)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// pack writes the files of the nodes into an archive, without locks, node logs and the megabytes of zeros in "reserve".
-func pack(dir, archive string) error {
-	f, err := os.Create(archive)
-	if err != nil {
-		return err
-	}
-	z, _ := gzip.NewWriterLevel(f, gzip.BestCompression)
-	w := tar.NewWriter(z)
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || filepath.Dir(path) == dir || slices.Contains([]string{".lock", ".pid", "reserve"}, d.Name()) {
-			return err
-		}
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		name, err := filepath.Rel(dir, path)
-		if err != nil {
-			return err
-		}
-		if err := w.WriteHeader(&tar.Header{Name: filepath.ToSlash(name), Mode: 0o600, Size: int64(len(content))}); err != nil {
-			return err
-		}
-		_, err = w.Write(content)
-		return err
-	})
-	return errors.Join(err, w.Close(), z.Close(), f.Close())
-}
-
-func unpack(archive, dir string) error {
-	f, err := os.Open(archive)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		return err
-	}
-	for r := tar.NewReader(z); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		content, err := io.ReadAll(r)
-		if err != nil {
-			return err
-		}
-		path := filepath.Join(dir, filepath.FromSlash(h.Name))
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, content, 0o600)); err != nil {
-			return err
-		}
-	}
+	pack(t, dir, archive)
 }

@@ -14,6 +14,7 @@ var (
 	v010 = release{"0.1.0", "7361e5c"} // no replication, users or ACLs
 	v020 = release{"0.2.0", "9e9b268"}
 	v030 = release{"0.3.0", "ba93b65c"} // write-ahead log, transactions, all group types
+	v040 = release{"0.4.0", "185e7c8c"} // tiering, backup, schemas, mirrors, import; its binary reports 0.3.0
 )
 
 // binary returns the release's chronik-server, which is built once from the history of this clone.

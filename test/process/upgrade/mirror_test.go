@@ -3,37 +3,15 @@
 package upgrade
 
 import (
-	"os"
-	"path/filepath"
+	"context"
+	"fmt"
+	"sync"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
-
-const mirrored = "mirrored" // the name of a mirror and of its topic
-
-var createMirror = []string{"mirror", "create", mirrored, "--topics", mirrored, "--producers-restarted"}
-
-// startSource starts a node of the earlier release with one record, and returns the flags with which to mirror it.
-func (r *rolling) startSource() (flags []string) {
-	source := proctest.Run(r.t, proctest.Config{Bin: r.earlier, Nodes: 1})
-	k := r.client(source.Bootstrap())
-	defer k.Close()
-	if _, err := kadm.NewClient(k).CreateTopic(r.ctx, 1, 1, nil, mirrored); err != nil {
-		r.t.Fatal(err)
-	}
-	if err := k.ProduceSync(r.ctx, &kgo.Record{Topic: mirrored, Value: []byte("at the source")}).FirstErr(); err != nil {
-		r.t.Fatal(err)
-	}
-	dir := r.t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, mirrored+".properties"), []byte("bootstrap.servers="+source.Nodes[0].Addr()), 0o600); err != nil {
-		r.t.Fatal(err)
-	}
-	return []string{"-o", "mirror.source.dir=" + dir}
-}
 
 // promoteMirror mirrors the source, and writes to the promoted topic.
 func (r *rolling) promoteMirror() {
@@ -62,4 +40,27 @@ func (r *rolling) wantProducerIDs(jumped bool) {
 			r.t.Errorf("a new producer has the id %d (%v); want a jump: %t", id, err, jumped)
 		}
 	}
+}
+
+// feed writes to the source of the mirror until stop is called.
+func (r *rolling) feed(source *mirrorSource) (stop func()) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	k := source.clients(kgo.DefaultProduceTopic(mirrored))
+	var feeding sync.WaitGroup
+	feeding.Go(func() {
+		defer k.Close()
+		for i := 0; ctx.Err() == nil; i++ {
+			err := k.ProduceSync(r.ctx, kgo.StringRecord(fmt.Sprint("record ", i))).FirstErr()
+			if err != nil && ctx.Err() == nil {
+				r.t.Errorf("write to the source: %v", err)
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	stop = func() {
+		cancel()
+		feeding.Wait()
+	}
+	r.t.Cleanup(stop)
+	return stop
 }

@@ -146,27 +146,34 @@ func (r *rolling) awaitCommit(w *history.Workload) {
 // underLoad starts three nodes of a release and runs steps while clients use topics of the given kind. It checks that
 // no acknowledged record is lost, duplicated or reordered.
 func underLoad(t *testing.T, from release, kind history.Kind, steps func(*rolling)) {
-	latest, err := proctest.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &rolling{t: t, earlier: from.binary(t), latest: latest}
-	var cancel context.CancelFunc
-	r.ctx, cancel = context.WithTimeout(context.Background(), 8*time.Minute)
-	defer cancel()
-	r.Cluster = proctest.Run(t, proctest.Config{Bin: r.earlier, Nodes: 3})
-	k := r.client(nil)
-	defer k.Close()
-	r.adm = kadm.NewClient(k)
-	if _, err := r.adm.CreateTopic(r.ctx, probed, kind.Replicas, nil, probes); err != nil {
-		t.Fatal(err)
-	}
-
+	r := newRolling(t, from)
+	r.run(proctest.Config{Nodes: 3}, kind.Replicas)
 	w := &history.Workload{Run: "upgrade", Pace: 2 * time.Millisecond, TopicPace: 500 * time.Millisecond, Tails: 1, Members: 2, Kinds: []history.Kind{kind}}
 	r.load(w, func() {
 		r.probe("at first")
 		steps(r)
 	})
+}
+
+// newRolling prepares an upgrade from a release. No node runs yet.
+func newRolling(t *testing.T, from release) *rolling {
+	latest, err := proctest.Binary()
+	must(t, err)
+	earlier := from.binary(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
+	t.Cleanup(cancel)
+	return &rolling{t: t, ctx: ctx, earlier: earlier, latest: latest}
+}
+
+// run starts the nodes with the earlier release, and creates the topic for probes.
+func (r *rolling) run(c proctest.Config, replicas int16) {
+	c.Bin = r.earlier
+	r.Cluster = proctest.Run(r.t, c)
+	k := r.client(nil)
+	r.t.Cleanup(k.Close)
+	r.adm = kadm.NewClient(k)
+	_, err := r.adm.CreateTopic(r.ctx, probed, replicas, nil, probes)
+	must(r.t, err)
 }
 
 // load runs steps under a workload, and checks the workload's history.

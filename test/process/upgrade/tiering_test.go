@@ -4,21 +4,11 @@ package upgrade
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
-	"github.com/chronik-stream/chronik/test/harness/history"
 )
-
-// storeFlags returns the flags for a directory store.
-func storeFlags(dir string) (flags []string) {
-	for name, value := range history.WithTierProperties(map[string]string{}, "file://"+filepath.ToSlash(dir)) {
-		flags = append(flags, "-o", name+"="+value)
-	}
-	return flags
-}
 
 func enableTiering(topic string) []string {
 	return []string{"topic", "alter", topic, "-c", "remote.storage.enable=true", "-c", "segment.ms=1000", "-c", "local.retention.ms=1000"}

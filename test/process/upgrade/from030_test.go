@@ -14,10 +14,13 @@ import (
 // has an object store throughout, and in the end tiers the records that 0.3.0 wrote. It also mirrors and promotes a
 // topic of another cluster.
 func TestRollingUpgradeFrom030(t *testing.T) {
+	t.Parallel()
 	kind := history.Kind{Replicas: 3}
 	underLoad(t, v030, kind, func(r *rolling) {
 		w := &history.Workload{Run: "txn", Pace: 20 * time.Millisecond, TopicPace: time.Minute, Kinds: []history.Kind{kind}, Transactions: true}
-		flags := append(storeFlags(t.TempDir()), r.startSource()...)
+		source := startSource(t, r.earlier, t.TempDir())
+		produce(t, source.clients, mirrored, "at the source")
+		flags := append(storeFlags(t.TempDir()), source.flags...)
 		settle := func() {
 			r.done("cluster", "status", "--exit-when-healthy", "--timeout", "1m")
 			r.awaitCommit(w)
