@@ -8,12 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// aclsRefused returns why the cluster has no ACLs; nil if it has.
+// aclsRefused returns an error if the cluster's metadata version does not support ACLs.
 func (d *decision) aclsRefused() *metadata.Error {
 	return d.img.RequireFeature("ACLs", metadata.MetadataVersion, metadata.LevelUsers)
 }
 
-// createACLs adds ACLs. One that is there already is no mistake, and a refusal concerns only its own ACL.
+// createACLs adds ACLs, each with its own result. Creating an ACL that already exists succeeds.
 func (d *decision) createACLs(c *clusterv1.CreateAcls) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.aclsRefused(); err != nil {
 		return nil, err
@@ -48,10 +48,10 @@ func (d *decision) createACL(r *clusterv1.Acl) *metadata.Error {
 	return nil
 }
 
-// mostACLsSeen is how many ACLs the filters of one request may look at: the controller does nothing else meanwhile.
+// mostACLsSeen bounds the ACLs that the filters of one request may scan. The scan blocks all other commands.
 const mostACLsSeen = 10_000_000
 
-// deleteACLs deletes the ACLs that filters match, each once.
+// deleteACLs deletes the ACLs that match the filters. An ACL that matches several is reported for the first.
 func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.aclsRefused(); err != nil {
 		return nil, err

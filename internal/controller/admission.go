@@ -10,8 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// admitNode decides whether a node with an empty data directory may become a member. One that was a member has lost what it had: its replicas are made
-// anew, and copy the records from others. So it is refused if nobody else has them.
+// admitNode decides whether a node with an empty data directory may become a member. A former member has lost
+// its data, and must rebuild its replicas from other brokers. It is therefore rejected if it had the last
+// complete copy of a partition.
 func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metadata.Error) {
 	req := c.GetRequest()
 	dir, err := d.newcomer(req)
@@ -54,7 +55,8 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	return d.ok(), nil
 }
 
-// newcomer checks what does not depend on earlier nodes of the same id, and returns the new data directory.
+// newcomer makes the checks that do not depend on an earlier node with the same id, and returns the id of the
+// new data directory.
 func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.Error) {
 	dir, ok := toID(req.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || req.GetNodeId() < 0 {
@@ -65,7 +67,7 @@ func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.
 			"run 'chronik-server cluster upgrade' on a member first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
-	if req.GetNodeId() == 0 { // earlier releases take it for no node
+	if req.GetNodeId() == 0 { // earlier releases read id 0 as "no node"
 		if err := d.img.RequireMembership("nodes with id 0"); err != nil {
 			return dir, err
 		}
@@ -92,7 +94,8 @@ func featureRanges(list []*clusterv1.FeatureRange) (ranges []metadata.FeatureRan
 	return ranges
 }
 
-// lastCopies lists the partitions of which nobody but a broker is known to have every committed record, as commands take them.
+// lastCopies lists the partitions for which no other broker is known to have every committed record. The names
+// have the form topic:index, which the command line accepts.
 func (d *decision) lastCopies(broker int32) (names []string) {
 	for t, p := range d.img.BrokerPartitions(broker, metadata.RoleReplica) {
 		complete := slices.Concat(p.ISR, p.ELR)
@@ -107,7 +110,7 @@ func (d *decision) lastCopies(broker int32) (names []string) {
 	return names
 }
 
-// someOf names a few of many.
+// someOf lists the first names, and counts the rest.
 func someOf(names []string) string {
 	const few = 20
 	if len(names) <= few {
@@ -116,8 +119,8 @@ func someOf(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], " "), len(names)-few)
 }
 
-// withoutRecords returns p after broker has lost its replica, which it may make anew; nil if the state says so already. A new leader epoch begins, so that the
-// leader forgets how far the lost log had come.
+// withoutRecords returns the state of p after broker has lost its replica and may rebuild it, or nil if p
+// already has that state. It starts a new leader epoch, so that the leader forgets the progress of the lost log.
 func withoutRecords(p *metadata.Partition, broker int32) *metadata.Partition {
 	gone := func(b int32) bool { return b == broker }
 	n := *p

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// alterPartition changes the ISRs of partitions as their leader asks. A refusal concerns only its own partition.
+// alterPartition applies the ISR changes that a leader requests. Each partition has its own result.
 func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answer, *metadata.Error) {
 	if _, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch()); err != nil {
 		return nil, err
@@ -29,8 +29,9 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartition{AlterPartition: answer}}, nil
 }
 
-// alterISR makes the change of one partition, and returns its state after that; nil if the change is refused. A leader
-// that asks for an ISR serves the partition, so an earlier recovery is over, unless the leader extends it.
+// alterISR changes the ISR of one partition, and returns the new state, or nil if the change is rejected. A
+// leader that requests an ISR is serving the partition, so the request clears Recovering unless it sets that
+// flag too.
 func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition) (*metadata.Partition, int16) {
 	id, _ := toID(a.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, a.GetIndex())
@@ -39,7 +40,8 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 		return nil, metadata.CodeUnknownTopicID
 	case p == nil:
 		return nil, metadata.CodeUnknownTopicOrPartition
-	case a.GetLeaderEpoch() > p.LeaderEpoch || a.GetPartitionEpoch() > p.PartitionEpoch: // the leader knows a newer image than this controller
+	// The leader has a newer image than this controller.
+	case a.GetLeaderEpoch() > p.LeaderEpoch || a.GetPartitionEpoch() > p.PartitionEpoch:
 		return nil, metadata.CodeNotController
 	case a.GetLeaderEpoch() < p.LeaderEpoch:
 		return nil, metadata.CodeFencedLeaderEpoch
@@ -57,11 +59,11 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 		return n, metadata.CodeNone
 	}
 	r := d.changeRecord(id, p, *n)
-	if n.Recovering && p.Recovering { // a member that joins and takes over is not elected uncleanly
+	if n.Recovering && p.Recovering { // a new ISR member may take over, which is not an unclean election
 		r.GetPartitionChange().Recovery = nil
 	}
 	if !d.fits(r) {
-		d.more = false // a command that is decided again would find the partitions before this one changed
+		d.more = false // deciding the command again would reject the partitions that were already changed
 		return nil, metadata.CodeRequestTimedOut
 	}
 	d.emitAndApply(r)
@@ -71,7 +73,7 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 	return n, metadata.CodeNone
 }
 
-// askedISR checks the members that the leader of p asks for, and returns them in the order of the replicas.
+// askedISR validates the ISR that the leader of p requests, and returns it in replica order.
 func (d *decision) askedISR(p *metadata.Partition, members []*clusterv1.AlterPartition_Member) ([]int32, int16) {
 	asked := make([]int32, 0, len(members))
 	for _, m := range members {
@@ -91,8 +93,9 @@ func (d *decision) askedISR(p *metadata.Partition, members []*clusterv1.AlterPar
 	return inOrder(p.Replicas, asked), metadata.CodeNone
 }
 
-// mayJoin reports whether m is the registered process of its broker, which is available. The leader may be shutting
-// down: a member that joins takes over from it.
+// mayJoin reports whether m may be in the ISR: its broker must be available, and m must name the broker's
+// current epoch. A current member may omit the epoch. The leader qualifies even while it is shutting down, so
+// that it can add a member that takes over from it.
 func (d *decision) mayJoin(p *metadata.Partition, m *clusterv1.AlterPartition_Member) bool {
 	b := d.img.Broker(m.GetBrokerId())
 	dir, _ := p.Directory(m.GetBrokerId())
@@ -102,7 +105,7 @@ func (d *decision) mayJoin(p *metadata.Partition, m *clusterv1.AlterPartition_Me
 	return m.GetBrokerEpoch() == b.Epoch || m.GetBrokerEpoch() == 0 && slices.Contains(p.ISR, b.ID)
 }
 
-// withISR returns p with another ISR, whose members are all available.
+// withISR returns the state of p with a new ISR. All members of isr must be available.
 func (d *decision) withISR(t *metadata.Topic, p *metadata.Partition, isr []int32, a *clusterv1.AlterPartition_Partition) *metadata.Partition {
 	n := *p
 	n.ISR, n.Recovering, n.Durable = isr, p.Recovering && a.GetRecovering(), a.GetDurable()
@@ -110,20 +113,22 @@ func (d *decision) withISR(t *metadata.Topic, p *metadata.Partition, isr []int32
 	return d.settled(t, p, &n)
 }
 
-// settled returns the state that p has after a change to n, with the leader, the eligible replicas and the epochs that follow from it. Eligible replicas
-// outside of the ISR were not asked whether they have flushed their records, so a partition that has some does not become durable. One replica alone
-// has nobody to be durable for.
+// settled completes a change from p to n with the resulting leader, ELR and epochs.
+//
+// A partition with an ELR cannot become durable, because those replicas have not confirmed that they flushed
+// their records. A partition with a single replica is never durable, because the flag only matters for choosing
+// between replicas.
 func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadata.Partition {
 	e := d.election(t, n)
 	n.ELR = e.eligible(n, p.ISR, p.ELR)
 	n.Durable = n.Durable && len(n.Replicas) > 1 && (p.Durable || len(n.ELR) == 0)
-	if n.Balancing && !reassigned(n) { // the balancer's move ends with the leader that it has planned
+	if n.Balancing && !reassigned(n) { // a balancer's move ends by electing the planned leader
 		preferred := d.img.Broker(n.Replicas[0])
 		n.Balancing, e.preferred = false, preferred != nil && preferred.Sound()
 	}
 	elected, _ := e.next(n)
 	if len(inOrder(elected.Replicas, p.Replicas)) < len(p.Replicas) && elected.LeaderEpoch == p.LeaderEpoch {
-		elected.LeaderEpoch++ // the replicas that are removed must not fetch any more
+		elected.LeaderEpoch++ // fences the fetches of the removed replicas
 	}
 	if elected.PartitionEpoch = p.PartitionEpoch; !sameState(p, &elected) {
 		elected.PartitionEpoch++
@@ -131,7 +136,7 @@ func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadat
 	return &elected
 }
 
-// sameState compares two states of a partition that may differ after a request of its leader.
+// sameState compares the fields that an ISR change or a reassignment can alter.
 func sameState(a, b *metadata.Partition) bool {
 	return a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch && a.Recovering == b.Recovering && a.Durable == b.Durable &&
 		slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.ISR, b.ISR) && slices.Equal(a.ELR, b.ELR) &&
@@ -144,7 +149,7 @@ func inOrder(replicas, list []int32) []int32 {
 	return without(replicas, func(b int32) bool { return !slices.Contains(list, b) })
 }
 
-// without returns list without the members that are out. It copies the list only if there are any.
+// without returns list without the members for which out is true. It copies the list only if there are any.
 func without(list []int32, out func(b int32) bool) []int32 {
 	if !slices.ContainsFunc(list, out) {
 		return list

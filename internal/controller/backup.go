@@ -31,8 +31,8 @@ func (d *decision) checkBackup(kind config.Kind, name string, before, after map[
 	return nil
 }
 
-// commitBackup replaces the backup state. The sweeper relies on its conditions to know which objects can no longer be
-// committed.
+// commitBackup replaces the backup state. The sweeper relies on the checks here to know which objects can no
+// longer be committed.
 func (d *decision) commitBackup(c *clusterv1.CommitBackup) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireFeature("backups", metadata.BackupVersion, 1); err != nil {
 		return nil, err

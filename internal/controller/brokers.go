@@ -12,14 +12,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// registerBroker registers a new process of a broker, which is fenced at first. The broker's epoch is the index of the entry. It
-// refuses a process while another one with the same node id is alive, a node of another cluster, and the data directory of another
-// node. The same entry has the consequences for partitions: the broker's leaderships end, replicas on missing directories are lost,
-// and after an unclean stop the broker leaves every ISR that has other members, from metadata.LevelReplication on only those of partitions
-// that are not durable.
+// registerBroker registers a new process of a broker, initially fenced. The broker epoch is the index of the
+// entry. The registration is rejected if another process with the same node id is alive, if the node belongs to
+// another cluster, or if it has another node's data directory.
 //
-// If all that does not fit into one entry, the earlier entries fence the broker and change as many partitions as fit, and only the last
-// one registers the broker: until it is registered, the image still shows that its stop was unclean.
+// The same entry updates the partitions. The broker loses its leaderships, and its replicas on missing
+// directories are lost. After an unclean shutdown it also leaves the ISRs for which it may lack records; see
+// election.intact.
+//
+// If these changes need several entries, the earlier entries fence the broker and change as many partitions as
+// fit. Only the last entry registers the broker, so that until then the image still shows that its shutdown was
+// unclean.
 func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answer, *metadata.Error) {
 	req := c.GetRequest()
 	b, err := d.registration(req)
@@ -31,7 +34,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}
 	old := d.img.Broker(b.ID)
 	if old != nil {
-		b.Storage = old.Storage // until its heartbeats say something else
+		b.Storage = old.Storage // until a heartbeat reports another disk state
 	}
 	if old != nil && old.Incarnation == b.Incarnation {
 		return d.amendRegistration(old, b)
@@ -71,9 +74,11 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}}, nil
 }
 
-// olderDirectories returns the directories that have not noted the epoch of their broker's last registration, or its stop: each was replaced by an older copy
-// of itself, unless the process ended before it could note that. Below metadata.LevelReplication, a version that notes nothing may have run
-// in between.
+// olderDirectories returns the data directories that were replaced by an older copy of themselves. Such a
+// directory has not recorded the broker's last epoch, or its controlled shutdown.
+//
+// There are two cases in which that proves nothing: the last process exited before it could record its epoch, or
+// the cluster is below metadata.LevelReplication, where a release that records no epoch may have run in between.
 func (d *decision) olderDirectories(req *clusterv1.RegisterRequest, old *metadata.Broker) (older []metadata.ID) {
 	if old == nil || !d.img.Replicates() {
 		return nil
@@ -93,8 +98,8 @@ func (d *decision) olderDirectories(req *clusterv1.RegisterRequest, old *metadat
 	return older
 }
 
-// electReplicas changes the partitions of b after its registration, which img already has. It returns the number of b's replicas on
-// missing directories, and whether all changes fit into the entry.
+// electReplicas updates the partitions of b, whose registration must already be in d.img. It returns the number
+// of b's replicas on missing directories, and whether all changes fit into the entry.
 func (d *decision) electReplicas(b *metadata.Broker) (lost int32, done bool) {
 	if b.ControllerOnly() {
 		return 0, d.withdrawReplicas(b.ID)
@@ -111,8 +116,8 @@ func (d *decision) electReplicas(b *metadata.Broker) (lost int32, done bool) {
 	return lost, done
 }
 
-// registerInParts turns the records of a registration that does not fit into one entry into a first part: it replaces the
-// registration by fencing the old process, and keeps the changes of partitions that fit.
+// registerInParts handles a registration that does not fit into one entry. It keeps the partition changes that
+// fit, and replaces the registration record with one that fences the old process.
 func (d *decision) registerInParts(old *metadata.Broker) (*clusterv1.Answer, *metadata.Error) {
 	d.records = d.records[1:]
 	if old != nil && !old.Fenced {
@@ -121,8 +126,8 @@ func (d *decision) registerInParts(old *metadata.Broker) (*clusterv1.Answer, *me
 	return d.ok(), nil
 }
 
-// amendRegistration handles another registration of the same process: the first answer was lost, or an address has changed. The
-// broker's epoch and state stay.
+// amendRegistration handles a repeated registration of the same process, after a lost response or a change of
+// address. The broker keeps its epoch and state.
 func (d *decision) amendRegistration(old, b *metadata.Broker) (*clusterv1.Answer, *metadata.Error) {
 	b.Epoch, b.Fenced, b.InControlledShutdown = old.Epoch, old.Fenced, old.InControlledShutdown
 	if !sameRegistration(old, b) {
@@ -239,13 +244,13 @@ func (d *decision) directories(req *clusterv1.RegisterRequest) (dirs []metadata.
 	return dirs, ""
 }
 
-// registered returns the broker that sends a command, if its epoch is the current one.
+// registered returns the broker that sent a command, or an error if epoch is not its current epoch.
 func (d *decision) registered(id int32, epoch int64) (*metadata.Broker, *metadata.Error) {
 	b := d.img.Broker(id)
 	if b == nil {
 		return nil, metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "broker %d is not registered", id)
 	}
-	// In a draft, a new registration has epoch 0, and no process knows of it yet.
+	// A registration that exists only in a draft has epoch 0, and no process can know of it yet.
 	if b.Epoch != epoch || epoch == 0 {
 		return nil, metadata.Errorf(metadata.CodeStaleBrokerEpoch,
 			"broker %d is registered with epoch %d, but the command has epoch %d: another process has replaced it", id, b.Epoch, epoch)
@@ -287,7 +292,8 @@ func (d *decision) unfenceBroker(c *clusterv1.UnfenceBroker) (*clusterv1.Answer,
 	return d.ok(), nil
 }
 
-// shutdownBroker begins a controlled shutdown: it moves the broker's leaderships to other replicas, if there are any.
+// shutdownBroker starts a controlled shutdown. It moves the broker's leaderships to other replicas where
+// possible.
 func (d *decision) shutdownBroker(c *clusterv1.ShutdownBroker) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {
@@ -305,7 +311,8 @@ func (d *decision) shutdownBroker(c *clusterv1.ShutdownBroker) (*clusterv1.Answe
 func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.Answer, *metadata.Error) {
 	id := c.GetBrokerId()
 	b := d.img.Broker(id)
-	founder := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == id }) // it may have been lost before it registered
+	// An initial voter may have been lost before it ever registered.
+	founder := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == id })
 	switch {
 	case !d.img.Replicates():
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "removing nodes requires %s=%d, and the cluster is at %d; "+
@@ -331,7 +338,7 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 	return d.ok(), nil
 }
 
-// electAll makes elections for the partitions in which broker has one of roles.
+// electAll runs elections for the partitions in which broker has one of roles, until the entry is full.
 func (d *decision) electAll(broker int32, roles metadata.Role) {
 	for t, p := range d.img.BrokerPartitions(broker, roles) {
 		if !d.elect(t, p) {

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// formCluster is the first command of a cluster. If it is repeated, it does nothing.
+// formCluster bootstraps a cluster. It is the first command, and is idempotent.
 func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *metadata.Error) {
 	switch id := d.img.ClusterID(); {
 	case c.GetClusterId() == "":
@@ -38,8 +38,8 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 	return d.ok(), nil
 }
 
-// forkCluster gives a copy of a cluster its own id. It fences all brokers, because their registrations are those
-// of the original: clients must not be sent there. repairPartitions makes the elections that follow.
+// forkCluster gives a copy of a cluster its own id. It fences all brokers, because their registrations describe
+// the original cluster, and clients must not be sent there. repairPartitions runs the resulting elections.
 func (d *decision) forkCluster(id string) *clusterv1.Answer {
 	if r := d.img.ReleaseRestoreSource(); r != nil {
 		d.emit(r)
@@ -72,8 +72,9 @@ func (d *decision) activateController(c *clusterv1.ActivateController) (*cluster
 	return d.ok(), nil
 }
 
-// repairPartitions makes the elections that are missing because an earlier controller has ended between two entries
-// of one command. It checks every partition.
+// repairPartitions runs every election that is due, in all partitions. Elections can be outstanding because an
+// earlier controller failed between two entries of one command, or because they waited for log ends or an absent
+// broker.
 func (d *decision) repairPartitions() (*clusterv1.Answer, *metadata.Error) {
 	for t := range d.img.Topics() {
 		for _, p := range t.Partitions {
@@ -111,7 +112,7 @@ func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1
 	return &clusterv1.Answer{More: d.more, Kind: &clusterv1.Answer_AssignDirectories{AssignDirectories: answer}}, nil
 }
 
-// assignDirectory returns the record for one partition; nil if the directory is already recorded.
+// assignDirectory returns the record for one partition, or nil if the directory is already recorded.
 func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirectories_Assignment) (*metadatav1.Record, *metadata.Error) {
 	dir, ok := toID(a.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || !b.Online(dir) {

@@ -6,7 +6,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Class is the priority of a command, the lowest value first. A flood of clients' commands must not delay the
+// Class is the priority of a command; lower values go first. A flood of client commands must not delay the
 // fencing of a dead broker.
 type Class int
 

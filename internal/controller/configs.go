@@ -20,8 +20,9 @@ const (
 	maxResourceName = 249
 )
 
-// alterConfigs changes the settings of each resource; a refusal concerns only its own resource. Append and subtract work on the
-// value in the image, not on the one that the client has seen, so that two clients do not undo each other's changes.
+// alterConfigs changes the settings of resources, each with its own result. Append and subtract operate on the
+// value in the image, not on the value that the client last saw, so that two clients do not undo each other's
+// changes.
 func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *metadata.Error) {
 	answer := &clusterv1.AlterConfigsAnswer{}
 	for _, r := range c.GetResources() {
@@ -35,7 +36,7 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 			result.Code, result.Message = int32(err.Code), err.Message
 		case rec != nil && !c.GetValidateOnly():
 			wasTiered := metadata.Tiered(d.img.Config(metadata.ResourceType(r.GetType()), r.GetName()))
-			d.emitAndApply(rec) // the limit for the next resource includes this one
+			d.emitAndApply(rec) // so that this resource counts toward the limit for the next one
 			if wasTiered {
 				d.dropDisabledTier(r.GetName())
 			}
@@ -85,8 +86,8 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	return withReloads(changedSettings(kind, r.GetName(), before, after), kind, r, before), nil
 }
 
-// withReloads adds to a record the settings whose file is to be read again: they were set to the value that they have. Without any the record stays
-// as it is, also if it is nil.
+// withReloads adds to rec the file settings that the request sets to their current value, which makes the
+// brokers reload those files. If there are none, it returns rec unchanged, even if rec is nil.
 func withReloads(rec *metadatav1.Record, kind config.Kind, r *clusterv1.AlterConfigs_Resource, before map[string]string) *metadatav1.Record {
 	for _, c := range r.GetChanges() {
 		value, set := before[c.GetName()]
@@ -102,7 +103,8 @@ func withReloads(rec *metadatav1.Record, kind config.Kind, r *clusterv1.AlterCon
 	return rec
 }
 
-// AlteredConfigs applies r to the settings of a resource, and returns the new settings or a refusal.
+// AlteredConfigs applies r to the settings of a resource, and returns the new settings. It does not modify
+// before.
 func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource) (map[string]string, *metadata.Error) {
 	kind := config.Kind(r.GetType())
 	after := maps.Clone(before)
@@ -125,7 +127,7 @@ func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource
 	return after, nil
 }
 
-// checkResource returns a refusal if a resource cannot have settings.
+// checkResource returns an error if a resource cannot have settings.
 func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error {
 	invalid := func(format string, args ...any) *metadata.Error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, format, args...)
@@ -171,7 +173,9 @@ func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error 
 func alterEntry(kind config.Kind, resource string, after map[string]string, c *clusterv1.AlterConfigs_Change) *metadata.Error {
 	name := c.GetName()
 	p := kind.Lookup(name)
-	if p != nil && p.Name != name { // as listener.name.EXTERNAL.ssl.client.auth: once, also where it was stored in the other way
+	// A property such as listener.name.EXTERNAL.ssl.client.auth has several spellings. Store it only under the
+	// canonical one, even if it was stored under this one before.
+	if p != nil && p.Name != name {
 		if value, ok := after[name]; ok {
 			delete(after, name)
 			after[p.Name] = value
@@ -222,7 +226,8 @@ func alterEntry(kind config.Kind, resource string, after map[string]string, c *c
 func refusal(p *config.Property, value string) int16 {
 	_, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
 	switch {
-	case p.Change < config.PerTopic, p.Change == config.PerSubscription && p.Type == config.Int && err == nil: // a broker's, or out of range
+	// Kafka uses this code for a broker property, and for an integer of a subscription that is out of range.
+	case p.Change < config.PerTopic, p.Change == config.PerSubscription && p.Type == config.Int && err == nil:
 		return metadata.CodeInvalidRequest
 	default:
 		return metadata.CodeInvalidConfig

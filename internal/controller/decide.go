@@ -12,51 +12,59 @@ import (
 
 // Env is what a decision needs besides the image and the command.
 type Env struct {
-	// NewID draws a random id. Decide draws again while one is taken or reserved.
+	// NewID returns a random id. Decide calls it again if the id is in use or reserved.
 	NewID func() metadata.ID
-	// Intn draws a random number of [0, n).
+	// Intn returns a random number in [0, n).
 	Intn func(n int) int
-	// Partitions is the number of partitions of a topic that names none.
+	// Partitions is the default number of partitions of a new topic.
 	Partitions int32
-	// ReplicationFactor is that of a topic that names none; 0 if it is not set: 3, or as many as there are nodes.
+	// ReplicationFactor is the default for a new topic. 0 means 3, or the number of nodes if that is lower.
 	ReplicationFactor int32
-	// UncleanElection is the default of the topic property unclean.leader.election.enable, and MinInsyncReplicas that of min.insync.replicas, 0
-	// if it is not set. From metadata.LevelReplication on, they are taken from the image, where the change to that level has recorded them.
+	// UncleanElection and MinInsyncReplicas are this node's static unclean.leader.election.enable and
+	// min.insync.replicas (0 if not set). The upgrade to metadata.LevelReplication records them in the image,
+	// and from then on decisions read them there.
 	UncleanElection   bool
 	MinInsyncReplicas int32
 	// AutoBalance is the controller's static cluster.balance.auto; nil if it is not set.
 	AutoBalance *bool
-	// TopicDefaults returns the settings of a topic that has none of its own; nil means config.DefaultTopic.
+	// TopicDefaults returns the default settings of a topic; nil means config.DefaultTopic.
 	TopicDefaults func() config.Topic
-	// LogEnds returns how far the logs of a partition's replicas reach, by broker, for an election in which nobody is known to have kept all records. It
-	// returns false while replicas have yet to report, and there is no such election then. Nil: the first available replica is elected.
+	// LogEnds returns the log ends of a partition's replicas by broker, for an election in which no replica is
+	// known to have all records. It returns false while replicas have yet to report, which postpones the
+	// election. If LogEnds is nil, the first available replica is elected.
 	LogEnds func(Inquiry) (map[int32]LogEnd, bool)
-	// Absent are brokers that count as available, and whose processes may have ended: the controller does not hear them.
+	// Absent has the brokers that are unfenced in the image, but may be dead, because the controller does not
+	// hear from them.
 	Absent map[int32]bool
 	// Features are the features that the controller supports; nil stands for metadata.SupportedFeatures.
 	Features []metadata.FeatureRange
-	// Limits bound one decision; a zero field takes that of DefaultLimits.
+	// Limits bound one decision. A zero field means the value in DefaultLimits.
 	Limits Limits
-	// Mutations is the client's quota for changes of partitions; nil if it has none. The decision counts its changes there.
+	// Mutations is the client's partition mutation quota, or nil if it has none. The decision updates its Done.
 	Mutations *Mutations
 }
 
-// Inquiry asks how far the logs of replicas of a partition reach. Nobody leads it, so the logs do not change in this leader epoch.
+// Inquiry is a request for the log ends of a partition's replicas. The partition has no leader in this leader
+// epoch, so the logs do not change.
 type Inquiry struct {
 	Topic       metadata.ID
 	Partition   int32
 	LeaderEpoch int32
 	Replicas    []int32
-	// Patient: replicas that are down are waited for, within reason.
+	// Patient means that the inquiry waits, up to a timeout, for replicas that are down.
 	Patient bool
-	// Members: Replicas are those members of ISR and ELR that are available, and Down is how many others are waited for.
+	// Members means that Replicas are the available members of the ISR and ELR. Down is then the number of
+	// unavailable members to wait for.
 	Members bool
 	Down    int
 }
 
-// Enough reports whether the answers tell which member has all records, whatever the others will say. ISR and ELR say that each has, but a disk may have
-// been replaced by an older copy of itself, or have lost what it could not write. So one that surely has kept its log is enough, or two: at least one of
-// them has everything, and its log reaches as far as the other one.
+// Enough reports whether ends identify a replica with all committed records, whatever the other replicas report.
+// That requires q.Members.
+//
+// Every member of the ISR and ELR should have all records, but a disk may have been replaced by an older copy,
+// or may have lost writes. One response is enough if its log is known to be Kept. Otherwise two are needed, at
+// least one with a usable log: if only one of the two disks is faulty, the longer usable log is complete.
 func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
 	answers, usable := 0, 0
 	for _, b := range q.Replicas {
@@ -74,15 +82,16 @@ func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
 	return q.Members && answers > 1 && usable > 0
 }
 
-// LogEnd is where a log ends. Of two logs, the one whose last record has the greater leader epoch has more of what was acknowledged,
-// whatever their offsets.
+// LogEnd is the end of a replica's log. Of two logs, the one whose last record has the higher leader epoch has
+// more of the acknowledged records, whatever their offsets.
 type LogEnd struct {
 	Epoch  int32
 	Offset int64
-	Start  int64 // of the log: of two equal ends, the one with the greater start knows of more deletions
-	// Kept: the log has all that it had when its broker was last in sync. Not known after a stop that was not in order.
+	Start  int64 // log start offset; if the ends are equal, the higher start reflects more deletions
+	// Kept means that the log has everything that it had when its broker was last in sync. That is not known
+	// after an unclean shutdown.
 	Kept bool
-	// Failed: the broker cannot use the log, and the rest says nothing.
+	// Failed means that the broker cannot use the log. The other fields are then meaningless.
 	Failed bool
 }
 
@@ -90,7 +99,8 @@ func (a LogEnd) compare(b LogEnd) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Start, b.Start))
 }
 
-// compareMembers is compare for members of ISR and ELR. One that has no records had them all until retention deleted them: its offset tells how far it was.
+// compareMembers is compare for members of the ISR and ELR. An empty log has no epoch, but a member had all
+// records until retention deleted them, so its offset still shows its progress.
 func (a LogEnd) compareMembers(b LogEnd) int {
 	if a.Epoch < 0 || b.Epoch < 0 {
 		return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Epoch, b.Epoch))
@@ -104,21 +114,21 @@ type Limits struct {
 	EntryBytes int
 	// Partitions is how many partitions one request may create.
 	Partitions int
-	// Resources bounds the number of groups, client metrics subscriptions and brokers with settings, that of
-	// entities with client quotas, and that of users' credentials.
+	// Resources bounds each of three counts: the groups, client metrics subscriptions and brokers with settings;
+	// the entities with client quotas; and the user credentials.
 	Resources int
-	// ACLs bounds their number.
+	// ACLs bounds the number of ACLs in the cluster.
 	ACLs int
 }
 
-// DefaultLimits are those of a cluster.
+// DefaultLimits returns the limits that apply in production.
 func DefaultLimits() Limits {
 	return Limits{EntryBytes: metadata.MaxEntryBytes, Partitions: 10_000, Resources: 10_000, ACLs: 100_000}
 }
 
-// Decide returns the records for cmd, and the answer to give when they are applied. Without records, the answer is valid
-// as soon as img is known to be committed. A caller that puts several decisions into one entry makes each on a
-// metadata.Draft with the records of the earlier ones.
+// Decide returns the records for cmd, and the response to send once they are applied. If there are no records,
+// the response is valid as soon as img is known to be committed. To put several decisions into one entry, make
+// each on a metadata.Draft that has the records of the earlier ones.
 func Decide(img *metadata.Image, cmd *clusterv1.Command, env Env) ([]*metadatav1.Record, *clusterv1.Answer) {
 	if answer := retryAnswer(img, cmd); answer != nil {
 		return nil, answer
@@ -241,13 +251,14 @@ func (d *decision) decideMirroring(cmd *clusterv1.Command) (*clusterv1.Answer, *
 // decision gathers the records of one command.
 type decision struct {
 	env Env
-	// img includes the records passed to apply. With the first of them, it becomes the image of draft, which is nil before.
+	// img includes the records passed to apply. The first call of apply creates draft, and points img to its
+	// image.
 	img     *metadata.Image
 	draft   *metadata.Draft
 	records []*metadatav1.Record
 	bytes   int
 	more    bool
-	// dropped, returned and rolledBack are those of election, in the decision about a registration.
+	// dropped, returned and rolledBack are set only by a registration. See the same fields of election.
 	dropped, returned *metadata.Broker
 	rolledBack        []metadata.ID
 }
@@ -300,11 +311,11 @@ func (d *decision) fits(r *metadatav1.Record) bool {
 	return false
 }
 
-// ok is the answer to a command whose answer has no content.
+// ok returns a successful response without content.
 func (d *decision) ok() *clusterv1.Answer { return &clusterv1.Answer{More: d.more} }
 
-// retryAnswer returns the answer to a command that was carried out before, or a refusal if that is not known. It returns
-// nil for a new command.
+// retryAnswer returns the stored response to a command that has already run, or a rejection if it is unknown
+// whether the command has run. It returns nil for a new command.
 func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer {
 	id := cmd.GetRequestId()
 	if !TraitsOf(cmd).Once || id == nil {
@@ -322,8 +333,8 @@ func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer 
 		return refuse(metadata.CodeRequestTimedOut,
 			"request %d of node %d is too old: its response is no longer stored, so its outcome is unknown", id.GetSequence(), id.GetNode())
 	}
-	// The answers of an incarnation are deleted when a newer one appears. A late request of the older one could therefore be
-	// carried out a second time, and would delete the newer one's answers.
+	// The responses of an incarnation are deleted when a newer incarnation appears. A late request of the older
+	// one could therefore run a second time, and would delete the responses of the newer one.
 	if b := img.Broker(id.GetNode()); b != nil && b.Incarnation != incarnation {
 		return refuse(metadata.CodeStaleBrokerEpoch,
 			"the request comes from a process that is not the registered incarnation of node %d; register first", id.GetNode())
@@ -331,22 +342,22 @@ func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer 
 	return nil
 }
 
-// finish adds the record with the answer, and refuses a command whose records do not fit into one entry. A larger entry could
-// not be sent to the other nodes, and would block all entries after it. The answer to a command without records is not kept,
-// because deciding it again does no harm.
+// finish adds the record that stores the response, and rejects a command whose records do not fit into one
+// entry. A larger entry could not be replicated, and would block all later entries. The response to a command
+// without records is not stored, because deciding it again is harmless.
 func (d *decision) finish(cmd *clusterv1.Command, answer *clusterv1.Answer) *metadata.Error {
 	if len(d.records) == 0 {
 		return nil
 	}
 	if TraitsOf(cmd).Once && cmd.GetRequestId() != nil && !answer.GetMore() {
-		// A copy: the caller writes the entry's index into the answer it gives.
+		// Store a copy, because the caller writes the entry's index into the original.
 		d.emit(metadata.NewResult(cmd.GetRequestId(), withNewIndex(answer, 0)))
 	}
 	return d.tooLarge()
 }
 
-// tooLarge returns a refusal if the records so far do not fit into one entry. Commands that can have very many ask for it in between: nothing else is decided
-// meanwhile.
+// tooLarge returns an error if the records so far do not fit into one entry. Commands that can produce very many
+// records call it as they go, because a long decision blocks all other commands.
 func (d *decision) tooLarge() *metadata.Error {
 	if d.bytes <= d.env.Limits.EntryBytes {
 		return nil
@@ -355,7 +366,7 @@ func (d *decision) tooLarge() *metadata.Error {
 		"the request needs %d bytes of metadata, but one log entry holds %d; split it into smaller requests", d.bytes, d.env.Limits.EntryBytes)
 }
 
-// withNewIndex returns a copy of a with another index. The copy shares the content of the answer, which is never changed.
+// withNewIndex returns a copy of a with another index. The copy shares the content, which is immutable.
 func withNewIndex(a *clusterv1.Answer, index uint64) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: a.GetCode(), Message: a.GetMessage(), Index: index, More: a.GetMore(), Kind: a.GetKind()}
 }
@@ -365,7 +376,7 @@ func refuse(code int16, format string, args ...any) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: int32(err.Code), Message: err.Message}
 }
 
-// toID reads 16 bytes.
+// toID converts b to an id, and reports whether b has exactly 16 bytes.
 func toID(b []byte) (metadata.ID, bool) {
 	var id metadata.ID
 	return id, copy(id[:], b) == len(b) && len(b) == len(id)

@@ -15,9 +15,9 @@
 //     shutdown and a new controller's repair differ only in which partitions they pass to it.
 //   - A leader changes the ISR of its partitions with AlterPartition. The same record also completes a
 //     reassignment.
-//   - The records of one decision fit in one entry. The only exceptions are the elections caused by a change to
-//     a broker or to min.insync.replicas. If they need more entries, the response sets More, and the same
-//     command is decided again on the image that results from the first part. Each partition's change is
-//     independent of the others, so the controller may fail in between: the next controller's RepairPartitions
-//     completes the rest.
+//   - The records of one decision fit in one entry. A few commands can change more partitions than that, such as
+//     the elections caused by a change to a broker or to min.insync.replicas. The response then sets More, and
+//     the same command is decided again on the image that results from the first part. Each partition's change
+//     is independent of the others, so the controller may fail in between: the next controller's
+//     RepairPartitions completes the elections.
 package controller

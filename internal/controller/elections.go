@@ -6,9 +6,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// electLeaders makes the elections that a user requests (KIP-183, KIP-460). It elects the preferred replica of each partition. In an unclean
-// election, it elects any available replica of the partitions without a leader, even one that may lack records. Each partition has its own
-// result. A repeated election does no harm, so the answer is not kept.
+// electLeaders runs the elections that a user requests (KIP-183, KIP-460). A preferred election elects the first
+// replica of each partition. An unclean election gives a leaderless partition an available replica, even one
+// that may lack records. Each partition has its own result. A repeated election is harmless, so the response is
+// not stored.
 func (d *decision) electLeaders(c *clusterv1.ElectLeaders) (*clusterv1.Answer, *metadata.Error) {
 	answer := &clusterv1.ElectLeadersAnswer{}
 	for _, t := range c.GetTopics() {
@@ -32,7 +33,8 @@ func (d *decision) electLeaders(c *clusterv1.ElectLeaders) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_ElectLeaders{ElectLeaders: answer}}, nil
 }
 
-// electAllLeaders makes the elections for all partitions, as brokers of earlier versions ask for. Its result leaves out the partitions that needed none.
+// electAllLeaders runs the elections for all partitions, which brokers of earlier releases request. The result
+// omits the partitions that needed no election.
 func (d *decision) electAllLeaders(unclean bool) (topics []*clusterv1.ElectLeadersAnswer_Topic) {
 	for t := range d.img.Topics() {
 		result := &clusterv1.ElectLeadersAnswer_Topic{Name: t.Name}
@@ -48,7 +50,7 @@ func (d *decision) electAllLeaders(unclean bool) (topics []*clusterv1.ElectLeade
 	return topics
 }
 
-// electLeader makes an election for one partition, and returns the result as one of Kafka's error codes.
+// electLeader runs an election for one partition, and returns the result as a Kafka error code.
 func (d *decision) electLeader(t *metadata.Topic, p *metadata.Partition, unclean bool) int16 {
 	e := d.election(t, p)
 	e.unclean, e.preferred, e.requested = unclean, !unclean, true

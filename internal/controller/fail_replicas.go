@@ -8,8 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// failReplicas takes replicas out of service whose broker cannot use their logs: they leave ISR and ELR, and other replicas lead. Then the broker may
-// make the logs anew, which metadata.LostDirectory tells it.
+// failReplicas takes replicas out of service because their broker cannot use the logs. They leave the ISR and
+// ELR, and other replicas take over as leaders. Their directory becomes metadata.LostDirectory, which permits
+// the broker to rebuild the logs.
 func (d *decision) failReplicas(c *clusterv1.FailReplicas) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {
@@ -23,7 +24,9 @@ func (d *decision) failReplicas(c *clusterv1.FailReplicas) (*clusterv1.Answer, *
 	for _, f := range c.GetPartitions() {
 		answer.Codes = append(answer.Codes, int32(d.failReplica(b.ID, f)))
 	}
-	d.more = false // what did not fit has a code: a second decision would find the others changed
+	// Partitions that did not fit have an error code. Deciding the command again would reject the others, whose
+	// leader epochs have changed.
+	d.more = false
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_FailReplicas{FailReplicas: answer}}, nil
 }
 
@@ -37,9 +40,9 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 		return metadata.CodeUnknownTopicOrPartition
 	case !slices.Contains(p.Replicas, broker):
 		return metadata.CodeNotLeaderOrFollower
-	case f.GetLeaderEpoch() > p.LeaderEpoch: // the broker knows a newer image than this controller
+	case f.GetLeaderEpoch() > p.LeaderEpoch: // the broker has a newer image than this controller
 		return metadata.CodeNotController
-	case f.GetLeaderEpoch() < p.LeaderEpoch: // the broker may have made the log anew since
+	case f.GetLeaderEpoch() < p.LeaderEpoch: // the broker may have rebuilt the log since
 		return metadata.CodeFencedLeaderEpoch
 	case f.GetUsable() && !d.election(t, p).canSpare(p, broker):
 		return metadata.CodeEligibleLeadersNotAvailable
@@ -69,8 +72,9 @@ func (e election) canSpare(p *metadata.Partition, broker int32) bool {
 	return p.Leader != metadata.NoLeader && len(others) > 0
 }
 
-// awaitLeader answers for a failed log of a partition that nobody leads. Who leads is found out by comparing the logs, where this one counts as failed. Before
-// that nobody knows whether another one has its records.
+// awaitLeader handles a failed log of a leaderless partition, and always returns an error code. The replica
+// cannot be discarded until an election has compared the logs, in which this one counts as failed. Only then is
+// it known whether another replica has its records.
 func (d *decision) awaitLeader(topic metadata.ID, p *metadata.Partition, broker int32, e election) int16 {
 	if !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(b int32) bool { return b != broker && e.mayLead(p, b) }) {
 		return metadata.CodeEligibleLeadersNotAvailable
@@ -83,11 +87,12 @@ func (d *decision) awaitLeader(topic metadata.ID, p *metadata.Partition, broker 
 	return metadata.CodeRequestTimedOut
 }
 
-// withoutLog returns the state of p after the loss of a broker's log, and false if the log may be the last one with all records: a restart may recover it, so
-// it must not make room for an empty one. Where an unclean election is allowed, another replica that is available is enough,
-// unless a reassignment is still adding it.
+// withoutLog returns the state of p after the loss of a broker's log. It returns false if that log may be the
+// last one with all records: a restart may recover it, so it must not be replaced by an empty log. If unclean
+// elections are enabled, any other available replica is enough, unless a reassignment is still adding it.
 //
-// A new leader epoch begins, also if the leader stays: it must forget how far the log had come. Otherwise it could take the empty log into the ISR.
+// A new leader epoch starts even if the leader stays, so that the leader forgets the progress of the lost log.
+// Otherwise it could add the empty log to the ISR.
 func (d *decision) withoutLog(t *metadata.Topic, p *metadata.Partition, broker int32) (n metadata.Partition, ok bool) {
 	lost := *p
 	lost.Directories = replaced(p, broker, metadata.LostDirectory)

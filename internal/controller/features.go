@@ -25,7 +25,7 @@ func (d *decision) updateFeatures(c *clusterv1.UpdateFeatures) (*clusterv1.Answe
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "duplicate feature %s in the request", u.GetName())
 		}
 		seen[u.GetName()] = true
-		if u.GetName() == metadata.MetadataVersion { // the others depend on the level that the request gives it
+		if u.GetName() == metadata.MetadataVersion { // first, because the other features depend on its new level
 			updates = append([]*clusterv1.UpdateFeatures_Update{u}, updates...)
 		} else {
 			updates = append(updates, u)
@@ -100,7 +100,7 @@ func (d *decision) rejectRaise(name string, level int32) string {
 	return ""
 }
 
-// setLevel gives the cluster the level of a feature.
+// setLevel sets the level of a feature, and emits the records that the new level requires.
 func (d *decision) setLevel(name string, level int32) {
 	replicated := d.img.Replicates()
 	d.emitAndApply(metadata.FeatureRecord(name, level))
@@ -112,7 +112,8 @@ func (d *decision) setLevel(name string, level int32) {
 	}
 }
 
-// unsupported returns why a release with these features cannot run at a level, or "". The text has no subject.
+// unsupported returns why a release with these features cannot run at a level, or "". The text starts with a
+// verb, and the caller supplies the subject.
 func unsupported(features []metadata.FeatureRange, name string, level int32) string {
 	for _, f := range features {
 		if f.Name != name {

@@ -10,8 +10,8 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// CheckKafkaData rejects a node with Kafka's data if img may lack its topics, because the node would set their logs
-// aside. data is nil for any other node.
+// CheckKafkaData rejects a node with Kafka's data if img may lack some of its topics, because the node would
+// treat their logs as strays. data is nil for a node without Kafka's data.
 func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) *metadata.Error {
 	own, imported := data.GetMetadataEnd(), img.KafkaOrigin().GetMetadataEnd()
 	switch {

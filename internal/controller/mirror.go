@@ -18,7 +18,8 @@ const (
 	maxPatternBytes   = 1000
 )
 
-// mirrorName excludes dots and capitals, because the name is part of a property name and of an environment variable.
+// mirrorName excludes dots and uppercase letters, because the name is part of a property name and of an
+// environment variable.
 var mirrorName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
 func (d *decision) putMirror(c *clusterv1.PutMirror) (*clusterv1.Answer, *metadata.Error) {
@@ -121,7 +122,8 @@ func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *me
 	return nil
 }
 
-// checkMirroredProperties rejects a client's change that the mirror would revert, and that could remove records until then.
+// checkMirroredProperties rejects a client's change of a property that the mirror copies. The mirror would
+// revert the change, but until then it could delete records.
 func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error {
 	t := d.img.TopicByName(c.GetName())
 	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || !t.Mirroring() {

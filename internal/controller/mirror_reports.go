@@ -33,8 +33,8 @@ func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *
 	return d.ok(), nil
 }
 
-// confirmTruncation starts the copying when all replicas have truncated. One that was added since has only the leader's
-// records, and one that was removed does not count.
+// confirmTruncation records that a broker has truncated its log, and starts copying once all replicas have.
+// Replicas that were added since have only the leader's records, and removed replicas are not waited for.
 func (d *decision) confirmTruncation(topic metadata.ID, p *metadata.Partition, broker int32) {
 	state := proto.CloneOf(p.Mirror())
 	state.Unconfirmed = without(state.GetUnconfirmed(), func(b int32) bool { return b == broker || !slices.Contains(p.Replicas, b) })

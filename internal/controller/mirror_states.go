@@ -23,7 +23,8 @@ const (
 	failedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 )
 
-// transition is the effect of an action on a topic. A topic in a state of done needs no change.
+// transition is the effect of an action on a topic. A topic in one of the from states changes to the state to. A
+// topic in one of the done states needs no change.
 type transition struct {
 	to         clusterv1.MirrorState
 	from, done []clusterv1.MirrorState
@@ -119,15 +120,17 @@ func (d *decision) namedMirrorTopics(m *clusterv1.Mirror, names []string, change
 	return topics, nil
 }
 
-// stateRecord sets the state of a topic. Each state has a later time, by which FinishPromotion identifies it.
+// stateRecord returns the record that sets the state of a topic. SinceMs strictly increases, so that
+// FinishPromotion can use it to identify the state.
 func (d *decision) stateRecord(t *metadata.Topic, state clusterv1.MirrorState, reason string, now int64) *metadata.Record {
 	n := proto.CloneOf(t.Mirror)
 	n.State, n.Reason, n.SinceMs = state, metadata.Clip(reason), max(now, d.img.NowMillis(), n.GetSinceMs()+1)
 	return metadata.MirrorTopicRecord(t.ID, n)
 }
 
-// sealRecords end the copying of a topic. A promotion passes the source's ends at a time. A partition that is still
-// truncating keeps its leader's log: replicas then differ only in their ends, because nothing was copied yet.
+// sealRecords returns the records that end the copying of a topic. For a promotion, ends are the source's log
+// ends at the time now; for a failover, ends is nil. A partition that is still truncating keeps its leader's
+// log. Its replicas then differ only in their ends, because nothing was copied yet.
 func (d *decision) sealRecords(t *metadata.Topic, ends []*clusterv1.MirrorPoint, now int64) (recs []*metadata.Record) {
 	for i, p := range t.Partitions {
 		progress := p.Mirror().GetProgress()

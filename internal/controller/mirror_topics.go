@@ -148,7 +148,7 @@ func sourceConfigs(from *clusterv1.MirrorSourceTopic) *clusterv1.AlterConfigs_Re
 	return r
 }
 
-// startCopying begins to mirror the new partitions of a topic, from an index on.
+// startCopying starts mirroring the partitions of a topic whose index is first or higher.
 func (d *decision) startCopying(topic metadata.ID, first int, from *clusterv1.MirrorSourceTopic) {
 	for _, p := range slices.Clone(d.img.TopicByID(topic).Partitions[first:]) {
 		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}
@@ -156,8 +156,8 @@ func (d *decision) startCopying(topic metadata.ID, first int, from *clusterv1.Mi
 	}
 }
 
-// phaseRecords set the mirror state of a partition, in a new leader epoch of at least minEpoch. The new epoch fences
-// whatever a replica has begun in the previous phase.
+// phaseRecords returns the records that set the mirror state of a partition, in a new leader epoch of at least
+// minEpoch. The new epoch fences any work that a replica started in the previous phase.
 func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state *clusterv1.MirrorPartition, minEpoch int32) []*metadata.Record {
 	n := *p
 	n.LeaderEpoch, n.PartitionEpoch = max(p.LeaderEpoch+1, minEpoch), p.PartitionEpoch+1
@@ -208,7 +208,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	return d.ok(), nil
 }
 
-// knownPoint copies a point without the fields of a newer version, which must not get into the log.
+// knownPoint copies a point without any unknown fields from a newer release, which must not enter the log.
 func knownPoint(p *clusterv1.MirrorPoint) *clusterv1.MirrorPoint {
 	return &clusterv1.MirrorPoint{Offset: p.GetOffset(), LeaderEpoch: p.GetLeaderEpoch()}
 }

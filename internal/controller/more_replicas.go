@@ -8,11 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// usualFactor is the replication factor of topics for which none is configured, in a cluster with that many nodes.
+// usualFactor is the default replication factor, if the cluster has at least that many nodes.
 const usualFactor = 3
 
-// MoreReplicas returns reassignments for the partitions of a topic that have fewer replicas than the cluster would give them today, nil if there are none to
-// begin. No more than atOnce partitions are on their way at a time, without those that wait for a node that is down.
+// MoreReplicas returns reassignments for the partitions of a topic that have fewer replicas than the cluster
+// would give them now, or nil if there are none to start. It keeps at most atOnce partitions in reassignment,
+// not counting those that wait for a node that is down.
 func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.AlterPartitionReassignments {
 	t := img.TopicByName(topic)
 	if t == nil || !img.Replicates() {
@@ -46,8 +47,9 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 	}
 }
 
-// wantedFactor returns how many replicas p can have at present, up to usualFactor: only a node that is up gets one. A replica on a founder that has not registered
-// yet does not count, because no plan can keep it. Nor does one on a draining node, or no node would be left to replace it.
+// wantedFactor returns how many replicas p can have now, up to usualFactor or its current number. Only an active
+// node gets a new replica. A replica on an initial voter that has not registered does not count, because no plan
+// can keep it. Nor does a replica on a draining node, or no node would be left to replace it.
 func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
 	n := 0
 	for _, b := range img.Brokers() {

@@ -8,12 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// Mutations is a client's quota for changes of partitions (KIP-599): each created or deleted partition takes a token. A command is
-// carried out if there is any token left, however many tokens it takes.
+// Mutations is a client's partition mutation quota (KIP-599). Each created or deleted partition takes a token.
+// An operation runs if the balance is not negative, however many tokens it takes.
 type Mutations struct {
-	Left float64 // tokens left when the command came; below 0 the client has exceeded its quota
+	Left float64 // tokens left before the command; negative if the client has exceeded its quota
 	Rate float64 // new tokens per second
-	// Strict: without a token left, the command is refused. Otherwise it is carried out, and the client is throttled.
+	// Strict means that a client over its quota is rejected. Otherwise its command runs, and it is throttled.
 	Strict bool
 
 	// Done is how many partitions the decision creates and deletes.
@@ -22,7 +22,7 @@ type Mutations struct {
 	refused bool
 }
 
-// countMutations counts created or deleted partitions, or refuses the command if the client must wait.
+// countMutations counts created or deleted partitions, or returns an error if the client must wait.
 func (d *decision) countMutations(partitions int) *metadata.Error {
 	m := d.env.Mutations
 	if m == nil {
@@ -39,12 +39,12 @@ func (d *decision) countMutations(partitions int) *metadata.Error {
 
 func (m *Mutations) left() float64 { return m.Left - float64(m.Done) }
 
-// wait returns how many milliseconds it takes until there is a token again.
+// wait returns the milliseconds until the balance is no longer negative.
 func (m *Mutations) wait() int32 {
 	return int32(min(math.Ceil(1000*-m.left()/m.Rate), math.MaxInt32))
 }
 
-// throttle sets how long the client must wait in the answer.
+// throttle sets the throttle time of a response.
 func (m *Mutations) throttle(a *clusterv1.Answer) {
 	if m != nil && m.left() < 0 && (m.refused || !m.Strict) {
 		a.ThrottleMs = m.wait()

@@ -76,7 +76,8 @@ func (d *decision) setNodeState(id int32, state metadata.NodeState) {
 	}
 }
 
-// strandedPartitions lists the partitions of draining nodes that only a draining node that is down could lead.
+// strandedPartitions lists the leaderless partitions of nodes for which every replica that could lead is on a
+// node that is both draining and down.
 func (d *decision) strandedPartitions(nodes []int32) (names []string) {
 	mayReturn := func(id int32) bool {
 		b := d.img.Broker(id)
@@ -93,8 +94,8 @@ func (d *decision) strandedPartitions(nodes []int32) (names []string) {
 	return slices.Compact(names)
 }
 
-// noteEmptied records which of the nodes an operator's reassignments leave without replicas, so that the balancer
-// does not refill them, and which nodes an operator has given replicas again.
+// noteEmptied marks the nodes that an operator's reassignments leave without replicas, so that the balancer does
+// not refill them. It clears the mark of the nodes to which the operator has assigned replicas again.
 func (d *decision) noteEmptied(losing, gaining map[int32]bool) {
 	for _, b := range d.img.Brokers() {
 		switch state := d.img.NodeState(b.ID); {

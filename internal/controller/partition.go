@@ -12,26 +12,29 @@ import (
 
 // election derives the new state of a partition from the state of the brokers.
 type election struct {
-	// broker finds a broker in the state after the command.
+	// broker looks up a broker in the state after the command.
 	broker func(id int32) *metadata.Broker
-	// absent are those of Env.
+	// absent is Env.Absent.
 	absent map[int32]bool
-	// minISR is the partition's min ISR; 0 below metadata.LevelReplication, where nothing is eligible beside the ISR.
+	// minISR is the partition's min ISR. It is 0 below metadata.LevelReplication, where there is no ELR.
 	minISR int
-	// unclean: a replica that may lack records may lead.
+	// unclean allows the election of a replica that may lack records.
 	unclean bool
-	// requested: an operator has requested the election.
+	// requested means that an operator has requested the election.
 	requested bool
-	// preferred: the first replica becomes the leader if it can, even if another one leads.
+	// preferred elects the first replica if it is in sync, even if the partition has another leader.
 	preferred bool
-	// dropped is a broker that has returned from an unclean stop; nil for none. It may have lost acknowledged records of partitions that
-	// are not durable.
+	// dropped is the broker that is registering, if it may have lost unflushed writes; otherwise nil. It may
+	// lack acknowledged records of partitions that are not durable.
 	dropped *metadata.Broker
-	// returned is a broker that has returned from a stop that was not in order; nil for none.
+	// returned is the broker that is registering, if it did not shut down cleanly; otherwise nil. Unlike
+	// dropped, it is also set if only the process crashed, and the page cache survived.
 	returned *metadata.Broker
-	// rolledBack are data directories that have returned in an older state. Their replicas have lost records of durable partitions too.
+	// rolledBack has the data directories that were replaced by an older copy. Their replicas may lack records
+	// even of durable partitions.
 	rolledBack []metadata.ID
-	// logEnds returns the log ends of replicas of p, as Env.LogEnds does; nil if that is. It fills in what q says of the partition.
+	// logEnds calls Env.LogEnds with the topic, index and leader epoch of p filled in. It is nil if Env.LogEnds
+	// is.
 	logEnds func(p *metadata.Partition, q Inquiry) (map[int32]LogEnd, bool)
 }
 
@@ -39,28 +42,35 @@ type election struct {
 // replicas that is available:
 //
 //  0. with preferred, the first replica, if it is in the ISR;
-//  1. the present leader, unless its disk is slow or nearly full and that of another member of the ISR is not;
-//  2. a member of the ISR, in the order of the replicas, and such a one last; but not if nobody leads;
-//  3. a member of ISR or ELR, after a comparison of their logs;
-//  4. the last known leader, if ISR and ELR are empty and only one is known;
-//  5. with unclean, any of uncleanCandidates, in the order of the replicas.
+//  1. the current leader, unless its disk is slow or nearly full and another ISR member has a healthy disk;
+//  2. a member of the ISR, in replica order with unhealthy disks last, unless the partition is leaderless;
+//  3. a member of the ISR or ELR, after a comparison of their logs;
+//  4. the last known leader, if the ISR and ELR are empty and only one is known;
+//  5. with unclean, any of uncleanCandidates, in replica order.
 //
-// A replica is available if its broker is registered, neither fenced nor shutting down, and its directory is online. One whose broker is absent is not
-// elected, and leads on if it leads.
-// A leader that is shutting down stays the leader while the ISR has no other. Elections 4 and 5 are unclean: they take the replica with the
-// greatest log end where that is known, the ISR then has only the leader, and the partition is marked as recovering.
+// A replica is available if its broker is registered, neither fenced nor shutting down, and its directory is
+// online. An absent broker is not elected, but keeps a leadership that it has. A leader that is shutting down
+// stays the leader while no other ISR member can take over.
 //
-// If there is a leader, fenced brokers and those that are shutting down leave the ISR. They stay eligible if the ISR becomes smaller than the
-// min ISR, because nothing is committed then. Brokers whose disks do not keep up leave it too, as far as the min ISR allows. If there is no leader, ISR and
-// ELR stay as they are: no record can be committed, so every member remains complete, and the first one to return may lead. A replica on a lost directory always leaves, even as the last member. The last one to
-// leave is remembered as the last known leader, in case its disk comes back.
+// Elections 4 and 5 are unclean, and so is 3 if the comparison is inconclusive. They choose the replica with the
+// highest log end, if the log ends are known. The ISR then has only the leader, and the partition is marked as
+// recovering.
 //
-// Nobody leaves the ISR beside a leader that is absent either. After all nodes have lost their power, the first one to return would otherwise leave it to
-// others that have not returned, and that nobody needs.
+// If there is a leader, brokers that are fenced or shutting down leave the ISR. If the ISR falls below the min
+// ISR they join the ELR, because nothing is committed then. Brokers whose disks do not keep up also leave, as
+// far as the min ISR allows. If there is no leader, the ISR and ELR do not change: no record can be committed,
+// so every member remains complete and may lead when it returns. A replica on a lost directory always leaves,
+// even as the last member. The last member to leave becomes the last known leader, in case its disk comes back.
 //
-// The logs are compared because a member that returns may have lost records without knowing: its disk may be an older copy. Beside a leader all members of the
-// ISR have been in sync since they returned, because a broker that registers leaves the ISR. Where it cannot, nobody leads: so it is when all are down, and
-// an absent leader is given up when a member returns. After the comparison the leader is alone in the ISR, and the others enter it when they have its records.
+// The ISR does not shrink while the leader is absent either. After a power failure of all nodes, the first
+// broker to return would otherwise leave the ISR, and the partition would needlessly depend on brokers that are
+// still down.
+//
+// Logs are compared because a returning member may have lost records without knowing it: its disk may be an
+// older copy. While there is a leader, every ISR member has been in sync since it last started, because a broker
+// that registers leaves the ISR. If it cannot leave, the partition has no leader: either all members are down,
+// or the absent leader is deposed when a member returns. After the comparison the leader is alone in the ISR,
+// and the other replicas rejoin once they have its records.
 func (e election) next(p *metadata.Partition) (n metadata.Partition, changed bool) {
 	n = *p
 	n.ISR, n.ELR = e.intact(p, p.ISR), e.intact(p, p.ELR)
@@ -92,8 +102,9 @@ func (e election) next(p *metadata.Partition) (n metadata.Partition, changed boo
 	return n, true
 }
 
-// intact returns the members of p's ISR or ELR that have not lost their records. A node that comes back from an unclean stop may have lost
-// some, unless the partition is durable. The only replica of a partition stays: what it has lost is nowhere else.
+// intact returns the members of p's ISR or ELR that have not lost records. A broker that returns from an unclean
+// shutdown may have lost some, unless the partition is durable. The only replica of a partition stays, because
+// what it has lost exists nowhere else. Without an ELR, the last member of the ISR stays too.
 func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	members = without(members, func(b int32) bool { return e.lost(p, b) })
 	if len(p.Replicas) == 1 || e.minISR == 0 && len(members) == 1 {
@@ -137,7 +148,7 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 		}
 	}
 	if b := e.broker(p.Leader); leads && b != nil && !b.Fenced {
-		return p.Leader, false // it is shutting down, and there is no other member to take over
+		return p.Leader, false // it is shutting down, but no other member can take over
 	}
 	members := slices.Concat(p.ISR, p.ELR)
 	if there := without(inOrder(p.Replicas, members), func(b int32) bool { return !e.mayLead(p, b) }); len(there) > 0 {
@@ -163,13 +174,15 @@ func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
 	return original
 }
 
-// givenUp reports whether p's leader, which is absent, loses the leadership because a member of the ISR returns.
+// givenUp reports whether p's leader is absent, and is deposed because another ISR member is returning.
 func (e election) givenUp(p *metadata.Partition) bool {
 	return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)
 }
 
-// complete returns the one of there, the available members of ISR and ELR, that has all records. Further ones are down. While it is not known which one has,
-// nobody leads. After a while the best of there is taken, and may lack records. Where any replica may lead, nobody is waited for.
+// complete elects the replica that has all records. there lists the available members of the ISR and ELR, and
+// down counts the unavailable ones. The partition has no leader until the log ends identify a complete replica.
+// After a timeout the best available member is elected uncleanly. With e.unclean, members that are down are not
+// waited for.
 func (e election) complete(p *metadata.Partition, there []int32, down int) (leader int32, unclean bool) {
 	if e.logEnds == nil || len(there)+down == 1 {
 		return there[0], false
@@ -197,7 +210,8 @@ func (e election) complete(p *metadata.Partition, there []int32, down int) (lead
 	return leader, !q.Enough(ends)
 }
 
-// better reports whether a is to lead rather than b, by their log ends. Of those that have kept their logs each has all records.
+// better reports whether a is a better leader than b, judging by their log ends. Kept logs all have every
+// record, so only the health of the disk decides between them.
 func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	x, answered := ends[a]
 	y, other := ends[b]
@@ -213,8 +227,9 @@ func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	return e.broker(a).Sound() && !e.broker(b).Sound()
 }
 
-// longest returns the available replica with the greatest log end, or the first available one of candidates if the log ends are not
-// asked for. While they are not known yet, nobody leads. Where any replica may lead, those that are down are not waited for.
+// longest returns the available replica with the highest log end. If log ends are not collected, or none is
+// usable, it returns the first available one of candidates. It returns no leader while the log ends are pending.
+// With e.unclean, replicas that are down are not waited for.
 func (e election) longest(p *metadata.Partition, candidates []int32) (leader int32, found bool) {
 	if e.logEnds != nil && len(p.Replicas) > 1 {
 		asked := without(p.Replicas, func(b int32) bool { return e.lost(p, b) || e.unclean && !e.mayLead(p, b) })
@@ -231,12 +246,15 @@ func (e election) longest(p *metadata.Partition, candidates []int32) (leader int
 		}
 		added := func(b int32) bool { return slices.Contains(p.Adding, b) }
 		if !e.unclean && leader != metadata.NoLeader && added(leader) && slices.ContainsFunc(asked, func(b int32) bool { return ends[b].Failed && !added(b) }) {
-			return metadata.NoLeader, false // it may have no more than a beginning of what the failed log had, which a restart may recover
+			// The new replica may have only the start of the failed log, which a restart may still recover.
+			return metadata.NoLeader, false
 		}
 		if slices.ContainsFunc(e.uncleanCandidates(p), usable) {
 			return leader, true
 		}
-		if leader != metadata.NoLeader { // only an operator may elect it, which requires a partition without a leader
+		// Only replicas that are being added are usable. Electing one takes an operator's request, which
+		// requires a leaderless partition, so do not fall back to a failed log.
+		if leader != metadata.NoLeader {
 			candidates = without(candidates, func(b int32) bool { return ends[b].Failed })
 		}
 	}
@@ -264,8 +282,8 @@ func (e election) available(p *metadata.Partition, b int32) bool {
 	return ok && broker != nil && broker.Active() && broker.Online(dir)
 }
 
-// activeISR returns the ISR without fenced brokers and those that are shutting down; the leader need not wait for them. Nor need it wait for those whose disks
-// do not keep up, as long as the min ISR is there.
+// activeISR returns the ISR without the brokers that are fenced or shutting down, so that the leader need not
+// wait for them. It also removes brokers whose disks do not keep up, as far as the min ISR allows.
 func (e election) activeISR(p *metadata.Partition) []int32 {
 	isr := without(p.ISR, func(b int32) bool {
 		broker := e.broker(b)
@@ -279,8 +297,8 @@ func (e election) activeISR(p *metadata.Partition) []int32 {
 	return isr
 }
 
-// eligible returns the ELR of p: those of isr and elr, its members before a change, that are not in its ISR. It is empty while the ISR has the
-// min ISR, because records are committed without the others then.
+// eligible returns the ELR of p: the members of the previous isr and elr that are not in p's ISR. The ELR is
+// empty while the ISR has at least the min ISR, because records are then committed without the other replicas.
 func (e election) eligible(p *metadata.Partition, isr, elr []int32) (list []int32) {
 	if len(p.ISR) >= e.minISR {
 		return nil
@@ -293,7 +311,7 @@ func (e election) eligible(p *metadata.Partition, isr, elr []int32) (list []int3
 	return list
 }
 
-// election returns an election for p, a state of a partition of t.
+// election returns an election for p, which is a current or proposed state of a partition of t.
 func (d *decision) election(t *metadata.Topic, p *metadata.Partition) election {
 	e := election{broker: d.img.Broker, absent: d.env.Absent, unclean: d.uncleanElection(t), dropped: d.dropped, returned: d.returned, rolledBack: d.rolledBack}
 	if d.img.Replicates() {
@@ -303,7 +321,7 @@ func (d *decision) election(t *metadata.Topic, p *metadata.Partition) election {
 		e.logEnds = func(p *metadata.Partition, q Inquiry) (map[int32]LogEnd, bool) {
 			q.Topic, q.Partition, q.LeaderEpoch = t.ID, p.Index, p.LeaderEpoch
 			if p.Leader != metadata.NoLeader {
-				q.LeaderEpoch++ // it loses its leader now
+				q.LeaderEpoch++ // this decision removes the leader, which starts a new epoch
 			}
 			return d.env.LogEnds(q)
 		}
@@ -311,14 +329,14 @@ func (d *decision) election(t *metadata.Topic, p *metadata.Partition) election {
 	return e
 }
 
-// elect adds the change of a partition that next returns. It returns false if the entry is full and the partition stays
-// unchanged.
+// elect runs an election for p, and emits the change, if any. It returns false if the change does not fit into
+// the entry.
 func (d *decision) elect(t *metadata.Topic, p *metadata.Partition) bool {
 	n, changed := d.election(t, p).next(p)
 	return !changed || d.change(t, p, &n)
 }
 
-// change adds the record that makes n of p. It returns false if the entry is full.
+// change emits the record that turns p into n. It returns false if the entry is full.
 func (d *decision) change(t *metadata.Topic, p, n *metadata.Partition) bool {
 	r := d.changeRecord(t.ID, p, *n)
 	if !d.fits(r) {
@@ -356,7 +374,9 @@ func (d *decision) changeRecord(topic metadata.ID, p *metadata.Partition, n meta
 	if !slices.Equal(n.LastKnownELR, p.LastKnownELR) {
 		c.LastKnownElr = &metadatav1.PartitionChange_Nodes{Ids: n.LastKnownELR}
 	}
-	if n.Recovering != p.Recovering || unclean { // each unclean election can be told by its record, also one after another
+	// The record of every unclean election sets Recovery, even if the partition was already recovering, so that
+	// each one can be detected.
+	if n.Recovering != p.Recovering || unclean {
 		state := metadatav1.Recovery_RECOVERY_NONE
 		if n.Recovering {
 			state = metadatav1.Recovery_RECOVERY_RECOVERING

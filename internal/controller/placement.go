@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// checkFactor refuses more than one replica below metadata.LevelReplication.
+// checkFactor rejects more than one replica below metadata.LevelReplication.
 func (d *decision) checkFactor(factor int) *metadata.Error {
 	if factor <= 1 || d.img.Replicates() {
 		return nil
@@ -45,14 +45,15 @@ func (d *decision) newReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32, *met
 	return d.place(int(partitions), int(factor))
 }
 
-// defaultFactor returns the replication factor of a topic that names none. What is configured is for the topics of users.
+// defaultFactor returns the replication factor of a topic that specifies none. The configured default does not
+// apply to internal topics.
 func (d *decision) defaultFactor(internal bool) int32 {
 	switch {
 	case !d.img.Replicates():
 		return 1
 	case d.env.ReplicationFactor > 0 && !internal:
 		return d.env.ReplicationFactor
-	case internal: // it cannot wait for a cordoned node, and gets its missing replicas later
+	case internal: // an internal topic cannot wait for a cordoned node, and gets its missing replicas later
 		up, down := d.nodes()
 		return int32(min(usualFactor, max(1, len(up)+len(down))))
 	}
@@ -80,7 +81,7 @@ func (d *decision) assignedReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32,
 	return replicas, sameFactor(replicas, len(replicas[0]))
 }
 
-// sameFactor refuses assignments in which not every partition has the given number of replicas.
+// sameFactor returns an error unless every partition has factor replicas.
 func sameFactor(replicas [][]int32, factor int) *metadata.Error {
 	for _, r := range replicas {
 		if len(r) != factor {
@@ -110,8 +111,9 @@ func (d *decision) checkAssignment(partition int32, brokers, current []int32) *m
 	return d.checkFactor(len(brokers))
 }
 
-// newPartition returns the first state of a partition of t. It has no records yet, so all replicas on active brokers are in
-// sync, and have flushed all that there is. The first of them leads. While there are fewer than the min ISR nothing is committed, so the others are eligible.
+// newPartition returns the initial state of a partition of t. It has no records yet, so all replicas on active
+// brokers are in sync and fully flushed. The first of them leads. If they are fewer than the min ISR, nothing
+// can be committed, so the other replicas form the ELR.
 func (d *decision) newPartition(t *metadata.Topic, index int32, replicas []int32) (*metadata.Partition, *metadata.Error) {
 	p := &metadata.Partition{Index: index, Replicas: replicas, Directories: make([]metadata.ID, len(replicas)), Durable: len(replicas) > 1 && d.img.Replicates()}
 	for _, id := range replicas {

@@ -6,8 +6,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// Misplaced lists the partitions that another broker leads than their first replica, which could. Brokers that lead all but percent of the partitions
-// that prefer them are left alone, and so are partitions whose replicas are about to change.
+// Misplaced lists the partitions whose preferred replica could lead but does not. It skips partitions that are
+// being reassigned, and brokers for which at most percent of the partitions that prefer them have another
+// leader.
 func Misplaced(img *metadata.Image, percent int) (list []*clusterv1.ElectLeaders_Topic) {
 	if !img.Replicates() {
 		return nil

@@ -29,11 +29,11 @@ func (d *decision) allocateProducerIDs(c *clusterv1.AllocateProducerIds) (*clust
 // maxJumpTarget keeps producer ids exact in JSON parsers and in clients whose numbers are floats.
 const maxJumpTarget = 1 << 53
 
-// producerIDJump returns the record that continues the producer ids at a random place above next.
+// producerIDJump returns the record that advances the next producer id to a random value above next.
 //
-// Every cluster counts from 0, and a copy counts on from its original. A log that has batches of both would take
-// those of a new producer for retries, and drop them. A jump uses a fraction of the remaining ids, at first between
-// 2^41 and 2^48, so that copies of copies do not exhaust them.
+// Every cluster counts from 0, and a copy continues from the count of its original. In a log with batches from
+// both, a new producer's batches could be mistaken for retries and dropped. A jump uses a fraction of the
+// remaining ids, initially between 2^41 and 2^48, so that copies of copies do not exhaust them.
 func (d *decision) producerIDJump(next int64) *metadatav1.Record {
 	if span := (maxJumpTarget - next) / 32; span > 0 {
 		least := span / 128

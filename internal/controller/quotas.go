@@ -13,8 +13,8 @@ import (
 // maxQuotaName is the longest name of a user, client id or address with a quota.
 const maxQuotaName = 1 << 10
 
-// alterClientQuotas changes the quotas of each entity; a refusal concerns only its own entity. Setting a value twice does no harm,
-// so the answer is not kept.
+// alterClientQuotas changes the quotas of entities, each with its own result. Setting a value twice is harmless,
+// so the response is not stored.
 func (d *decision) alterClientQuotas(c *clusterv1.AlterClientQuotas) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireFeature("client quotas", metadata.MetadataVersion, metadata.LevelQuotas); err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func (d *decision) alterClientQuotas(c *clusterv1.AlterClientQuotas) (*clusterv1
 		case err != nil:
 			result.Code, result.Message = int32(err.Code), err.Message
 		case rec != nil && !c.GetValidateOnly():
-			d.emitAndApply(rec) // the limit for the next entity includes this one
+			d.emitAndApply(rec) // so that this entity counts toward the limit for the next one
 		}
 		answer.Results = append(answer.Results, result)
 	}
@@ -75,7 +75,7 @@ func (d *decision) alterQuotas(e *clusterv1.AlterClientQuotas_Entry) (*metadatav
 	return metadata.ClientQuotaRecord(entity, changes), nil
 }
 
-// checkQuotaEntity returns a refusal if an entity cannot have quotas.
+// checkQuotaEntity returns an error if an entity cannot have quotas.
 func checkQuotaEntity(e *clusterv1.QuotaEntity) *metadata.Error {
 	invalid := func(format string, args ...any) *metadata.Error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, format, args...)

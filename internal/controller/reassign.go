@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// alterPartitionReassignments begins, changes and cancels reassignments: moves of partitions to other replicas (KIP-455, KIP-860). Each partition
-// has its own result.
+// alterPartitionReassignments starts, changes and cancels reassignments (KIP-455, KIP-860). Each partition has
+// its own result.
 func (d *decision) alterPartitionReassignments(c *clusterv1.AlterPartitionReassignments) (*clusterv1.Answer, *metadata.Error) {
 	if !d.img.Replicates() {
 		return nil, &metadata.Error{Code: metadata.CodeUnsupportedVersion, Message: NoReassignments()}
@@ -48,7 +48,7 @@ func (d *decision) target(topic string, index int32) []int32 {
 	return nil
 }
 
-// addMissing adds to a set the nodes of list that others lacks.
+// addMissing adds to set the nodes that are in list but not in others.
 func addMissing(set map[int32]bool, list, others []int32) {
 	for _, id := range list {
 		if !slices.Contains(others, id) {
@@ -57,13 +57,14 @@ func addMissing(set map[int32]bool, list, others []int32) {
 	}
 }
 
-// NoReassignments says why a cluster below metadata.LevelReplication cannot change replicas, and what to do.
+// NoReassignments returns the error message for a reassignment below metadata.LevelReplication.
 func NoReassignments() string {
 	return fmt.Sprintf("partition reassignment requires %s=%d; upgrade all nodes, then run 'chronik-server cluster upgrade'",
 		metadata.MetadataVersion, metadata.LevelReplication)
 }
 
-// reassign changes the replicas of one partition, as far as that is possible at once.
+// reassign starts, changes or cancels the reassignment of one partition. It completes the reassignment
+// immediately if the target replicas are ready.
 func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignments_Partition, c *clusterv1.AlterPartitionReassignments) *metadata.Error {
 	t := d.img.TopicByName(topic)
 	if t == nil || a.GetIndex() < 0 || int(a.GetIndex()) >= len(t.Partitions) {
@@ -86,7 +87,7 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 			"the replication factor of %s-%d is %d, but %d replicas were requested, and the request does not allow changing the replication factor", t.Name, p.Index, factor, len(target))
 	}
 	n := withTarget(p, target)
-	onlyEligible := len(n.ISR) == 0 && len(p.ELR) > 0 // nobody else has all records
+	onlyEligible := len(n.ISR) == 0 && len(p.ELR) > 0 // only the members of the ELR have all records
 	if isr := min(d.img.MinISR(t, n), len(p.ISR)); len(n.ISR) < isr || len(inOrder(n.Replicas, p.LastKnownELR)) < len(p.LastKnownELR) ||
 		onlyEligible && len(inOrder(n.Replicas, p.ELR)) == 0 {
 		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment,
@@ -114,8 +115,9 @@ func replicasBefore(p *metadata.Partition) []int32 {
 	return without(p.Replicas, func(b int32) bool { return slices.Contains(p.Adding, b) })
 }
 
-// withTarget returns p on its way to the replicas in target. Until they are in sync, it also has the replicas from before its first reassignment.
-// Replicas that an earlier reassignment was adding and that are not in target are given up at once.
+// withTarget returns p being reassigned to target. Until the reassignment ends, the partition also keeps its
+// original replicas. Replicas that an earlier reassignment was adding are dropped immediately, unless they are
+// in target.
 func withTarget(p *metadata.Partition, target []int32) *metadata.Partition {
 	before := replicasBefore(p)
 	n := *p
@@ -136,9 +138,9 @@ func directoriesOf(p *metadata.Partition, replicas []int32) []metadata.ID {
 	return dirs
 }
 
-// endReassignment leaves n only the replicas of its reassignment's target, if these are ready to go on alone: those that were added are in sync, and
-// enough of all to commit records. A partition that is to have fewer replicas than before waits for each of them, so that it does not lose a
-// complete copy for one that is not.
+// endReassignment completes the reassignment of n in place, if the target replicas are ready: all added replicas
+// are in sync, and the remaining ISR meets the min ISR. If the replication factor decreases, every target
+// replica must be in sync, so that a complete copy is not dropped in favor of an incomplete one.
 func (d *decision) endReassignment(t *metadata.Topic, n *metadata.Partition) {
 	if !reassigned(n) {
 		return
@@ -157,7 +159,8 @@ func (d *decision) endReassignment(t *metadata.Topic, n *metadata.Partition) {
 	}
 }
 
-// ended returns the state of p after the end of its reassignment, nil if that is not due.
+// ended returns the state of p after completing its reassignment, or nil if it has none that is ready to
+// complete.
 func (d *decision) ended(t *metadata.Topic, p *metadata.Partition) *metadata.Partition {
 	n := *p
 	if d.endReassignment(t, &n); reassigned(&n) == reassigned(p) {

@@ -14,11 +14,11 @@ type Node struct {
 	Closed bool
 }
 
-// FactorPlan chooses replicas for partitions that get another replication factor, by the rules for new partitions. Whoever asks the controller for the
-// reassignments makes it, because such a request names the replicas.
+// FactorPlan chooses replicas for partitions whose replication factor changes, by the same rules as for new
+// partitions. The requester of the reassignments builds the plan, because the request must name the replicas.
 type FactorPlan struct {
 	nodes []node
-	leads map[int32]int // of how many partitions each node is the preferred leader
+	leads map[int32]int // by node, the number of partitions of which it is the preferred leader
 	// topicLeads is the same by topic. Even totals can hide one node that leads all of a busy topic.
 	topicLeads map[topicOnNode]int
 }
@@ -38,7 +38,7 @@ func NewFactorPlan(nodes []Node) *FactorPlan {
 	return p
 }
 
-// Count takes account of a partition of the cluster. All are to be counted before the first Change.
+// Count adds an existing partition to the plan's totals. Count all partitions before the first Change.
 func (p *FactorPlan) Count(topic string, replicas []int32) { p.count(topic, replicas, 1) }
 
 func (p *FactorPlan) count(topic string, replicas []int32, by int) {
@@ -49,8 +49,9 @@ func (p *FactorPlan) count(topic string, replicas []int32, by int) {
 	}
 }
 
-// Change returns the replicas of a counted partition that is to have as many as factor says, or fewer if too few nodes accept replicas. Those that it has
-// stay as far as possible; there may be none. One that gets more may also get another preferred leader, so that all nodes lead alike.
+// Change returns factor replicas for a counted partition, or fewer if too few nodes accept replicas. It keeps as
+// many of the current replicas as possible; that list may be empty. A partition that gains replicas may also get
+// another preferred leader, to even out the leaders.
 func (p *FactorPlan) Change(topic string, replicas, isr []int32, factor int) []int32 {
 	list := without(replicas, func(b int32) bool { return p.find(b) < 0 })
 	switch {
@@ -85,8 +86,9 @@ func (p *FactorPlan) find(id int32) int {
 	return slices.IndexFunc(p.nodes, func(n node) bool { return n.id == id })
 }
 
-// dispensable returns the index of the replica to give up first: one on a node that is down, else one that is not in sync, else one on a closed node, else not the preferred leader,
-// but one in a rack and on a node with many replicas.
+// dispensable returns the index of the replica to remove first. In order of priority, it prefers a replica that
+// is on a node that is down, is out of sync, is on a closed node, is not the preferred leader, shares its rack
+// with the most replicas, and is on the fullest node.
 func (p *FactorPlan) dispensable(replicas, isr []int32) int {
 	racks := map[string]int{}
 	for _, b := range replicas {
@@ -104,7 +106,8 @@ func (p *FactorPlan) dispensable(replicas, isr []int32) int {
 	return worst
 }
 
-// balance puts the replica first whose node is the preferred leader of the fewest partitions, of the topic and then in total. The others keep their order.
+// balance moves to the front the replica whose node is the preferred leader of the fewest partitions, first of
+// the topic and then in total. The other replicas keep their order.
 func (p *FactorPlan) balance(topic string, replicas []int32) {
 	load := func(b int32) []int { return []int{p.topicLeads[topicOnNode{topic, b}], p.leads[b]} }
 	best := 0

@@ -48,7 +48,8 @@ func (d *decision) setRebalancing(c *clusterv1.SetRebalancing) (*clusterv1.Answe
 		d.markRebalancing(false)
 		d.cancelBalancing(func(p *metadata.Partition) bool { return !d.img.Drains(p.Removing) })
 	case clusterv1.SetRebalancing_ACTION_FINISH:
-		// A node that has registered since the balancer's last plan is still fenced.
+		// A node that has registered since the balancer's last plan is still fenced. The rebalance must continue
+		// for that node.
 		if !slices.ContainsFunc(d.img.Brokers(), func(b *metadata.Broker) bool { return b.Fenced && d.img.AcceptsReplicas(b) }) {
 			d.markRebalancing(false)
 		}

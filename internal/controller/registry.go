@@ -8,7 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// announceRegistry completes a registration from before the feature level.
+// announceRegistry records that a broker serves the schema registry. A broker that registered before the feature
+// was enabled could not record that in its registration.
 func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.Answer, *metadata.Error) {
 	old, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {

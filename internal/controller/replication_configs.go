@@ -14,8 +14,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// The settings that decide who may lead. From metadata.LevelReplication on, the controller and the leaders of partitions take them from the
-// same image, so that they never differ about who has every committed record.
+// These settings determine which replicas may lead. From metadata.LevelReplication on, the controller and the
+// partition leaders read them from the same image, so that they always agree on which replicas have every
+// committed record.
 const (
 	minISRConfig  = "min.insync.replicas"
 	uncleanConfig = "unclean.leader.election.enable"
@@ -35,7 +36,8 @@ func (d *decision) uncleanElection(t *metadata.Topic) bool {
 	return strings.EqualFold(strings.TrimSpace(v), "true")
 }
 
-// recordSettings records the values that this node was started with where the cluster has none. Values of single brokers are removed.
+// recordSettings makes this node's static min ISR and unclean election settings the cluster-wide defaults,
+// unless defaults exist. It removes per-broker values of both.
 func (d *decision) recordSettings() {
 	before := d.img.Config(metadata.ResourceBroker, "")
 	after := map[string]string{}
@@ -57,8 +59,9 @@ func (d *decision) recordSettings() {
 	d.emitAndApply(slices.DeleteFunc(recs, func(r *metadatav1.Record) bool { return r == nil })...)
 }
 
-// checkShared refuses settings that decide who may lead for a single broker, as Kafka does with the min ISR, and a min ISR that is taken away from all
-// without a word: by AlterConfigs, which replaces all settings, and whose callers mean another one.
+// checkShared protects the settings that must be the same on all brokers. It rejects a per-broker value, as
+// Kafka does for the min ISR. It also rejects a non-incremental AlterConfigs that omits the cluster-wide min
+// ISR: that API replaces all settings, so a caller who changes another one would remove it by accident.
 func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resource) *metadata.Error {
 	if kind != config.KindBroker || !d.img.Replicates() {
 		return nil
@@ -78,8 +81,9 @@ func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resou
 	return nil
 }
 
-// electAfter makes the elections that follow from changed settings. With a lower min ISR, records are committed without the members of the
-// ELR, which therefore becomes empty in the same entry. It may also be what a reassignment has waited for.
+// electAfter runs the elections that follow from changed settings. With a lower min ISR, records may be
+// committed without the members of the ELR, so the ELR must be emptied in the same entry. A lower min ISR may
+// also let a reassignment complete.
 func (d *decision) electAfter(c *metadatav1.Config) {
 	decisive := func(e *metadatav1.Config_Entry) bool { return decidesLeaders(e.GetName()) }
 	if !d.img.Replicates() || !slices.ContainsFunc(c.GetEntries(), decisive) {
@@ -104,9 +108,10 @@ func (d *decision) electAfter(c *metadatav1.Config) {
 	d.apply(d.records[from:]...) // the command may change other settings of the same partitions
 }
 
-// alterInParts turns the records of changed settings that do not fit into one entry into a first part: the changes of partitions that follow
-// from the settings. The last entry has the settings: a smaller ELR does no harm before them, and would come too late after them. Settings that
-// change no partition are refused as too large.
+// alterInParts handles a configuration change that does not fit into one entry. It keeps only the partition
+// changes, and leaves the settings for the last entry. That order is safe: shrinking an ELR before the settings
+// change is harmless, but afterward it would be too late. If there is no partition change to split off, the
+// command is rejected as too large.
 func (d *decision) alterInParts(whole *clusterv1.Answer) (*clusterv1.Answer, *metadata.Error) {
 	changes := slices.DeleteFunc(slices.Clone(d.records), func(r *metadatav1.Record) bool { return r.GetPartitionChange() == nil })
 	switch {
@@ -120,7 +125,7 @@ func (d *decision) alterInParts(whole *clusterv1.Answer) (*clusterv1.Answer, *me
 	return whole, nil
 }
 
-// keptSize returns the size of the record that keeps an answer, at the most.
+// keptSize returns an upper bound for the size of the record that stores a response.
 func keptSize(a *clusterv1.Answer) int {
 	return metadata.RecordSize(metadata.NewResult(&clusterv1.RequestId{Node: math.MaxInt32, Incarnation: make([]byte, 16), Sequence: math.MaxUint64}, a))
 }

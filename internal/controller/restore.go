@@ -8,11 +8,11 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// restoreLeap skips the leader epochs that a topic may have used after the point. Clients that outlive the topic
-// remember them, and ignore a leader with a lower one.
+// restoreLeap skips the leader epochs that a topic may have used after the restore point. Clients that outlive
+// the topic remember them, and ignore a leader with a lower one.
 const restoreLeap = 1000
 
-// restoreTopic creates a topic whose partitions are closed.
+// restoreTopic creates a topic whose partitions are closed to clients until completeRestore opens them.
 func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireBackup(); err != nil {
 		return nil, err
@@ -94,7 +94,8 @@ func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Ans
 // does not count, because an unclean election may have lost records that the point can still provide.
 func filled(p *metadata.Partition) bool { return p.Barrier.LeaderEpoch == p.LeaderEpoch+1 }
 
-// openRecord changes p to n, and opens it in a new leader epoch, which separates its own batches from the restored ones.
+// openRecord returns the record that changes p to n and opens it to clients. It starts a new leader epoch, which
+// separates new batches from the restored ones.
 func (d *decision) openRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadata.Record {
 	n.Restoring, n.LeaderEpoch, n.PartitionEpoch = false, p.LeaderEpoch+1, p.PartitionEpoch+1
 	return d.changeRecord(topic, p, n)

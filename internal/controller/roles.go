@@ -21,8 +21,8 @@ func (d *decision) checkRoles(id int32, roles metadata.Roles) *metadata.Error {
 	return nil
 }
 
-// withdrawReplicas takes back the replicas that were placed on an initial voter before it registered and revealed
-// that it is only a controller. It has never had their records. The result is false if the entry is full.
+// withdrawReplicas removes the replicas that were placed on an initial voter before it registered as a dedicated
+// controller. The node has never had their records. The result is false if the entry is full.
 func (d *decision) withdrawReplicas(id int32) (done bool) {
 	gone := func(b int32) bool { return b == id }
 	for t, p := range d.img.BrokerPartitions(id, metadata.RoleReplica) {

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// minIterations and maxIterations are Kafka's. Few make guessing cheap; many cost the broker as much with each PLAIN login.
+	// minIterations and maxIterations are Kafka's limits. Too few iterations make passwords cheap to guess. Too
+	// many burden the broker, which repeats them for every PLAIN authentication.
 	minIterations, maxIterations = 4096, 16384
 
 	maxUserName = 1 << 10
 	maxSalt     = 1 << 10
 )
 
-// alterScramCredentials changes credentials (KIP-554). A refusal concerns only its own user, who may be named once.
+// alterScramCredentials changes credentials (KIP-554). Each user has its own result, and may appear only once.
 func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireFeature("users", metadata.MetadataVersion, metadata.LevelUsers); err != nil {
 		return nil, err
@@ -57,21 +58,22 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterScramCredentials{AlterScramCredentials: answer}}, nil
 }
 
-// foundUsers takes the users that a founder names in its first registration, unless the cluster has had users before.
+// foundUsers creates the initial users from the first registration of an initial voter, unless the cluster has
+// ever had users.
 func (d *decision) foundUsers(node int32, users []*clusterv1.AlterScramCredentials_Credential) {
 	founder := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == node })
 	if !founder || len(d.img.LoginSecret()) > 0 || d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelUsers {
 		return
 	}
 	for _, u := range users {
-		if r, err := newCredential(u); err == nil { // the node has checked them
+		if r, err := newCredential(u); err == nil { // the node has already validated them
 			_ = d.setCredential(r)
 		}
 	}
 }
 
-// setCredential adds a record to the decision, unless it is one credential too many. The first credential of a cluster comes with the secret that makes
-// the salts of unknown users.
+// setCredential emits r, unless it would exceed the limit on credentials. With the cluster's first credential it
+// also creates the secret from which the salts of unknown users are derived.
 func (d *decision) setCredential(r *metadatav1.Record) *metadata.Error {
 	c := r.GetScramCredential()
 	adds := len(c.GetStoredKey()) > 0 && d.img.ScramCredential(c.GetUser(), metadata.ScramMechanism(c.GetMechanism())) == nil
@@ -127,7 +129,7 @@ func newCredential(r *clusterv1.AlterScramCredentials_Credential) (*metadatav1.R
 	return c.Record(), nil
 }
 
-// checkCredential refuses names of users and mechanisms that cannot be.
+// checkCredential rejects an invalid user name or mechanism.
 func checkCredential(user string, mechanism int32) (metadata.ScramMechanism, *metadata.Error) {
 	m := metadata.ScramMechanism(mechanism)
 	switch {

@@ -13,12 +13,13 @@ type node struct {
 	rack     string
 	down     bool
 	closed   bool          // it keeps its replicas and gets no more
-	replicas int           // that it has, of the partitions that are placed together
-	second   map[int32]int // of how many of them it has the second replica, by their leader
+	replicas int           // its replica count among the partitions that are placed together
+	second   map[int32]int // by leader, how many of those partitions have their second replica here
 }
 
-// nodes returns the nodes that can lead now, and those that cannot: they are fenced or shutting down, their disks are slow or nearly full and others are not,
-// or they are founders that have not registered yet. Both are in the order of their ids, and leave out the nodes that accept no replicas.
+// nodes returns the nodes that accept replicas, split by whether they can lead now. A node cannot lead if it is
+// fenced or shutting down, if its disk is slow or nearly full while another node's is healthy, or if it is an
+// initial voter that has not registered. The registered nodes are sorted by id.
 func (d *decision) nodes() (up, down []node) {
 	brokers := slices.DeleteFunc(slices.Clone(d.img.Brokers()), func(b *metadata.Broker) bool { return !d.img.AcceptsReplicas(b) })
 	sound := slices.ContainsFunc(brokers, func(b *metadata.Broker) bool { return b.Active() && b.Sound() })
@@ -37,8 +38,8 @@ func (d *decision) nodes() (up, down []node) {
 	return up, down
 }
 
-// place assigns brokers to each of n new partitions. The leaders go round the available brokers in the order of their ids, and start at a
-// random one, so that small topics are spread too.
+// place assigns brokers to each of n new partitions. Leaders are assigned round-robin in the order of the ids,
+// starting at a random broker, so that small topics are spread too.
 func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	up, down := d.nodes()
 	closed := d.img.ClosedNodes()
@@ -67,10 +68,15 @@ func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	return replicas, nil
 }
 
-// extend adds replicas to a partition that the given node leads, until there are as many as factor says. Each is in a rack with the fewest replicas of the
-// partition, because an outage ends and a bad spread stays, and then on an available node. The second replica takes over first: among equals it is on the node that has followed
-// this leader least, so that the partitions of a node that fails get different leaders. Then the node with the fewest replicas is taken, and the next
-// one after the leader, in each round another.
+// extend adds replicas to a partition that nodes[leader] leads, until it has factor replicas or no node is left.
+// In order of priority, it prefers a node that:
+//
+//  1. is in the rack with the fewest replicas of the partition, because an outage ends but a bad spread stays;
+//  2. is available;
+//  3. for the second replica, which takes over first, is least often second to this leader, so that the
+//     partitions of a failed node get different leaders;
+//  4. has the fewest replicas;
+//  5. comes next after the leader, at an offset that changes with each round.
 func extend(nodes []node, replicas []int32, leader, round, factor int) []int32 {
 	racks := make(map[string]int, factor)
 	for i := range nodes {
@@ -100,7 +106,7 @@ func extend(nodes []node, replicas []int32, leader, round, factor int) []int32 {
 	return replicas
 }
 
-// count takes account of a partition with these replicas; by is -1 to forget it.
+// count adds a partition with these replicas to the totals of nodes, or subtracts it if by is -1.
 func count(nodes []node, replicas []int32, by int) {
 	for i := range nodes {
 		n := &nodes[i]
@@ -118,7 +124,8 @@ func count(nodes []node, replicas []int32, by int) {
 	}
 }
 
-// before reports whether n is a better place than other for a further replica of a partition of leader that has replicas in racks.
+// before reports whether n is a better place than other for the next replica of a partition; see extend. racks
+// counts the partition's replicas by rack.
 func (n *node) before(other *node, racks map[string]int, second bool, leader int32) bool {
 	switch {
 	case racks[n.rack] != racks[other.rack]:

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// setStorage notes the state of a broker's disk. While that is slow or nearly full, other replicas lead the broker's partitions where they are better off. It
-// leads again when preferred leaders take over.
+// setStorage records the state of a broker's disk. While the disk is slow or nearly full, replicas with healthy
+// disks take over the broker's leaderships. The broker regains them through preferred leader elections.
 func (d *decision) setStorage(c *clusterv1.SetStorage) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {

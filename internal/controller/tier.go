@@ -57,8 +57,8 @@ func (d *decision) tieredPartition(l *clusterv1.TierLeader) (metadata.ID, *metad
 	return id, p, nil
 }
 
-// commitTier replaces the pointer of a partition. The sweeper relies on its conditions to know which objects can no
-// longer be committed.
+// commitTier replaces the tier pointer of a partition. The sweeper relies on the checks here to know which
+// objects can no longer be committed.
 func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *metadata.Error) {
 	topic, p, err := d.tieredPartition(c.GetLeader())
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// maxTopicName is the longest name of a topic. With "-" and the number of a partition, it is the name of a directory.
+// maxTopicName is the maximum length of a topic name. It leaves room for "-" and a partition index in a
+// directory name.
 const maxTopicName = 249
 
-// CheckTopicName returns a refusal with CodeInvalidTopic if name is not a valid name for a topic.
+// CheckTopicName returns an error with CodeInvalidTopic if name is not a valid topic name.
 func CheckTopicName(name string) *metadata.Error {
 	invalid := func(format string, args ...any) *metadata.Error {
 		return metadata.Errorf(metadata.CodeInvalidTopic, format, args...)
@@ -39,7 +40,7 @@ func CheckTopicName(name string) *metadata.Error {
 // reserved are the names of logs that are not topics.
 var reserved = []string{"__raft_metadata", "__cluster_metadata"}
 
-// createTopics creates each topic with all of its partitions; a refusal concerns only its own topic.
+// createTopics creates topics with all their partitions. Each topic has its own result.
 func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *metadata.Error) {
 	names := map[string]int{}
 	total := 0
@@ -69,8 +70,8 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
 }
 
-// partitionsAskedFor returns the number of partitions that a topic asks for. It is at least 1, so that the limit also bounds the
-// number of topics.
+// partitionsAskedFor returns the number of partitions requested for a topic. It is at least 1, so that the
+// partition limit also bounds the number of topics.
 func (d *decision) partitionsAskedFor(t *clusterv1.CreateTopics_Topic) int {
 	n := int(t.GetNumPartitions())
 	if n == -1 {
@@ -84,7 +85,8 @@ func tooManyPartitions(asked, limit int) *metadata.Error {
 		"the request creates %d partitions, but the limit per request is %d; split it into smaller requests", asked, limit)
 }
 
-// createTopic creates a topic and fills in result. alone is true if the request has no other topic that must see this one.
+// createTopic creates a topic and fills in result. With alone, the topic is not applied to d.img, because the
+// rest of the decision does not need to see it.
 func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, alone bool, result *clusterv1.CreateTopicsAnswer_Topic) *metadata.Error {
 	if err := d.checkNewName(t.GetName()); err != nil {
 		return err
@@ -132,7 +134,7 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 	if !validateOnly {
 		d.emit(recs...)
 	}
-	result.TopicId = id[:] // also when only validated, as in Kafka
+	result.TopicId = id[:] // even with validateOnly, as in Kafka
 	return nil
 }
 
@@ -159,7 +161,8 @@ func (d *decision) checkNewName(name string) *metadata.Error {
 	return nil
 }
 
-// checkConfigs returns the settings of a new topic. Of one that is named twice the last value counts, as in Kafka.
+// checkConfigs validates and returns the settings of a new topic. If a setting is repeated, the last value wins,
+// as in Kafka.
 func checkConfigs(t *clusterv1.CreateTopics_Topic) (map[string]string, *metadata.Error) {
 	all := map[string]string{}
 	for _, e := range t.GetConfigs() {
@@ -174,10 +177,10 @@ func checkConfigs(t *clusterv1.CreateTopics_Topic) (map[string]string, *metadata
 	return all, nil
 }
 
-// validUTF8 makes a client's string valid UTF-8, as the strings of an answer must be.
+// validUTF8 replaces invalid UTF-8 in a client's string, which protobuf would reject in a response.
 func validUTF8(s string) string { return strings.ToValidUTF8(s, "?") }
 
-// newTopicID draws ids until one is free. Only the draws of tests repeat.
+// newTopicID returns a random id that is neither in use nor reserved. Collisions occur only in tests.
 func (d *decision) newTopicID() metadata.ID {
 	for {
 		id := d.env.NewID()

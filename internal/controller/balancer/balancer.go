@@ -1,8 +1,9 @@
 // Package balancer drains nodes and rebalances the cluster. It runs on the controller: it measures the disks, has
 // package planner compute the moves, and starts a few of them at a time as ordinary reassignments.
 //
-// What there is to do is in the metadata log: the states of the nodes, whether a rebalance was requested, and which
-// reassignments the balancer has started. The plan is only a cache, so a new controller plans again and continues.
+// The goals are stored in the metadata log: the states of the nodes, whether a rebalance was requested, and
+// which reassignments the balancer has started. The plan is only a cache, so a new controller plans again and
+// continues.
 //
 // The goroutine of Run owns the balancer's state, and publishes each plan as an immutable value for Status.
 package balancer
@@ -34,8 +35,8 @@ const (
 	planLifetime = 5 * time.Minute
 	// hinderedLifetime replaces planLifetime while a part of the plan cannot be carried out.
 	hinderedLifetime = 10 * time.Second
-	// A plan is replaced after replanPause at the earliest, or after replanRest times as long as it took to make. That
-	// bounds the CPU time that a blocked drain costs in a large cluster.
+	// A plan is kept for at least replanPause, and for at least replanRest times as long as it took to compute.
+	// That bounds the CPU time that a blocked drain costs in a large cluster.
 	replanPause = time.Second
 	replanRest  = 5
 	// maxRefinements is how many plans may follow a completed one only to even out replicas and leaders. Without a
@@ -65,7 +66,7 @@ type Nodes interface {
 	PendingVoterChange() string
 }
 
-// Options is what a Balancer is made from. Only Auto may be nil.
+// Options configures a Balancer. Only Auto may be nil.
 type Options struct {
 	Controller Controller
 	Nodes      Nodes
@@ -92,7 +93,7 @@ type Balancer struct {
 	room        headroom // as of the last review, less the moves that have started since
 	checkedDisk time.Time
 	relieved    time.Time // when a move off a full disk was last planned or in progress
-	drained     bool      // a drain has run, and its preferred leaders may not lead yet
+	drained     bool      // a drain has run, and the preferred leaders that it chose may not lead yet
 }
 
 // plan is the work that remains.
@@ -113,7 +114,8 @@ func (p *plan) current(img *metadata.Image) bool {
 	return p != nil && p.rebalancing == img.Balancer().Rebalancing && slices.Equal(p.nodes, viewNodes(img))
 }
 
-// succeed makes p the successor of a plan for the same nodes and goal. It drops the moves of a surplus refinement.
+// succeed makes p the successor of a plan for the same nodes and goal. It drops the moves of p if p would exceed
+// maxRefinements.
 func (p *plan) succeed(old *plan, now activity) {
 	p.refinements = old.refinements
 	completed := len(old.moves)+len(old.rejected)+len(now.moving) == 0
@@ -134,7 +136,7 @@ func New(o Options) *Balancer {
 	return b
 }
 
-// Run works for all terms in which this node is the controller, until ctx ends.
+// Run balances the cluster whenever this node is the controller, until ctx ends.
 func (b *Balancer) Run(ctx context.Context) {
 	for interval := idleStep; clock.Sleep(ctx, clock.UntilTick(interval)) == nil; {
 		interval = idleStep
@@ -166,7 +168,8 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	if !draining && !img.Balancer().Rebalancing {
 		b.plan.Store(nil)
 		if b.drained {
-			// The periodic election tolerates an imbalance per node, which can leave a topic uneven for good.
+			// The periodic election tolerates some imbalance per node, which can leave a topic permanently
+			// uneven.
 			elected, err := b.electPreferred(ctx, img)
 			b.drained = elected || err != nil
 			return elected, err
@@ -192,7 +195,7 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	if p == nil {
 		return false, err
 	}
-	if len(p.moves) == 0 && len(now.moving) == 0 { // so the plan is new
+	if len(p.moves) == 0 && len(now.moving) == 0 { // replan never reuses an exhausted plan, so p is up to date
 		if quiet && p.current(b.imageOr(img)) {
 			return false, b.finish(ctx)
 		}
@@ -212,15 +215,15 @@ func (b *Balancer) imageOr(img *metadata.Image) *metadata.Image {
 	return img
 }
 
-// replan returns the plan to follow, which it makes first if the last one is used up or outdated. It returns nil if
-// there is none yet.
+// replan returns the plan to follow. It computes a new one if the last is exhausted or outdated, and returns nil
+// if it is too early for that.
 func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity) (*plan, error) {
 	old := b.plan.Load()
 	if old.current(img) && !b.expired(img, now, old) {
 		if len(old.moves) > 0 || len(now.moving) > 0 {
 			return old, nil
 		}
-		// A plan that is used up is followed by another one, because topics may have been created since.
+		// An exhausted plan is followed by another, because topics may have been created since.
 		if time.Now().Before(b.replanAfter) {
 			return nil, nil
 		}
@@ -236,7 +239,8 @@ func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity
 		relieves: relieves(planned), made: time.Now(),
 	}
 	if p.relieves && time.Since(b.relieved) < reclaimTime && old.current(img) && len(old.moves) == 0 {
-		// The disks may only look full. Moving more now would empty them further than necessary.
+		// The disks may only look full, because the files of moved replicas are not deleted yet. Moving more now
+		// would empty them further than necessary.
 		waiting := *old
 		waiting.made, waiting.reclaiming = time.Now(), true
 		b.plan.Store(&waiting)
@@ -296,7 +300,7 @@ func (b *Balancer) finish(ctx context.Context) error {
 	return err
 }
 
-// electPreferred elects some preferred leaders, and reports whether any partition has got a new leader.
+// electPreferred elects up to reordersPerStep preferred leaders, and reports whether any leader changed.
 func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (elected bool, err error) {
 	cmd, left := &clusterv1.ElectLeaders{}, reordersPerStep
 	for _, t := range controller.Misplaced(img, 0) {

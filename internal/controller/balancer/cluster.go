@@ -15,7 +15,7 @@ import (
 // measureTimeout bounds the wait for a node's disk usage. The planner treats the disk of a silent node as unknown.
 const measureTimeout = 2 * time.Second
 
-// nodeView is what a plan depends on of a node, apart from its disk.
+// nodeView has the properties of a node that a plan depends on, except for its disk usage.
 type nodeView struct {
 	id   int32
 	rack string
@@ -112,7 +112,7 @@ func (u usage) nearLimit() (nodes []int32) {
 	return nodes
 }
 
-// planFor plans what img calls for: a rebalance, which includes the drains, or only the drains.
+// planFor plans a rebalance, which includes the drains, if img requests one. Otherwise it plans only the drains.
 func planFor(img *metadata.Image, u usage) planner.Plan {
 	if img.Balancer().Rebalancing {
 		return planner.Rebalance(clusterOf(img, u))

@@ -16,7 +16,7 @@ import (
 const (
 	// reviewInterval is the interval between two measurements of the copies.
 	reviewInterval = time.Second
-	// progressWindow is the time in which a node must get closer to the end of one of its copies.
+	// progressWindow is how long a node's copies may all make no progress before the node counts as lagging.
 	progressWindow = 30 * time.Second
 )
 
@@ -122,7 +122,7 @@ func overflowing(img *metadata.Image, now activity, u usage) (excess []replicaCo
 // progress is an immutable record of how the copies advance.
 type progress struct {
 	since     time.Time
-	remaining map[copyKey]int64 // at that time
+	remaining map[copyKey]int64 // bytes left to copy at the time in since
 	// lagging has the nodes none of whose copies has advanced. A node's copies share its copy rate, so a single one
 	// may have to wait.
 	lagging map[int32]bool

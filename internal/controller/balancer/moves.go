@@ -14,8 +14,8 @@ const (
 	// copiesPerNode is how many replicas one node copies at a time. The copy rate is per node, so more would only
 	// make each of them slower.
 	copiesPerNode = 8
-	// reordersPerStep is how many partitions get another preferred leader in one step, so that clients do not have to
-	// find all new leaders at once.
+	// reordersPerStep is how many partitions get another preferred leader in one step, so that clients do not
+	// have to find all new leaders at the same time.
 	reordersPerStep = 25
 )
 
@@ -49,12 +49,12 @@ func (p partition) reassignment(replicas []int32) *clusterv1.AlterPartitionReass
 	}
 }
 
-// activity is what happens in the cluster right now.
+// activity is a snapshot of the moves in progress, and of the conditions that pause new ones.
 type activity struct {
 	moving  []partition             // being moved by the balancer, or off a draining node
 	copying map[int32][]replicaCopy // by destination, for any reassignment
 	pauses  []string                // why only repairs may start
-	short   []string                // partitions below their min ISR during a rebalance; they pause it, but no drain
+	short   []string                // partitions below their min ISR; they pause a rebalance, but not a drain
 }
 
 func survey(img *metadata.Image) activity {

@@ -46,7 +46,7 @@ func (b *Balancer) Preview(ctx context.Context, change *clusterv1.BalanceChange)
 	return described, nil
 }
 
-// decided returns the image that a command would lead to, and the response.
+// decided simulates a command, and returns the resulting image and the response.
 func decided(img *metadata.Image, cmd *clusterv1.Command) (*metadata.Image, *clusterv1.Answer) {
 	draft := metadata.NewDraft(img)
 	for {

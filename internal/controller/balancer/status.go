@@ -80,7 +80,7 @@ func (r report) allWork() *clusterv1.BalanceStatus_Work {
 	return w
 }
 
-// work sums up the moves of the partitions whose replicas match. pending is whether any moves are called for.
+// work sums up the moves of the partitions whose replicas match. pending is whether a drain or rebalance is due.
 func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1.BalanceStatus_Work {
 	w, stalled, room := &clusterv1.BalanceStatus_Work{}, stalls{}, headroomOf(r.now, r.usage)
 	for _, p := range r.now.moving {

@@ -9,17 +9,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
-// A broker that the image has as available may have ended. After a power cut of all nodes that is so for every broker, until it returns or its session
-// ends. Elections must not count on it: a replica that returns first would leave the in-sync set to others that may never return.
+// A broker that is unfenced in the image may be dead. After a power failure of all nodes, that is true of every
+// broker until it returns or its session expires. Elections must not rely on such a broker. Otherwise the first
+// replica to return would leave the ISR in favor of replicas that may never return.
 
-// absentees are the brokers that elections were made without, and that may still turn out to be alive.
+// absentees are the brokers that elections have treated as absent, and that may still turn out to be alive.
 type absentees struct {
 	mu     sync.Mutex
 	epochs map[int32]int64
-	wake   chan struct{} // one token: epochs has more
+	wake   chan struct{} // capacity 1; signals that epochs has new entries
 }
 
-// absent returns the brokers that img has as available and that are not heard, and has the elections repeated when one of them is heard again.
+// absent returns the unfenced brokers that the controller does not hear from. It records them, so that
+// watchAbsent repeats the elections if one of them responds again.
 func (l *Loop) absent(img *metadata.Image) map[int32]bool {
 	list := l.sessions.silent(img)
 	if len(list) == 0 {
@@ -35,7 +37,8 @@ func (l *Loop) absent(img *metadata.Image) map[int32]bool {
 	return list
 }
 
-// silent returns the unfenced brokers whose sessions are over, and those of which neither this controller nor an earlier one on this node has heard.
+// silent returns the unfenced brokers whose sessions have expired, and those whose current process this node has
+// never heard from.
 func (s *sessions) silent(img *metadata.Image) (list map[int32]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +58,7 @@ func (s *sessions) silent(img *metadata.Image) (list map[int32]bool) {
 	return list
 }
 
-// watchAbsent has the controller decide again about the partitions when a broker that was absent is heard, until ctx ends.
+// watchAbsent repeats the elections whenever an absent broker responds again, until ctx ends.
 func (l *Loop) watchAbsent(ctx context.Context) {
 	for {
 		select {
@@ -75,7 +78,8 @@ func (l *Loop) watchAbsent(ctx context.Context) {
 	}
 }
 
-// check forgets the absentees that are fenced, or heard again. It tells whether there are some of the latter, and whether any are left.
+// check removes the absentees that are fenced or have responded. It reports whether any have responded, and
+// whether any absentees remain.
 func (a *absentees) check(img *metadata.Image, s *sessions) (returned, left bool) {
 	var silent map[int32]bool
 	if img != nil {

@@ -13,11 +13,10 @@ import (
 )
 
 const (
-	// batchCommands bounds how many commands one entry answers.
+	// batchCommands bounds the number of commands in one entry.
 	batchCommands = 4096
-	// clientBytes bounds the bytes of clients' commands in one entry, unless it is a single
-	// command. A large entry takes tens of milliseconds, which only the commands of a failover
-	// may cost.
+	// clientBytes bounds the records of client commands in one entry, unless they come from a single command. A
+	// large entry takes tens of milliseconds, which is acceptable only for a failover.
 	clientBytes = 128 << 10
 )
 
@@ -26,21 +25,21 @@ type batch struct {
 	jobs    []decided
 	records []*metadatav1.Record
 	bytes   int
-	clients int // of bytes, those of clients' commands
+	clients int // the part of bytes that comes from client commands
 	// registered are the brokers that the batch registers. Their epoch is the entry's index,
 	// which is not known before the entry is stored.
 	registered map[int32]bool
 }
 
-// decided is a job with its answer, which becomes valid when the entry is applied.
+// decided is a job with its response, which becomes valid when the entry is applied.
 type decided struct {
 	*job
 	answer  *clusterv1.Answer
 	records int
 }
 
-// gather decides queued commands, urgent ones first, until one entry is full. The command that
-// the entry before had no room for comes before all others: the next entry may be no emptier.
+// gather decides queued commands, most urgent first, until one entry is full. A command that did not fit into
+// the previous entry goes before all others, because it could otherwise starve.
 func (l *Loop) gather(lead *leadership) *batch {
 	b := &batch{}
 	draft := metadata.NewDraft(lead.log.Image())
@@ -69,11 +68,11 @@ func (l *Loop) gather(lead *leadership) *batch {
 	return b
 }
 
-// decide adds a job to a batch. It returns false if the job's records have no room there: then the
-// job has to be decided again for the next entry, on a newer image.
+// decide adds a job to a batch. It returns false if the job's records do not fit. The job must then be decided
+// again for the next entry, on a newer image.
 func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env controller.Env, j *job) bool {
 	if node, ok := entering(j.cmd); ok && !lead.log.IsMember(node) {
-		// Members change between entries (Exclusive), so this command is decided either before a removal or after it.
+		// Membership changes only between entries (see Exclusive), so this check cannot race with a removal.
 		b.add(j, nil, 0, &clusterv1.Answer{Code: int32(metadata.CodeBrokerIDNotRegistered), Message: "this node was removed from the cluster"})
 		return true
 	}
@@ -96,7 +95,7 @@ func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env con
 	return true
 }
 
-// entering returns the node that a command registers or unfences, if it does.
+// entering returns the node that a command registers or unfences. ok is false for any other command.
 func entering(cmd *clusterv1.Command) (node int32, ok bool) {
 	if c := cmd.GetRegisterBroker(); c != nil {
 		return c.GetRequest().GetNodeId(), true
@@ -104,14 +103,14 @@ func entering(cmd *clusterv1.Command) (node int32, ok bool) {
 	return cmd.GetUnfenceBroker().GetBrokerId(), cmd.GetUnfenceBroker() != nil
 }
 
-// fits reports whether an entry of at most limit bytes has room for the records of one more job.
-// The first ones always fit: no decision makes more than an entry may have.
+// fits reports whether an entry of at most limit bytes has room for the records of one more job. The first job's
+// records always fit, because no decision exceeds the limit.
 func (b *batch) fits(c controller.Class, size, limit int) bool {
 	return len(b.records) == 0 || size == 0 || b.bytes+size <= limit && (c != controller.ClassClient || b.clients+size <= clientBytes)
 }
 
-// mutations is the client's quota for changes of partitions; nil if the command has no
-// client, or the client no quota.
+// mutations returns the client's partition mutation quota, or nil if the command has no client or the client has
+// no quota.
 func mutations(client *quota.Client, cmd *clusterv1.Command) *controller.Mutations {
 	left, rate, limited := client.Left(quota.Mutation)
 	if !limited || cmd.GetClient() == nil {
@@ -146,7 +145,7 @@ func (b *batch) add(j *job, records []*metadatav1.Record, size int, answer *clus
 	}
 }
 
-// answer finishes the jobs of a batch. img is the image that holds the effect of the batch.
+// answer finishes the jobs of a batch. img must include the records of the batch.
 func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
 	if len(b.jobs) > 0 {
 		l.m.entryCommands.Observe(float64(len(b.jobs)))
@@ -169,7 +168,7 @@ func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
 	}
 }
 
-// withIndex fills in the fields of an answer that follow from the entry's index.
+// withIndex fills in the fields of a response that depend on the entry's index.
 func withIndex(a *clusterv1.Answer, index uint64) *clusterv1.Answer {
 	if a.GetIndex() == 0 {
 		a.Index = index

@@ -6,7 +6,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// agreement is what the last comparison of a broker's image showed.
+// agreement is the result of the last comparison of a broker's image with this node's.
 type agreement int
 
 const (
@@ -15,7 +15,7 @@ const (
 	differs
 )
 
-// DivergedError answers a heartbeat of a broker whose image differs from the majority's.
+// DivergedError is the response to a heartbeat of a broker whose image differs from the majority's.
 type DivergedError struct{ Index uint64 }
 
 func (e *DivergedError) Error() string {
@@ -72,7 +72,8 @@ func (s *sessions) compare(x *session, b *clusterv1.Beat) error {
 	switch {
 	case 2*differ > live:
 		s.o.Host.Diverged(index, x.broker)
-	case 2*agree > live, allCompared: // in a tie of all brokers, the controller's image counts: decisions were made on it
+	// If all brokers are compared and tied, the controller's image wins, because the decisions were based on it.
+	case 2*agree > live, allCompared:
 		return &DivergedError{index}
 	}
 	return nil

@@ -12,17 +12,20 @@ import (
 )
 
 const (
-	// internalCheck is how often the controller looks whether internal topics lack replicas.
+	// internalCheck is the interval between checks for internal topics that lack replicas.
 	internalCheck = time.Second
-	// internalAtOnce is how many of their partitions are copied at a time.
+	// internalAtOnce is how many partitions of an internal topic are copied concurrently.
 	internalAtOnce = 5
 )
 
-// watchInternal gives internal topics more replicas when the cluster has been upgraded or has more nodes, until ctx ends. Their users do not know that they
-// exist, and could not read their groups' offsets any more if the only copy were lost. Who takes replicas away after that, as before a node leaves, does not
-// get them back, unless the controller's process was started later. Every node looks, because any may be the next controller.
+// watchInternal adds replicas to internal topics after an upgrade or when the cluster grows, until ctx ends.
+// Users rarely know of these topics, but would lose their committed offsets with the only copy.
+//
+// Once a topic has had all its replicas, an operator may remove some, for example before a node leaves. They are
+// not added back until the number of nodes changes or this process restarts. Every node tracks this, because any
+// node may become the controller.
 func (l *Loop) watchInternal(ctx context.Context) {
-	enough := map[string]int{} // for how many nodes a topic has had all replicas
+	enough := map[string]int{} // by topic, the number of nodes at which it last had all its replicas
 	for clock.Sleep(ctx, internalCheck) == nil {
 		img := l.o.Host.Image()
 		nodes, all := len(img.DataBrokers())-len(img.ClosedNodes()), true
@@ -48,7 +51,7 @@ func (l *Loop) watchInternal(ctx context.Context) {
 	}
 }
 
-// settled reports whether a topic is there, with a leader for each partition, and none is on its way to more replicas.
+// settled reports whether a topic exists, and all its partitions have a leader and no replicas being added.
 func settled(img *metadata.Image, topic string) bool {
 	t := img.TopicByName(topic)
 	return t != nil && img.Replicates() && !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {

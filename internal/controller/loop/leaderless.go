@@ -12,15 +12,17 @@ import (
 )
 
 const (
-	// leaderlessCheck is how often the controller looks for partitions without a leader. It reports those that it finds twice.
+	// leaderlessCheck is the interval between checks for leaderless partitions. A partition is reported if two
+	// consecutive checks find it in the same leader epoch.
 	leaderlessCheck = 10 * time.Second
-	// leaderlessEvery is how often the report is repeated.
+	// leaderlessEvery is the minimum interval between two warnings.
 	leaderlessEvery = 5 * time.Minute
 )
 
-// watchLeaderless logs which nodes partitions without a leader wait for, until ctx ends: nothing else may tell why their clients stand still.
+// watchLeaderless logs which nodes the leaderless partitions are waiting for, until ctx ends. The warning may be
+// the only explanation of why their clients stall.
 func (l *Loop) watchLeaderless(ctx context.Context) {
-	before := map[partitionKey]int32{} // leader epochs
+	before := map[partitionKey]int32{} // leader epochs of the leaderless partitions at the previous check
 	var told time.Time
 	for clock.Sleep(ctx, leaderlessCheck) == nil {
 		now, waiting, nodes, example := map[partitionKey]int32{}, 0, []int32{}, ""
@@ -55,7 +57,7 @@ func (l *Loop) watchLeaderless(ctx context.Context) {
 	}
 }
 
-// awaited returns the nodes that are down, and of which one has to return for p to get a leader.
+// awaited returns the nodes that are down, one of which must return for p to get a leader.
 func awaited(img *metadata.Image, p *metadata.Partition) []int32 {
 	complete := slices.Concat(p.ISR, p.ELR)
 	if len(complete) == 0 {

@@ -14,13 +14,15 @@ import (
 const (
 	// leaderSettle is how long a preferred leader must have been in sync before it takes over.
 	leaderSettle = 5 * time.Second
-	// Of many partitions some go at a time, so that clients find the new leaders without a rush: at least leadersAtOnce, and all within leaderRounds.
+	// Leaderships move in batches that are leaderPause apart, so that clients do not all look for new leaders at
+	// the same time. A batch has at least leadersAtOnce partitions, and more if that is needed to finish in
+	// about leaderRounds batches.
 	leaderPause   = 250 * time.Millisecond
 	leadersAtOnce = 25
 	leaderRounds  = 40
 )
 
-// watchLeaders has preferred leaders take over again, until ctx ends.
+// watchLeaders periodically returns leadership to the preferred replicas, until ctx ends.
 func (l *Loop) watchLeaders(ctx context.Context) {
 	if l.o.LeaderCheck < 0 {
 		return
@@ -37,7 +39,8 @@ func (l *Loop) watchLeaders(ctx context.Context) {
 	}
 }
 
-// placeLeaders makes one round of elections.
+// placeLeaders elects the preferred leaders of the partitions that are misplaced both now and after
+// leaderSettle.
 func (l *Loop) placeLeaders(ctx context.Context) {
 	first := l.misplaced()
 	if len(first) == 0 || clock.Sleep(ctx, leaderSettle) != nil {
@@ -60,7 +63,7 @@ func (l *Loop) placeLeaders(ctx context.Context) {
 		}
 		j, err := l.queue.put(&clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
 		if err != nil {
-			return // another controller goes on
+			return // the next check or the next controller continues
 		}
 		select {
 		case <-j.done:
@@ -82,7 +85,8 @@ func (a partitionName) compare(b partitionName) int {
 	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
 }
 
-// misplaced returns the partitions that their preferred replicas could lead and do not; none if this node is not the controller.
+// misplaced returns the partitions whose preferred replica could lead but does not. It returns none if this node
+// is not the controller.
 func (l *Loop) misplaced() map[partitionName]struct{} {
 	img := l.Image()
 	if img == nil {

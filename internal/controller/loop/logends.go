@@ -14,35 +14,36 @@ import (
 )
 
 const (
-	// logEndsTimeout bounds how long one broker is asked.
+	// logEndsTimeout bounds one request to a broker.
 	logEndsTimeout = time.Second
-	// logEndsRetry is how often replicas are asked that have not reported.
+	// logEndsRetry is the interval between requests to replicas that have not reported.
 	logEndsRetry = 250 * time.Millisecond
-	// lateAnswer is how long a replica that returns when the others were waited for long enough is waited for.
+	// lateAnswer is the time that a replica gets to respond if it returns near or after the end of an inquiry.
 	lateAnswer = 2 * logEndsTimeout
-	// logEndsApply is how long an entry under way is waited for.
+	// logEndsApply is the polling interval while an entry that an inquiry depends on is not applied yet.
 	logEndsApply = 5 * time.Millisecond
 )
 
-// logEnds finds out how far the logs of replicas reach, for elections in which nobody is known to have kept all records. A decision does not wait for that:
-// run asks the replicas, and then has the controller decide again.
+// logEnds collects the log ends of replicas, for elections in which no replica is known to have all records. A
+// decision does not block on that: run queries the replicas, and then has the controller decide again.
 type logEnds struct {
 	queue   *queue
 	timeout time.Duration
 	// image returns the newest image of the controller; nil while this node is not the controller.
 	image func() *metadata.Image
 	ask   askFunc
-	wake  chan struct{} // one token: there is something to ask
+	wake  chan struct{} // capacity 1; signals that run has work
 
 	mu   sync.Mutex
 	open map[partitionKey]*inquiry
-	// missed: a decision has asked for log ends that are not known. held are the unclean elections of users that wait for some.
+	// missed means that the current decision needed log ends that are not known yet. held has the unclean
+	// elections that users have requested, and that wait for log ends.
 	missed bool
 	held   []*job
-	ended  bool // run has
+	ended  bool // run has returned
 }
 
-// askFunc asks a broker for the log ends of partitions that nobody leads since the entry at index.
+// askFunc requests from a broker the log ends of partitions that are leaderless as of the entry at index.
 type askFunc func(ctx context.Context, broker int32, index uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error)
 
 type partitionKey struct {
@@ -50,22 +51,24 @@ type partitionKey struct {
 	index int32
 }
 
-// inquiry is what is known of the logs of a partition without a leader.
+// inquiry collects the log ends of one leaderless partition.
 type inquiry struct {
 	controller.Inquiry
 	began time.Time
 	ends  map[int32]controller.LogEnd
-	// epochs are the broker epochs of the processes that have answered, silent the replicas that did not answer, and when.
+	// epochs has the broker epoch of each process that has responded. silent has the time at which each replica
+	// last failed to respond.
 	epochs map[int32]int64
 	silent map[int32]time.Time
-	told   bool // the controller was asked to decide again
+	told   bool // a new decision was already requested for this result
 }
 
 func newLogEnds(q *queue, timeout time.Duration, image func() *metadata.Image, ask askFunc) *logEnds {
 	return &logEnds{queue: q, timeout: timeout, image: image, ask: ask, wake: make(chan struct{}, 1), open: map[partitionKey]*inquiry{}}
 }
 
-// complete reports whether no replica is waited for any more. One that does not answer is waited for only by a patient inquiry.
+// complete reports whether the inquiry has stopped waiting. Only a patient inquiry waits for a replica that has
+// recently failed to respond.
 func (q *inquiry) complete(now time.Time, timeout time.Duration) bool {
 	if now.Sub(q.began) >= timeout || q.Enough(q.ends) {
 		return true
@@ -78,7 +81,7 @@ func (q *inquiry) complete(now time.Time, timeout time.Duration) bool {
 	return q.Down == 0
 }
 
-// find is controller.Env.LogEnds.
+// find implements controller.Env.LogEnds.
 func (l *logEnds) find(of controller.Inquiry) (map[int32]controller.LogEnd, bool) {
 	if len(of.Replicas) == 0 {
 		return nil, true
@@ -94,11 +97,12 @@ func (l *logEnds) find(of controller.Inquiry) (map[int32]controller.LogEnd, bool
 	}
 	asked, answered := q.Replicas, len(q.ends)
 	q.Inquiry = of
-	maps.DeleteFunc(q.ends, func(b int32, _ controller.LogEnd) bool { // another process may have another log
+	maps.DeleteFunc(q.ends, func(b int32, _ controller.LogEnd) bool { // a restarted broker may have another log
 		return img == nil || img.Broker(b) == nil || img.Broker(b).Epoch != q.epochs[b]
 	})
 	returned := slices.ContainsFunc(of.Replicas, func(b int32) bool { return !slices.Contains(asked, b) })
-	if (returned || len(q.ends) < answered) && now.Sub(q.began) > l.timeout-lateAnswer { // one that returns after all that time is asked, too
+	// A replica that returns near or after the timeout still gets time to respond.
+	if (returned || len(q.ends) < answered) && now.Sub(q.began) > l.timeout-lateAnswer {
 		q.began = now.Add(lateAnswer - l.timeout)
 	}
 	if q.complete(now, l.timeout) {
@@ -109,7 +113,8 @@ func (l *logEnds) find(of controller.Inquiry) (map[int32]controller.LogEnd, bool
 	return nil, false
 }
 
-// hold keeps an unclean election that a user has asked for, if it lacks log ends: it is decided again when they are known.
+// hold parks j if it is an unclean election that a user has requested, and its decision lacked log ends. The job
+// is queued again when they are known. hold must follow every decision, because it resets missed.
 func (l *logEnds) hold(j *job) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +128,7 @@ func (l *logEnds) hold(j *job) bool {
 	return true
 }
 
-// settle returns what was known when a partition got its leader, nil if nothing was asked.
+// settle closes the inquiry of a partition that has elected a leader, and returns it, or nil if there was none.
 func (l *logEnds) settle(key partitionKey) *inquiry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,7 +137,7 @@ func (l *logEnds) settle(key partitionKey) *inquiry {
 	return q
 }
 
-// run asks replicas until ctx ends.
+// run queries replicas until ctx ends.
 func (l *logEnds) run(ctx context.Context) {
 	var again <-chan time.Time
 	for {
@@ -151,7 +156,7 @@ func (l *logEnds) run(ctx context.Context) {
 			l.mu.Lock()
 			clear(l.open)
 			l.mu.Unlock()
-			l.decideAgain(true) // the queue refuses them
+			l.decideAgain(true) // the closed queue rejects the held jobs
 			again = nil
 			continue
 		}
@@ -178,8 +183,11 @@ func (l *logEnds) run(ctx context.Context) {
 	}
 }
 
-// due returns what to ask each broker, and after which pause to look again; 0 if there is nothing to wait for. Only an available broker is asked: an
-// election would not take another. left tells that a partition has gone into another leader epoch without a leader, in which nobody was asked.
+// due returns the partitions to request from each broker, and the pause before the next round, or 0 if nothing
+// is pending. Only available brokers are queried, because no other can be elected.
+//
+// left reports that the inquiry of a partition that still has no leader was dropped, usually because its leader
+// epoch has changed. The partition needs a new decision to open another.
 func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause time.Duration, left bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,7 +201,7 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 			delete(l.open, key)
 			left = left || p != nil && p.Leader == metadata.NoLeader
 			continue
-		case p.LeaderEpoch < q.LeaderEpoch: // the decision that has asked is not applied yet
+		case p.LeaderEpoch < q.LeaderEpoch: // the decision that opened the inquiry is not applied yet
 			pause = logEndsApply
 			continue
 		case q.complete(now, l.timeout):
@@ -215,7 +223,7 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 				ask[b] = append(ask[b], key)
 			} else if q.Members {
 				if now.Sub(q.began) < logEndsRetry {
-					pause = logEndsApply // the entry that unfences it is not applied yet
+					pause = logEndsApply // the entry that unfences the broker is not applied yet
 				}
 			} else {
 				q.silent[b] = now
@@ -225,7 +233,7 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 	return ask, pause, left
 }
 
-// take notes what a broker has answered.
+// take records a broker's response.
 func (l *logEnds) take(b *metadata.Broker, of []partitionKey, ends []*clusterv1.LogEndsResponse_LogEnd, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -245,7 +253,8 @@ func (l *logEnds) take(b *metadata.Broker, of []partitionKey, ends []*clusterv1.
 	}
 }
 
-// decideAgain has the controller make the elections whose log ends are known, and with all also gives it back what waits for others.
+// decideAgain requests the elections whose inquiries have completed. It also queues the held jobs again, unless
+// an impatient inquiry is still waiting. With all, it queues them in any case.
 func (l *logEnds) decideAgain(all bool) {
 	l.mu.Lock()
 	now, decide, waiting := time.Now(), false, false
@@ -268,7 +277,7 @@ func (l *logEnds) decideAgain(all bool) {
 	}
 }
 
-// askLogEnds asks a broker, which may be this one.
+// askLogEnds is the loop's askFunc. The broker may be this node.
 func (l *Loop) askLogEnds(ctx context.Context, broker int32, index uint64, of []partitionKey) ([]*clusterv1.LogEndsResponse_LogEnd, error) {
 	req := &clusterv1.LogEndsRequest{Shown: index}
 	for _, p := range of {

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// activationRetry is how long a leader waits before it tries again to become the
-	// controller, after its barrier or its first entry has failed.
+	// activationRetry is how long a leader waits before it tries again to become the controller, after its
+	// barrier or its first entry has failed.
 	activationRetry = 10 * time.Millisecond
-	// inFlightTimeout bounds how long the stop of a raft instance waits for the entry in flight.
+	// inFlightTimeout bounds how long EndAndWait waits for the entry in flight.
 	inFlightTimeout = time.Second
 	// maxReportDelay bounds how long a broker's report waits to share an entry with other commands.
 	maxReportDelay = 2 * time.Second
@@ -28,14 +28,12 @@ type leadership struct {
 	term uint64
 }
 
-// Loop is the controller, and the only writer of the metadata log. While this node leads, it
-// takes the queued commands, decides each of them on the image plus the records decided so
-// far, proposes all records as one entry, and answers the commands when the FSM has applied
-// the entry. Only one entry is in flight, so that every decision is made on the exact
-// state; commands that arrive meanwhile go into the next entry.
+// Loop is the controller, and the only writer of the metadata log. While this node leads, the loop takes the
+// queued commands and decides each on the image plus the records decided so far. It proposes all records as one
+// entry, and responds when the FSM has applied that entry. Only one entry is in flight, so that every decision
+// is made on the exact state. Commands that arrive meanwhile go into the next entry.
 //
-// The goroutine of run owns entryTook, entryEnded, elected and active. The rest of the
-// changing state is under mu: Begin and End set the leadership, readers wait for a proof of it.
+// The goroutine of run owns entryTook, entryEnded, elected and active. mu guards the other mutable fields.
 type Loop struct {
 	o         Options
 	log       *slog.Logger
@@ -45,13 +43,13 @@ type Loop struct {
 	logEnds   *logEnds
 	absentees absentees
 
-	changed chan struct{} // one token: lead or readers have changed
+	changed chan struct{} // capacity 1; signals a change of lead, readers or changes
 
 	mu         sync.Mutex
 	lead       *leadership
-	inFlight   chan struct{} // not nil while the log works on an entry or a barrier of this loop; closed at its end
+	inFlight   chan struct{} // set while an entry, barrier or change is in progress; closed at its end
 	readers    []chan error  // callers of Confirm
-	changes    []change      // of callers of Exclusive
+	changes    []change      // pending calls of Exclusive
 	stopped    bool
 	startImage *metadata.Image // the image when lead became active, nil before that
 
@@ -74,7 +72,8 @@ func New(o Options) *Loop {
 	return l
 }
 
-// Run runs the controller for all terms, until ctx ends. Afterwards commands fail with ErrStopped.
+// Run runs the controller for all terms, until ctx ends. Commands that are still waiting then fail with
+// ErrStopped.
 func (l *Loop) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context){
@@ -97,8 +96,8 @@ func (l *Loop) Begin(log Log, term uint64) {
 	signal(l.changed)
 }
 
-// End ends the leadership of a log, whatever its term. Waiting commands are
-// refused at once, so that their senders can try the next leader.
+// End ends the leadership of a log, whatever its term. Waiting commands are rejected immediately, so that their
+// senders can try the next leader.
 func (l *Loop) End(log Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,8 +107,8 @@ func (l *Loop) End(log Log) {
 	}
 }
 
-// refuseAll refuses the waiting commands and readers with err, and closes the queue. The
-// caller holds mu.
+// refuseAll fails the waiting commands, readers and changes with err, closes the queue, and drops the sessions.
+// The caller holds mu.
 func (l *Loop) refuseAll(err error) {
 	l.queue.close(err)
 	l.sessions.end()
@@ -123,9 +122,8 @@ func (l *Loop) refuseAll(err error) {
 	l.m.active.Set(0)
 }
 
-// EndAndWait ends the leadership of a log that is about to stop, and waits for
-// the entry in flight: raft never answers the future of an entry that is committed while
-// raft shuts down.
+// EndAndWait ends the leadership of a log that is about to stop, and waits for the entry in flight. Raft never
+// resolves the future of an entry that is committed while Raft shuts down.
 func (l *Loop) EndAndWait(log Log) {
 	l.End(log)
 	l.mu.Lock()
@@ -172,7 +170,7 @@ func (l *Loop) Image() *metadata.Image {
 	return l.lead.log.Image()
 }
 
-// run is the controller's goroutine. It runs for all terms, and ends with ctx, after raft.
+// run is the controller's goroutine. It runs for all terms, until ctx ends, which must happen after Raft stops.
 func (l *Loop) run(ctx context.Context) {
 	defer func() {
 		l.mu.Lock()
@@ -218,10 +216,10 @@ func (l *Loop) run(ctx context.Context) {
 	}
 }
 
-// reportDelay returns how long the queued commands can still wait; 0 unless all of them are
-// brokers' reports about their logs. No client waits for such a report. On a slow disk a
-// report is delayed by the time of one entry, so that it can share an entry with the next
-// command of a client, which would otherwise have to wait for the report's own entry.
+// reportDelay returns how much longer the queued commands can wait. The result is positive only if all of them
+// are AssignDirectories reports, for which no client waits. A report is delayed by the duration of the last
+// entry, so that it can share an entry with the next client command. On a slow disk, that command would
+// otherwise have to wait for the report's own entry.
 func (l *Loop) reportDelay() time.Duration {
 	l.mu.Lock()
 	readers := len(l.readers) + len(l.changes)
@@ -248,7 +246,8 @@ func (l *Loop) activate(lead *leadership) bool {
 	img := lead.log.Image()
 	env := l.env()
 	var records []*metadatav1.Record
-	if form := l.o.Host.Formation(); img.ClusterID() != form.GetClusterId() { // it has none, or that of the cluster it was forked from
+	// The image has no cluster id yet, or still has the id of the cluster that it was forked from.
+	if form := l.o.Host.Formation(); img.ClusterID() != form.GetClusterId() {
 		form.ForkedFrom = img.ClusterID()
 		seed := l.initialSeed(img)
 		if seed != nil {
@@ -286,9 +285,9 @@ func (l *Loop) activate(lead *leadership) bool {
 	l.sessions.begin(lead, img)
 	l.startImage = img
 	l.queue.open()
-	// First finish what an earlier controller has left half done.
+	// First complete the elections that an earlier controller has left unfinished.
 	l.queue.repair()
-	l.sessions.tick(time.Now()) // brokers whose processes are gone need not wait for the next one
+	l.sessions.tick(time.Now()) // fences the brokers that are known to have exited, without waiting for a tick
 	l.m.active.Set(1)
 	level := slog.LevelInfo
 	if len(img.Brokers()) <= 1 {
@@ -310,9 +309,9 @@ func (l *Loop) step(lead *leadership) bool {
 	if len(b.jobs) == 0 && len(readers) == 0 {
 		return false
 	}
-	// An answer without records rests on the present image, which must be the newest one
-	// in the cluster. It is if this node still leads, and only a majority of the voters can
-	// tell. Nothing is written: refused commands may come again and again.
+	// A response without records is based on the current image, which must be the newest in the cluster. That
+	// holds if this node is still the leader, which only a majority of the voters can confirm. The confirmation
+	// writes nothing, because rejected commands may be repeated indefinitely.
 	img, err := lead.log.Image(), error(nil)
 	if len(b.records) == 0 {
 		err = lead.log.Confirm(lead.term, img.Index())
@@ -332,8 +331,8 @@ func (l *Loop) step(lead *leadership) bool {
 	return true
 }
 
-// failed refuses all commands after an entry that has failed. If this node still leads, run
-// activates the controller again.
+// failed rejects all waiting commands after an entry has failed. If this node still leads, run activates the
+// controller again.
 func (l *Loop) failed(lead *leadership, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -353,8 +352,8 @@ func (l *Loop) propose(lead *leadership, records []*metadatav1.Record) (*metadat
 	}
 	data, err := metadata.Encode(e)
 	if err != nil {
-		// A decision whose records no node could read is a bug. It is refused, because a
-		// retry would fail in the same way for ever.
+		// Records that no node could read are a bug. Return a rejection, because a retry would fail in the same
+		// way.
 		return nil, metadata.Errorf(metadata.CodeUnknownServerError, "cannot write the metadata log entry: %v", err)
 	}
 	start := time.Now()
@@ -373,7 +372,7 @@ func (l *Loop) propose(lead *leadership, records []*metadatav1.Record) (*metadat
 	return img, nil
 }
 
-// await makes a call that writes to the log, unless the leadership has ended. EndAndWait waits for it.
+// await calls write, unless the leadership has ended. EndAndWait waits for the call to return.
 func (l *Loop) await(lead *leadership, write func() error) error {
 	l.mu.Lock()
 	if l.lead != lead {
@@ -400,7 +399,7 @@ func (l *Loop) takeReaders() []chan error {
 	return r
 }
 
-// takeChange returns a change that waits, nil if none does.
+// takeChange removes and returns the oldest pending change, or nil.
 func (l *Loop) takeChange() *change {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,21 +23,21 @@ type Log interface {
 	Barrier() error
 	// Append commits and applies an encoded entry, and returns the image after it.
 	Append(entry []byte) (*metadata.Image, error)
-	// Confirm returns nil when a majority has shown that it knows no later term. index is that of a committed entry.
+	// Confirm returns nil once a majority has confirmed that it knows no later term. index must be committed.
 	Confirm(term, index uint64) error
-	// AnnounceCommit tells the followers that an entry is committed. It does not wait.
+	// AnnounceCommit notifies the followers that an entry is committed. It does not block.
 	AnnounceCommit(term, index uint64)
-	// IsMember reports whether a node replicates the log, with a vote or without.
+	// IsMember reports whether a node replicates the log, as a voter or a nonvoter.
 	IsMember(node int32) bool
-	// Lateness returns how late messages of the followers have recently been.
+	// Lateness returns the recent delay of the followers' messages.
 	Lateness(now time.Time) time.Duration
 }
 
 // Host is the node that runs the loop.
 type Host interface {
-	// Formation returns a new command that forms the cluster which the data directory belongs to.
+	// Formation returns a new command that bootstraps the cluster to which the data directory belongs.
 	Formation() *clusterv1.FormCluster
-	// Image returns the metadata that this node has published, whoever leads.
+	// Image returns the metadata that this node has published, whether or not it is the leader.
 	Image() *metadata.Image
 	// Digest returns the digest of this node's image at a recent index.
 	Digest(index uint64) (digest uint64, known bool)
@@ -45,39 +45,40 @@ type Host interface {
 	Diverged(index uint64, other int32)
 }
 
-// Nodes is what this node knows of the processes of all nodes, whoever leads, and how it asks them.
+// Nodes is this node's view of the processes of all nodes. It is maintained whether or not this node is the
+// leader.
 type Nodes interface {
 	// Heard returns when a node last called this one or responded to it.
 	Heard(node int32) time.Time
-	// Met reports whether a process of a node was heard, and no later one.
+	// Met reports whether this node has heard from the given process of a node, and from no later process.
 	Met(node int32, incarnation [16]byte) bool
 	// Gone reports whether a process of a node is known to have exited.
 	Gone(node int32, incarnation [16]byte) bool
-	// LogEnds asks a node how far its logs of partitions without a leader reach.
+	// LogEnds requests from a node the log ends of leaderless partitions.
 	LogEnds(ctx context.Context, node int32, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error)
 }
 
-// Options is what a Loop is made from. There are no defaults.
+// Options configures a Loop. There are no defaults.
 type Options struct {
 	NodeID int32
 	Host   Host
 	Nodes  Nodes
 	Seeds  Seeds // nil if the cluster starts empty
 
-	// Env has the settings that decisions use. The loop adds what only it knows.
+	// Env has the settings that decisions use. The loop fills in LogEnds, Absent and Mutations.
 	Env controller.Env
 	// FixedReplication names the internal topics that get no further replicas as the cluster grows.
 	FixedReplication []string
-	// Imbalance is how many percent of the partitions that prefer a broker may have another leader.
+	// Imbalance is the tolerated percentage of a broker's preferred partitions that have another leader.
 	Imbalance int
 
 	Beat        time.Duration // interval of the brokers' heartbeats
-	Session     time.Duration // how long a broker is silent before it is fenced
+	Session     time.Duration // how long a broker may be silent before it is fenced
 	LogEndsWait time.Duration // how long an election waits for replicas that may have more records
 	LeaderCheck time.Duration // interval of the checks for preferred leaders; negative: never
 
 	Quotas     *quota.Quotas
-	Clock      clock.Clock // the wall clock that entries carry
+	Clock      clock.Clock // the source of the entries' timestamps
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

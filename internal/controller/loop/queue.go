@@ -8,8 +8,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// queueBounds is how many commands of a class may wait. Urgent commands come from the
-// controller itself, at most one for each broker.
+// queueBounds is how many commands of each class may wait. The bound for urgent commands is only a safeguard,
+// because they come from the controller and the brokers, never from clients.
 var queueBounds = [controller.Classes]int{controller.ClassUrgent: 1 << 16, controller.ClassBroker: 4096, controller.ClassClient: 1000}
 
 // requestKey is a RequestId as a map key.
@@ -29,8 +29,8 @@ func keyOf(cmd *clusterv1.Command) (requestKey, bool) {
 	return k, true
 }
 
-// job is a command on its way through the controller. A goroutine that needs the outcome
-// waits for done and reads ans and err afterwards.
+// job is a queued or running command. A goroutine that needs the outcome waits for done, and then reads ans and
+// err.
 type job struct {
 	cmd   *clusterv1.Command
 	class controller.Class
@@ -40,17 +40,17 @@ type job struct {
 	err  error
 }
 
-// queue holds the commands that wait for the controller. It is open while this node is the
-// active controller; a closed queue refuses commands.
+// queue holds the commands that wait for the controller. It is open while this node is the active controller. A
+// closed queue rejects commands.
 //
-// gRPC handlers and the session watch put commands in, the loop takes them out.
+// gRPC handlers and the background tasks add commands, and the loop removes them.
 type queue struct {
-	wake chan struct{} // one token: something was put
+	wake chan struct{} // capacity 1; signals that a job was added
 
 	mu        sync.Mutex
 	accepting bool
 	waiting   [controller.Classes][]*job
-	postponed *job // one of those that wait
+	postponed *job // the job that did not fit into the last entry; it is also in waiting
 	// byRequest has every job with a RequestId, from put to finish. A retry that arrives
 	// while the first try is queued or proposed waits for the same outcome.
 	byRequest map[requestKey]*job
@@ -60,8 +60,8 @@ func newQueue() *queue {
 	return &queue{wake: make(chan struct{}, 1), byRequest: make(map[requestKey]*job)}
 }
 
-// put queues cmd and returns the job to wait for: a new one, or that of an
-// earlier try of the same command.
+// put queues cmd, and returns the job to wait for. If an earlier attempt of the same command is still pending,
+// it returns that job.
 func (q *queue) put(cmd *clusterv1.Command) (*job, error) {
 	c := controller.TraitsOf(cmd).Class
 	q.mu.Lock()
@@ -87,12 +87,12 @@ func (q *queue) put(cmd *clusterv1.Command) (*job, error) {
 	return j, nil
 }
 
-// repair has the controller make all elections that are due.
+// repair queues a command that runs all elections that are due.
 func (q *queue) repair() {
 	_, _ = q.put(&clusterv1.Command{Kind: &clusterv1.Command_RepairPartitions{RepairPartitions: &clusterv1.RepairPartitions{}}})
 }
 
-// pop takes the first job of class c, nil if none waits.
+// pop removes and returns the first job of class c, or nil.
 func (q *queue) pop(c controller.Class) *job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -105,7 +105,7 @@ func (q *queue) pop(c controller.Class) *job {
 	return j
 }
 
-// popPostponed takes the job that was postponed last, nil if it does not wait any more.
+// popPostponed removes and returns the postponed job, or nil if there is none in the queue.
 func (q *queue) popPostponed() *job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -122,7 +122,7 @@ func (q *queue) popPostponed() *job {
 	return j
 }
 
-// postpone puts a job back that the entry had no room for, for popPostponed.
+// postpone requeues a job that did not fit into the entry, and marks it for popPostponed.
 func (q *queue) postpone(j *job) {
 	q.mu.Lock()
 	q.postponed = j
@@ -130,7 +130,7 @@ func (q *queue) postpone(j *job) {
 	q.pushFront(j)
 }
 
-// pushFront puts a job back to the front of the queue.
+// pushFront returns a job to the front of its class. If the queue is closed, it fails the job instead.
 func (q *queue) pushFront(j *job) {
 	q.mu.Lock()
 	accepting := q.accepting
@@ -161,7 +161,7 @@ func (q *queue) depth(c controller.Class) int {
 	return len(q.waiting[c])
 }
 
-// empty reports whether nothing waits.
+// empty reports whether no job is waiting.
 func (q *queue) empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -198,7 +198,7 @@ func (q *queue) open() {
 	q.accepting = true
 }
 
-// close makes the queue refuse commands, and finishes the waiting jobs with err.
+// close makes the queue reject commands, and finishes the waiting jobs with err.
 func (q *queue) close(err error) {
 	q.mu.Lock()
 	q.accepting = false

@@ -9,7 +9,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// This file has what other goroutines ask of the loop and of the sessions.
+// This file has the calls that other goroutines make to the loop and the sessions.
 
 var (
 	// ErrNotController means that this node does not lead. Nothing was written.
@@ -20,8 +20,8 @@ var (
 	errOverloaded = errors.New("the controller's queue is full")
 )
 
-// Decide queues a command and returns its answer when its records are applied. A rejection is a field of the answer.
-// After an error the command can be sent again with the same RequestId.
+// Decide queues a command, and returns its response once its records are applied. A rejection is a response with
+// an error code. After an error, the command can be sent again with the same RequestId.
 func (l *Loop) Decide(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	j, err := l.queue.put(cmd)
 	if errors.Is(err, errOverloaded) {
@@ -49,14 +49,15 @@ type change struct {
 	done chan error
 }
 
-// Exclusive calls do on the loop's goroutine, between two entries, and returns its error. It is for changes of the
-// members, which must not overlap with a decision.
+// Exclusive calls do on the loop's goroutine, between two entries, and returns its error. It is for membership
+// changes, which must not overlap with a decision.
 func (l *Loop) Exclusive(ctx context.Context, do func() error) error {
 	_, err := l.request(ctx, func(done chan error) { l.changes = append(l.changes, change{do, done}) })
 	return err
 }
 
-// request has add enter a request, under mu, and waits for its outcome. It returns the term of the request.
+// request calls add under mu to register a request, and waits for the outcome. It returns the term in which the
+// request was made.
 func (l *Loop) request(ctx context.Context, add func(done chan error)) (term uint64, err error) {
 	done := make(chan error, 1)
 	l.mu.Lock()
@@ -76,15 +77,15 @@ func (l *Loop) request(ctx context.Context, add func(done chan error)) (term uin
 	}
 }
 
-// Beat records a broker's heartbeat and answers it. The error is ErrNotController or a *DivergedError.
+// Beat records a broker's heartbeat, and returns the reply. The error is ErrNotController or a *DivergedError.
 func (l *Loop) Beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) { return l.sessions.beat(b) }
 
 // ProcessEnded fences the broker of a process that has exited, without waiting for its session to expire.
 func (l *Loop) ProcessEnded(node int32, incarnation [16]byte) { l.sessions.gone(node, incarnation) }
 
-// Progress is what a broker's heartbeats say about its copy of the metadata log.
+// Progress describes a broker's copy of the metadata log, according to its heartbeats.
 type Progress struct {
-	Index          uint64 // of its image
+	Index          uint64 // index of the broker's image
 	HeardMillis    int64  // wall clock of the last heartbeat
 	CaughtUpMillis int64  // when it last had every entry that this node had
 }
@@ -119,7 +120,8 @@ func (l *Loop) Healthy(maxLag time.Duration) (nodes []int32) {
 	return nodes
 }
 
-// signal puts a token into a channel of capacity 1, unless it has one: its receiver will see this change too.
+// signal notifies the receiver of a channel of capacity 1 without blocking. A pending signal covers this one
+// too.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

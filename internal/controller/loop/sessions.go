@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	// sessionTick is how often watch looks for sessions that have ended, where one has, or is about to; else it does so at every longestTick.
+	// watch checks the sessions at every longestTick, and as often as every sessionTick while one has expired or
+	// is about to.
 	sessionTick = 25 * time.Millisecond
 	longestTick = 100 * time.Millisecond
-	// lateTick is how late a tick may be. A later one means that this whole process was
-	// paused, and could not receive heartbeats.
+	// lateTick is how late a tick may be. A longer delay means that this whole process was paused, and could not
+	// receive heartbeats.
 	lateTick = 100 * time.Millisecond
-	// warnLate is how late a tick must be for a warning: on any busy machine, ticks are late by less now and then.
+	// warnLate is the delay of a tick that causes a warning. Shorter delays are normal on a busy machine.
 	warnLate = 500 * time.Millisecond
 )
 
-// sessions is what the controller knows of the brokers' heartbeats. It lasts for one term. Time
-// is the monotonic clock of this process, at the arrival of a heartbeat.
+// sessions tracks the brokers' heartbeats during one term. A heartbeat is timed on arrival, by the monotonic
+// clock of this process.
 //
-// Stream handlers record heartbeats, watch ends sessions, and the loop begins and ends
-// terms. The commands that follow from heartbeats and from ended sessions go through the
-// controller's queue.
+// Stream handlers record heartbeats, watch expires sessions, and the loop begins and ends terms. The commands
+// that result from heartbeats and expired sessions go through the controller's queue.
 type sessions struct {
 	o     *Options
 	log   *slog.Logger
@@ -37,9 +37,9 @@ type sessions struct {
 	mu       sync.Mutex
 	lead     *leadership // nil while this node is not the controller
 	byBroker map[int32]*session
-	began    chan struct{} // one token: there is a term
-	due      time.Time     // of the next tick
-	mismatch bool          // the images of two nodes were found to differ in this term
+	began    chan struct{} // capacity 1; signals that a term has begun
+	due      time.Time     // when the next tick is due
+	mismatch bool          // some broker's image is known to differ from this node's
 }
 
 // session is the session of one broker.
@@ -52,11 +52,11 @@ type session struct {
 
 	heard    time.Time // the last heartbeat; zero if this controller heard none
 	ends     time.Time
-	extended bool           // given one more heartbeat because too many ended at once
-	late     clock.Lateness // of the heartbeats
+	extended bool           // already got its one extension in expire, or must get none
+	late     clock.Lateness // recent delay of the heartbeats
 	job      *job           // the last command about the broker
 
-	index           uint64 // of the broker's image
+	index           uint64 // index of the broker's image
 	agrees          agreement
 	caughtUp        time.Time // when the broker last had every entry that this node had
 	controllerIndex uint64    // this node's index at the last heartbeat
@@ -64,18 +64,19 @@ type session struct {
 
 	heardMillis, caughtUpMillis int64 // heard and caughtUp on the wall clock, for DescribeQuorum
 
-	flush   time.Duration // how long the broker's disk takes, by the last heartbeat
+	flush   time.Duration // the disk's flush latency, as of the last heartbeat
 	flushes flushHistory
-	well    time.Time // since when that is as it should be, after it was slow; zero if it is not, or has not been slow
+	well    time.Time // when the disk recovered from being slow; zero if it is slow or never was
 }
 
 func newSessions(o *Options, m *metrics, q *queue) *sessions {
 	return &sessions{o: o, log: o.Logger, m: m, queue: q, byBroker: make(map[int32]*session), began: make(chan struct{}, 1)}
 }
 
-// begin opens the sessions of a term, one for every unfenced broker. It is as long as if this node had been the
-// controller when it last heard the broker, in whatever matter, but at least half a session: the broker may not have
-// had a reason to call. The session of a broker whose process is gone is over.
+// begin opens a session for every unfenced broker at the start of a term. Each session runs from the last time
+// that this node heard from the broker, by any message. It lasts at least half a timeout from now, because the
+// broker may have had no reason to contact this node. The session of a process that has exited is already
+// expired.
 func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +102,7 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 	signal(s.began)
 }
 
-// gone ends the session of a process that has ended.
+// gone expires the session of a process that has exited, and fences its broker.
 func (s *sessions) gone(node int32, incarnation metadata.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +114,8 @@ func (s *sessions) gone(node int32, incarnation metadata.ID) {
 	s.fenceGone(x)
 }
 
-// fenceGone fences a broker whose process has ended. If that must wait for another command, the next tick does it.
+// fenceGone fences a broker whose process has exited. If another command about the broker is pending, a later
+// tick does it.
 func (s *sessions) fenceGone(x *session) {
 	if reg := s.lead.log.Image().Broker(x.broker); reg == nil || reg.Epoch != x.epoch || reg.Fenced {
 		return
@@ -130,8 +132,8 @@ func (s *sessions) end() {
 	s.byBroker = nil
 }
 
-// beat records a heartbeat and answers it. The error is ErrNotController, or a
-// *DivergedError if the broker's image differs from the majority's.
+// beat records a heartbeat, and returns the reply. The error is ErrNotController, or a *DivergedError if the
+// broker's image differs from the majority's.
 func (s *sessions) beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,8 +162,7 @@ func (s *sessions) beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	return reply, nil
 }
 
-// sessionOf returns the session of a registration. It makes a new one if there is none, or
-// only that of an earlier process.
+// sessionOf returns the session of a registration. It creates one if there is none for this broker epoch.
 func (s *sessions) sessionOf(reg *metadata.Broker) *session {
 	x := s.byBroker[reg.ID]
 	if x == nil || x.epoch != reg.Epoch {
@@ -175,8 +176,8 @@ func (s *sessions) sessionOf(reg *metadata.Broker) *session {
 func (s *sessions) recordBeat(x *session, b *clusterv1.Beat, img *metadata.Image) {
 	now := time.Now()
 	wall := s.o.Clock.NowMillis()
-	// A broker that shows this node's present index is caught up. If it shows the index
-	// that this node had at the heartbeat before, it was caught up then.
+	// A broker that reports this node's current index is caught up. If it reports the index that this node had
+	// at the previous heartbeat, it counts as caught up at that time.
 	if x.heard.IsZero() || b.GetImageIndex() >= img.Index() {
 		x.caughtUp, x.caughtUpMillis = now, wall
 	} else if b.GetImageIndex() >= x.controllerIndex {
@@ -194,7 +195,7 @@ func (s *sessions) recordBeat(x *session, b *clusterv1.Beat, img *metadata.Image
 	x.flushes.note(x.flush, now)
 }
 
-// queueRequest queues the command that a heartbeat asks for.
+// queueRequest queues the command that a heartbeat calls for, if any.
 func (s *sessions) queueRequest(x *session, reg *metadata.Broker, b *clusterv1.Beat) {
 	switch {
 	case b.GetGoodbye():
@@ -210,7 +211,7 @@ func (s *sessions) queueRequest(x *session, reg *metadata.Broker, b *clusterv1.B
 	case b.GetWant() == clusterv1.Want_WANT_SHUTDOWN:
 		s.shutdown(x, reg)
 	case b.GetWant() == clusterv1.Want_WANT_UNFENCE && reg.Fenced && !reg.InControlledShutdown &&
-		b.GetImageIndex() >= uint64(reg.Epoch) && !s.o.Nodes.Gone(x.broker, x.incarnation): // its last heartbeats may be read late
+		b.GetImageIndex() >= uint64(reg.Epoch) && !s.o.Nodes.Gone(x.broker, x.incarnation): // heartbeats can arrive after the exit
 		s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_UnfenceBroker{
 			UnfenceBroker: &clusterv1.UnfenceBroker{BrokerId: x.broker, BrokerEpoch: x.epoch},
 		}})
@@ -219,9 +220,9 @@ func (s *sessions) queueRequest(x *session, reg *metadata.Broker, b *clusterv1.B
 	}
 }
 
-// shutdown makes the next step of a controlled shutdown. First the broker's leaderships move
-// to brokers that can take them. Then it is fenced: its remaining partitions show no leader,
-// so that clients notice before their connections close.
+// shutdown performs the next step of a controlled shutdown. First the broker's leaderships move to other brokers
+// where possible. Then the broker is fenced: its remaining partitions have no leader, so that clients notice
+// before their connections close.
 func (s *sessions) shutdown(x *session, reg *metadata.Broker) {
 	switch {
 	case !reg.InControlledShutdown:
@@ -255,8 +256,8 @@ func (s *sessions) fence(x *session, cause clusterv1.FenceCause) {
 	}
 }
 
-// queueCommand queues a command about a broker, unless the last one is not done yet. If the
-// command cannot be queued, the next heartbeat or tick leads to another try.
+// queueCommand queues a command about a broker, unless the previous one is still pending. It reports whether it
+// did. If not, the next heartbeat or tick tries again.
 func (s *sessions) queueCommand(x *session, cmd *clusterv1.Command) bool {
 	if x.busy() {
 		return false
@@ -295,10 +296,9 @@ func (s *sessions) fillSessionAlive(cmd *clusterv1.Command) {
 
 // otherProcessAlive reports whether another process of the node has a valid session.
 //
-// If the request names a data directory of the registered process, the new process holds
-// the lock of that directory, and the registered one must have ended, unless the disk was
-// cloned. So the new process need not wait until the session ends, but only until two
-// heartbeats are missing.
+// If the request names a data directory of the registered process, the new process holds the lock on that
+// directory. The registered process must then have exited, unless the disk was cloned. So the new process need
+// not wait for the session to expire, but only for two missed heartbeats.
 func (s *sessions) otherProcessAlive(req *clusterv1.RegisterRequest) bool {
 	x := s.byBroker[req.GetNodeId()]
 	if x == nil || string(x.incarnation[:]) == string(req.GetIncarnation()) {
@@ -325,8 +325,8 @@ func (s *sessions) sharesDirectory(req *clusterv1.RegisterRequest) bool {
 	return false
 }
 
-// watch ends sessions until ctx ends. It needs a goroutine of its own: on the loop's, an
-// entry in flight would look like a pause of the process.
+// watch expires sessions until ctx ends. It needs a dedicated goroutine: on the loop's goroutine, an entry in
+// flight would look like a pause of the process.
 func (s *sessions) watch(ctx context.Context) {
 	for {
 		select {
@@ -358,8 +358,8 @@ func (s *sessions) untilTick() time.Duration {
 	return wait
 }
 
-// tick fences the brokers whose sessions have ended, unless it is more likely that this
-// process was paused or cut off from the network.
+// tick fences the brokers whose sessions have expired, unless it is more likely that this process was paused or
+// cut off from the network.
 func (s *sessions) tick(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -382,10 +382,10 @@ func (s *sessions) tick(now time.Time) {
 	unfenced := 0
 	var ended []*session
 	for id, x := range s.byBroker {
-		busy := x.busy() // read before the image, which then has the effect of a command that is done
+		busy := x.busy() // read before the image, so that the image includes a finished command
 		reg := s.lead.log.Image().Broker(id)
 		if reg == nil || reg.Epoch != x.epoch {
-			delete(s.byBroker, id) // registered anew by another process
+			delete(s.byBroker, id) // the broker was removed, or another process has registered
 			continue
 		}
 		over := !now.Before(x.ends)
@@ -402,9 +402,8 @@ func (s *sessions) tick(now time.Time) {
 	s.expire(ended, unfenced, now)
 }
 
-// expire fences the brokers whose sessions have ended. If these are more than half of all
-// brokers at once, each gets the time of one more heartbeat: the fault may be with this
-// node's network.
+// expire fences the brokers whose sessions have expired. If they are more than half of the unfenced brokers,
+// each first gets one more heartbeat interval, because the fault may be in this node's network.
 func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 	for _, x := range ended {
 		if 2*len(ended) > unfenced && !x.extended {
@@ -422,7 +421,7 @@ func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 	}
 }
 
-// silence tells for the log how long a broker has not been heard.
+// silence returns how long a broker has been silent, as a value for the log.
 func (s *sessions) silence(x *session, now time.Time) any {
 	heard := x.heard
 	if heard.IsZero() {

@@ -7,25 +7,27 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// The disk of a broker is slow when a flush hangs, or flushes take long. Then the broker gives its leaderships to others, and leaves the ISRs that can do
-// without it. That helps only if others are better off: where all disks are slow, perhaps because they are the same, nothing moves.
+// A broker's disk is slow if a flush hangs or flushes take long. The broker then hands over its leaderships, and
+// leaves the ISRs that can spare it. That helps only if other brokers have faster disks. If all disks are slow,
+// perhaps because they share a device, nothing moves.
 
 const (
-	// betterOff is how many times faster the disk of another broker has to be.
+	// betterOff is how many times faster another broker's disk must be before a disk counts as slow.
 	betterOff = 4
-	// flushMemory is for how many seconds a slow flush counts against a broker when others are compared with it. After a hang that all have shared, a busy
-	// broker reports quick flushes at once, while for ten seconds that one flush is the slowest hundredth of a quiet one.
+	// flushMemory is how many seconds a slow flush is remembered when brokers are compared. After a hang of all
+	// disks, a busy broker immediately reports fast flushes again, while that one flush stays the 99th
+	// percentile of a quiet broker for ten seconds. The quiet broker would otherwise look slower.
 	flushMemory = 15
-	// trustAfter is how long a disk must have been well before its broker is in ISRs again that can do without it: one that hangs now and then would enter
-	// and leave them again and again.
+	// trustAfter is how long a slow disk must be healthy before its broker rejoins the ISRs that can spare it.
+	// Without the delay, a disk that hangs intermittently would make the ISRs flap.
 	trustAfter = 10 * time.Second
-	// settleFor is how long a disk must have been well after it was slow, before its broker gets leaderships back.
+	// settleFor is how long a slow disk must be healthy before its broker gets leaderships back.
 	settleFor = 5 * time.Minute
 )
 
 // flushHistory is the slowest flush that a broker has reported in each of the last seconds. The zero value is empty.
 type flushHistory [flushMemory]struct {
-	began   time.Time // of the second
+	began   time.Time // start of this second
 	slowest time.Duration
 }
 
@@ -46,7 +48,7 @@ func (h *flushHistory) slowest(now time.Time) (flush time.Duration) {
 	return flush
 }
 
-// noteStorage queues the change that follows from what a heartbeat says of the broker's disk.
+// noteStorage queues a change of the broker's disk state, if the heartbeat calls for one.
 func (s *sessions) noteStorage(x *session, reg *metadata.Broker, b *clusterv1.Beat) {
 	if !s.lead.log.Image().Replicates() {
 		return

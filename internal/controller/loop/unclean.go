@@ -8,10 +8,11 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// maxUncleanLines is how many partitions of one entry are logged on their own.
+// maxUncleanLines is how many partitions of one entry are logged individually.
 const maxUncleanLines = 20
 
-// reportUnclean logs and counts the elections in an entry that may have lost records. With one replica there was no choice.
+// reportUnclean logs and counts the elections in an entry that may have lost records. It skips partitions with a
+// single replica, where there was no choice of leader.
 func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 	n := 0
 	for _, r := range recs {
@@ -38,7 +39,7 @@ func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 	}
 }
 
-// cost says what an election may have lost.
+// cost describes the records that an election may have lost. q may be nil.
 func (q *inquiry) cost(p *metadata.Partition) string {
 	if q == nil {
 		return "unknown: no replica has reported its log end offset"

@@ -6,7 +6,7 @@ import "math"
 // 1 may be reported in place of 0.
 func (s *state) leaderGap(t *topic) int32 {
 	most := t.mostLeaders()
-	if most < 2 { // most topics of a large cluster
+	if most < 2 { // a shortcut for most topics of a large cluster
 		return most
 	}
 	least := most

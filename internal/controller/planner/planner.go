@@ -38,7 +38,7 @@ const (
 	Open Mode = iota
 	// Closed nodes may keep their replicas and receive none.
 	Closed
-	// Draining nodes give up all replicas.
+	// Draining nodes lose all their replicas.
 	Draining
 )
 
@@ -126,8 +126,8 @@ type Blocked struct {
 type Load struct {
 	Node     int32
 	Replicas int
-	Leaders  int   // partitions that prefer it
-	Bytes    int64 // of its replicas
+	Leaders  int   // partitions of which the node is the preferred leader
+	Bytes    int64 // total size of the node's replicas
 	// Full means that the disk is too full for the planner to add replicas for the sake of balance.
 	Full bool
 }

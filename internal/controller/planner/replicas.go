@@ -76,8 +76,9 @@ func remove(nodes []int32, node int32) []int32 {
 	return slices.Delete(nodes, at, at+1)
 }
 
-// pick returns the partition whose replica should move between two nodes, or nil if none can. It prefers the topic
-// of which the source has the most in excess of the destination. With onlyExcess it accepts no topic without any.
+// pick returns the partition whose replica should move between two nodes, or nil if none can. It prefers the
+// topic in which the source's replica count exceeds the destination's the most. With onlyExcess, it skips topics
+// without such an excess.
 func (s *state) pick(from, to int32, onlyExcess bool) (best *partition) {
 	held, src := s.held(from), &s.nodes[from]
 	var bestScore int32
@@ -113,8 +114,8 @@ func (s *state) spreadTopics() (changed bool) {
 	return changed
 }
 
-// tolerated returns the leader gap of a topic that is not worth any copying. Without replication, the last leader too
-// many costs two copies, and a new node would set off many of those.
+// tolerated returns the largest leader gap of a topic that is not worth copying data for. Without replication,
+// closing a gap of 2 costs two copies, and a new node would set off many of those.
 func tolerated(t *topic) int32 {
 	if len(t.partitions) > 0 && len(t.partitions[0].on) == 1 {
 		return 2

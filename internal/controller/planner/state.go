@@ -36,16 +36,16 @@ type topic struct {
 	moved      bool
 }
 
-// share is what one node has of a topic.
+// share counts the replicas and preferred leaders of one topic on one node.
 type share struct{ node, replicas, leaders int32 }
 
 type partition struct {
 	Partition
 	topic    *topic
 	on       []int32 // the planned replicas, as node indexes
-	reason   Reason  // of its most urgent step; 0 without any
+	reason   Reason  // the reason of its most urgent step; 0 if it has not changed
 	shortage Shortage
-	room     [3]int32 // holds on for the usual replication factors, which saves a cache miss
+	room     [3]int32 // backing array of on for the usual replication factors, which saves a cache miss
 }
 
 func newState(c Cluster) *state {
@@ -103,7 +103,8 @@ func (t *topic) on(node int32) share {
 	return share{}
 }
 
-// move replaces the replica of p on one node with a replica on another. A preferred leader stays one.
+// move replaces the replica of p on one node with a replica on another, at the same position in the replica
+// list.
 func (s *state) move(p *partition, from, to int32, why Reason) {
 	slot := slices.Index(p.on, from)
 	s.count(p, slot, -1)
