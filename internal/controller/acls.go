@@ -62,7 +62,8 @@ func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *meta
 		result := &clusterv1.DeleteAclsAnswer_Result{}
 		f := metadata.ACLFilterOf(r)
 		if !f.OfOnePattern() {
-			if seen += d.img.ACLs().Len(); seen > mostACLsSeen {
+			seen += d.img.ACLs().Len()
+			if seen > mostACLsSeen {
 				return nil, metadata.Errorf(metadata.CodePolicyViolation, "too many filters to match against %d ACLs; split the deletion into smaller requests", d.img.ACLs().Len())
 			}
 		}

@@ -21,7 +21,8 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 	for _, a := range c.GetPartitions() {
 		result := &clusterv1.AlterPartitionAnswer_Partition{TopicId: a.GetTopicId(), Index: a.GetIndex()}
 		n, code := d.alterISR(c.GetBrokerId(), a)
-		if result.Code = int32(code); n != nil {
+		result.Code = int32(code)
+		if n != nil {
 			result.PartitionEpoch, result.Isr = n.PartitionEpoch, n.ISR
 		}
 		answer.Partitions = append(answer.Partitions, result)
@@ -130,7 +131,8 @@ func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadat
 	if len(inOrder(elected.Replicas, p.Replicas)) < len(p.Replicas) && elected.LeaderEpoch == p.LeaderEpoch {
 		elected.LeaderEpoch++ // fences the fetches of the removed replicas
 	}
-	if elected.PartitionEpoch = p.PartitionEpoch; !sameState(p, &elected) {
+	elected.PartitionEpoch = p.PartitionEpoch
+	if !sameState(p, &elected) {
 		elected.PartitionEpoch++
 	}
 	return &elected

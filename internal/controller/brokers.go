@@ -53,7 +53,8 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	if !clean {
 		d.dropped = b
 	}
-	if d.rolledBack = d.olderDirectories(req, old); len(d.rolledBack) > 0 {
+	d.rolledBack = d.olderDirectories(req, old)
+	if len(d.rolledBack) > 0 {
 		clean = false
 	}
 	d.emitAndApply(metadata.BrokerRecord(b))

@@ -54,8 +54,11 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 	var topics []*metadata.Topic
 	if len(c.GetTopics()) == 0 {
 		topics = d.changeWholeMirror(m, change)
-	} else if topics, err = d.namedMirrorTopics(m, c.GetTopics(), change); err != nil {
-		return nil, err
+	} else {
+		topics, err = d.namedMirrorTopics(m, c.GetTopics(), change)
+		if err != nil {
+			return nil, err
+		}
 	}
 	for _, t := range topics {
 		recs := []*metadata.Record{d.stateRecord(t, change.to, "", c.GetNowMs())}

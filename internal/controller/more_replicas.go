@@ -19,7 +19,10 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 	if t == nil || !img.Replicates() {
 		return nil
 	}
-	active := func(b int32) bool { broker := img.Broker(b); return broker != nil && broker.Active() }
+	active := func(b int32) bool {
+		broker := img.Broker(b)
+		return broker != nil && broker.Active()
+	}
 	var short []*metadata.Partition
 	for _, p := range t.Partitions {
 		switch {
@@ -32,7 +35,8 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 			atOnce--
 		}
 	}
-	if short = short[:max(0, min(atOnce, len(short)))]; len(short) == 0 {
+	short = short[:max(0, min(atOnce, len(short)))]
+	if len(short) == 0 {
 		return nil
 	}
 	plan := planFor(img)

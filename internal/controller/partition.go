@@ -237,7 +237,10 @@ func (e election) longest(p *metadata.Partition, candidates []int32) (leader int
 		if !complete {
 			return metadata.NoLeader, false
 		}
-		usable := func(b int32) bool { end, ok := ends[b]; return ok && !end.Failed && e.mayLead(p, b) }
+		usable := func(b int32) bool {
+			end, ok := ends[b]
+			return ok && !end.Failed && e.mayLead(p, b)
+		}
 		leader = metadata.NoLeader
 		for _, b := range p.Replicas {
 			if usable(b) && (leader == metadata.NoLeader || ends[b].compare(ends[leader]) > 0) {

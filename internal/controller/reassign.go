@@ -101,7 +101,8 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 		n.Balancing = c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER && !a.GetCancel()
 	}
 	d.endReassignment(t, n)
-	if n = d.settled(t, p, n); n.PartitionEpoch != p.PartitionEpoch {
+	n = d.settled(t, p, n)
+	if n.PartitionEpoch != p.PartitionEpoch {
 		d.emitAndApply(d.changeRecord(t.ID, p, *n))
 	}
 	return nil
@@ -163,7 +164,8 @@ func (d *decision) endReassignment(t *metadata.Topic, n *metadata.Partition) {
 // complete.
 func (d *decision) ended(t *metadata.Topic, p *metadata.Partition) *metadata.Partition {
 	n := *p
-	if d.endReassignment(t, &n); reassigned(&n) == reassigned(p) {
+	d.endReassignment(t, &n)
+	if reassigned(&n) == reassigned(p) {
 		return nil
 	}
 	return d.settled(t, p, &n)

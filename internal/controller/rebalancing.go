@@ -94,7 +94,8 @@ func (d *decision) unpin(topics []string) *metadata.Error {
 			n := *p
 			n.Pinned, n.PartitionEpoch = false, p.PartitionEpoch+1
 			// The last entry also needs room for the balancer's state and the stored response.
-			if d.more = d.bytes > d.env.Limits.EntryBytes/2; d.more {
+			d.more = d.bytes > d.env.Limits.EntryBytes/2
+			if d.more {
 				return nil
 			}
 			d.emit(d.changeRecord(t.ID, p, n))

@@ -27,7 +27,8 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 	var users []string
 	times := map[string]int{}
 	named := func(user string) {
-		if times[user]++; times[user] == 1 {
+		times[user]++
+		if times[user] == 1 {
 			users = append(users, user)
 		}
 	}

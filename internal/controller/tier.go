@@ -77,7 +77,8 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	case next.End < old.End && !next.Empty() && !old.Adopting:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the tiered end offset cannot fall from %d to %d", old.End, next.End)
 	}
-	if next.Start = max(next.Start, old.Start); next.Empty() {
+	next.Start = max(next.Start, old.Start)
+	if next.Empty() {
 		next = next.Cleared(next.Start)
 	}
 	d.emit(metadata.TierRecord(topic, p.Index, next))
@@ -104,7 +105,8 @@ func (d *decision) trimTier(c *clusterv1.TrimTier) (*clusterv1.Answer, *metadata
 		next.Bytes = min(next.Bytes, max(c.GetBytes(), 0))
 	}
 	if c.GetStart() > next.Start {
-		if next.Start = c.GetStart(); next.Empty() {
+		next.Start = c.GetStart()
+		if next.Empty() {
 			next = next.Cleared(next.Start)
 		}
 	}

@@ -123,7 +123,8 @@ func (p *plan) succeed(old *plan, now activity) {
 	if !p.rebalancing || !completed || urgent || len(p.moves) == 0 {
 		return
 	}
-	if p.refinements++; p.refinements > maxRefinements {
+	p.refinements++
+	if p.refinements > maxRefinements {
 		p.moves = nil
 	}
 }
@@ -304,7 +305,8 @@ func (b *Balancer) finish(ctx context.Context) error {
 func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (elected bool, err error) {
 	cmd, left := &clusterv1.ElectLeaders{}, reordersPerStep
 	for _, t := range controller.Misplaced(img, 0) {
-		if t.Partitions = t.Partitions[:min(len(t.Partitions), left)]; len(t.Partitions) > 0 {
+		t.Partitions = t.Partitions[:min(len(t.Partitions), left)]
+		if len(t.Partitions) > 0 {
 			cmd.Topics, left = append(cmd.Topics, t), left-len(t.Partitions)
 		}
 	}

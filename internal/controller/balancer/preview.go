@@ -51,7 +51,8 @@ func decided(img *metadata.Image, cmd *clusterv1.Command) (*metadata.Image, *clu
 	draft := metadata.NewDraft(img)
 	for {
 		records, answer := controller.Decide(draft.Image(), cmd, controller.Env{})
-		if draft.Apply(records); !answer.GetMore() {
+		draft.Apply(records)
+		if !answer.GetMore() {
 			return draft.Image(), answer
 		}
 	}

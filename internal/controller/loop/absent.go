@@ -71,7 +71,8 @@ func (l *Loop) watchAbsent(ctx context.Context) {
 				return
 			}
 			var returned bool
-			if returned, waiting = l.absentees.check(l.Image(), l.sessions); returned {
+			returned, waiting = l.absentees.check(l.Image(), l.sessions)
+			if returned {
 				l.queue.repair()
 			}
 		}

@@ -40,14 +40,16 @@ func (l *Loop) watchLeaderless(ctx context.Context) {
 				if epoch, ok := before[key]; !ok || epoch != p.LeaderEpoch {
 					continue
 				}
-				if waiting++; example == "" {
+				waiting++
+				if example == "" {
 					example = fmt.Sprintf("%s-%d", t.Name, p.Index)
 				}
 				nodes = append(nodes, awaited(img, p)...)
 			}
 		}
 		before = now
-		if nodes = slices.Compact(slices.Sorted(slices.Values(nodes))); waiting == 0 || len(nodes) == 0 || time.Since(told) < leaderlessEvery {
+		nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
+		if waiting == 0 || len(nodes) == 0 || time.Since(told) < leaderlessEvery {
 			continue
 		}
 		told = time.Now()
@@ -63,5 +65,8 @@ func awaited(img *metadata.Image, p *metadata.Partition) []int32 {
 	if len(complete) == 0 {
 		complete = p.LastKnownELR
 	}
-	return slices.DeleteFunc(slices.Clone(complete), func(id int32) bool { b := img.Broker(id); return b != nil && b.Active() })
+	return slices.DeleteFunc(slices.Clone(complete), func(id int32) bool {
+		b := img.Broker(id)
+		return b != nil && b.Active()
+	})
 }

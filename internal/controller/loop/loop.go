@@ -258,7 +258,8 @@ func (l *Loop) activate(lead *leadership) bool {
 			l.log.Error("cannot bootstrap cluster", "error", ans.GetMessage())
 			return false
 		}
-		if records = recs; seed != nil {
+		records = recs
+		if seed != nil {
 			records = append(records, seed.Start().Record())
 		}
 	}
@@ -315,8 +316,11 @@ func (l *Loop) step(lead *leadership) bool {
 	img, err := lead.log.Image(), error(nil)
 	if len(b.records) == 0 {
 		err = lead.log.Confirm(lead.term, img.Index())
-	} else if img, err = l.propose(lead, b.records); err == nil {
-		l.reportUnclean(b.records, img)
+	} else {
+		img, err = l.propose(lead, b.records)
+		if err == nil {
+			l.reportUnclean(b.records, img)
+		}
 	}
 	l.answer(b, img, err)
 	for _, r := range readers {

@@ -249,9 +249,10 @@ func (s *sessions) allKnowFenced(x *session) bool {
 
 // fence queues the command that fences a broker.
 func (s *sessions) fence(x *session, cause clusterv1.FenceCause) {
-	if s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
+	queued := s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
 		FenceBroker: &clusterv1.FenceBroker{BrokerId: x.broker, BrokerEpoch: x.epoch, Cause: cause},
-	}}) {
+	}})
+	if queued {
 		s.m.fenced.WithLabelValues(causeLabel(cause)).Inc()
 	}
 }
@@ -318,7 +319,8 @@ func (s *sessions) sharesDirectory(req *clusterv1.RegisterRequest) bool {
 	}
 	for _, d := range req.GetDirectories() {
 		var id metadata.ID
-		if copy(id[:], d); id != (metadata.ID{}) && reg.Online(id) {
+		copy(id[:], d)
+		if id != (metadata.ID{}) && reg.Online(id) {
 			return true
 		}
 	}

@@ -54,9 +54,13 @@ func (s *sessions) noteStorage(x *session, reg *metadata.Broker, b *clusterv1.Be
 		return
 	}
 	storage := s.storageOf(x, reg, b.GetStorage())
-	if storage == reg.Storage || !s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_SetStorage{
+	if storage == reg.Storage {
+		return
+	}
+	queued := s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_SetStorage{
 		SetStorage: &clusterv1.SetStorage{BrokerId: x.broker, BrokerEpoch: x.epoch, Storage: storage},
-	}}) {
+	}})
+	if !queued {
 		return
 	}
 	switch storage {

@@ -28,7 +28,8 @@ func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 		}
 		l.m.unclean.Inc()
 		known := l.logEnds.settle(partitionKey{topic, p.Index})
-		if n++; n > maxUncleanLines {
+		n++
+		if n > maxUncleanLines {
 			continue
 		}
 		l.log.Warn("unclean leader election; the new leader may lack acknowledged records", "topic", t.Name, "partition", p.Index,

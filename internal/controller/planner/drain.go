@@ -20,7 +20,8 @@ func (s *state) drain() (changed bool) {
 	slices.SortStableFunc(due, func(a, b *partition) int { return cmp.Compare(b.Size, a.Size) })
 	for _, p := range due {
 		var target []int32
-		if target, p.shortage = s.replacements(p, p.Size); p.shortage != 0 {
+		target, p.shortage = s.replacements(p, p.Size)
+		if p.shortage != 0 {
 			continue
 		}
 		for slot, to := range target {

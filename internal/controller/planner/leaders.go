@@ -40,7 +40,8 @@ func (s *state) evenTopicLeaders(topics []*topic) (changed bool) {
 func (s *state) evenLeaders(topics []*topic) bool {
 	most, least := 0, math.MaxInt
 	for i := range s.nodes {
-		if most = max(most, s.nodes[i].leaders); s.nodes[i].receives() {
+		most = max(most, s.nodes[i].leaders)
+		if s.nodes[i].receives() {
 			least = min(least, s.nodes[i].leaders)
 		}
 	}
@@ -146,10 +147,12 @@ func (g *leaderGraph) search(start int32, load func(int32) int, stuck []bool) (c
 			if to == start || via[to] != nil || stuck[to] {
 				continue
 			}
-			if via[to] = g.usable(reached[i], to); via[to] == nil {
+			via[to] = g.usable(reached[i], to)
+			if via[to] == nil {
 				continue
 			}
-			if reached = append(reached, to); load(to) < least {
+			reached = append(reached, to)
+			if load(to) < least {
 				end, least = to, load(to)
 			}
 		}

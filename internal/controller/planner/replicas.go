@@ -44,7 +44,8 @@ func (s *state) level(load func(node int32) int, shift func(from, to int32) bool
 	var sources, destinations []int32
 	loads := make([]int, len(s.nodes))
 	for i := range int32(len(s.nodes)) {
-		if loads[i] = load(i); !s.draining(i) {
+		loads[i] = load(i)
+		if !s.draining(i) {
 			sources = append(sources, i)
 		}
 		if s.nodes[i].receives() {
@@ -95,7 +96,8 @@ func (s *state) pick(from, to int32, onlyExcess bool) (best *partition) {
 		if score > 0 && !slices.Contains(p.Replicas, src.ID) {
 			return p // the plan has only just put the replica there, so moving it on copies nothing more
 		}
-		if found++; best == nil || score > bestScore {
+		found++
+		if best == nil || score > bestScore {
 			best, bestScore = p, score
 		}
 	}
