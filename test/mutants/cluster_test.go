@@ -47,8 +47,8 @@ var clusterMutants = []mutant{
 		Tests: tests{"internal/controller/loop": "TestSessionWatch"},
 		Edits: []edit{{
 			File: "internal/controller/loop/sessions.go",
-			Old:  `if 2*len(ended) > unfenced && !x.extended {`,
-			New:  `if 2*len(ended) > unfenced && !x.extended && !MUTATED {`,
+			Old:  `if 2*len(ended) > unfenced && !sess.extended {`,
+			New:  `if 2*len(ended) > unfenced && !sess.extended && !MUTATED {`,
 		}},
 	},
 	{

@@ -80,7 +80,7 @@ type Options struct {
 
 // Balancer runs drains and rebalances while this node is the controller.
 type Balancer struct {
-	o            Options
+	opts         Options
 	started      *prometheus.CounterVec
 	plan         atomic.Pointer[plan] // nil without work
 	progress     atomic.Pointer[progress]
@@ -131,7 +131,7 @@ func (p *plan) succeed(old *plan, now activity) {
 
 // New returns a balancer. It starts nothing.
 func New(o Options) *Balancer {
-	b := &Balancer{o: o}
+	b := &Balancer{opts: o}
 	b.progress.Store(&progress{})
 	b.registerMetrics()
 	return b
@@ -143,7 +143,7 @@ func (b *Balancer) Run(ctx context.Context) {
 		interval = idleStep
 		busy, err := b.step(ctx)
 		if err != nil { // the next step or the next controller tries again
-			b.o.Logger.Debug("balancer step failed", "error", err)
+			b.opts.Logger.Debug("balancer step failed", "error", err)
 		} else if busy {
 			interval = busyStep
 		}
@@ -152,7 +152,7 @@ func (b *Balancer) Run(ctx context.Context) {
 
 // step does what can be done now, and reports whether moves are making progress.
 func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
-	img := b.o.Controller.Image()
+	img := b.opts.Controller.Image()
 	if img == nil || !img.HasMembership() {
 		b.plan.Store(nil)
 		b.nodes, b.drained = nil, false
@@ -161,8 +161,8 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	if nodes := viewNodes(img); !slices.Equal(nodes, b.nodes) {
 		b.nodes, b.nodesSince = nodes, time.Now()
 	}
-	if err := b.o.Nodes.RemoveDeparted(ctx); err != nil {
-		b.o.Logger.Debug("cannot remove node yet", "error", err)
+	if err := b.opts.Nodes.RemoveDeparted(ctx); err != nil {
+		b.opts.Logger.Debug("cannot remove node yet", "error", err)
 	}
 	draining := replicasToDrain(img) > 0
 	b.drained = b.drained || draining
@@ -210,7 +210,7 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 
 // imageOr returns the newest image, or img if this node is no longer the controller.
 func (b *Balancer) imageOr(img *metadata.Image) *metadata.Image {
-	if newest := b.o.Controller.Image(); newest != nil {
+	if newest := b.opts.Controller.Image(); newest != nil {
 		return newest
 	}
 	return img
@@ -253,7 +253,7 @@ func (b *Balancer) replan(ctx context.Context, img *metadata.Image, now activity
 	b.plan.Store(p)
 	if len(p.moves) > 0 && (!old.current(img) || len(p.moves) != len(old.moves)+len(old.rejected)) {
 		copies, bytes := copiesOf(p.moves)
-		b.o.Logger.Info("planned partition moves", "partitions", len(p.moves), "copies", copies, "bytes", bytes, "rebalance", p.rebalancing)
+		b.opts.Logger.Info("planned partition moves", "partitions", len(p.moves), "copies", copies, "bytes", bytes, "rebalance", p.rebalancing)
 	}
 	return p, nil
 }
@@ -276,7 +276,7 @@ func relieves(p planner.Plan) bool {
 // checkDisks starts a rebalance if a disk is near its limit and other disks have room.
 func (b *Balancer) checkDisks(ctx context.Context, img *metadata.Image) error {
 	if time.Since(b.checkedDisk) < diskCheck || time.Since(b.relieved) < reclaimTime ||
-		len(img.Brokers()) < 2 || !controller.AutoBalance(img, b.o.Auto) {
+		len(img.Brokers()) < 2 || !controller.AutoBalance(img, b.opts.Auto) {
 		return nil
 	}
 	b.checkedDisk = time.Now()
@@ -288,7 +288,7 @@ func (b *Balancer) checkDisks(ctx context.Context, img *metadata.Image) error {
 	if !relieves(planner.Rebalance(clusterOf(img, usage))) {
 		return nil
 	}
-	b.o.Logger.Info("starting rebalance: disk is near its limit", "nodes", full)
+	b.opts.Logger.Info("starting rebalance: disk is near its limit", "nodes", full)
 	return b.setRebalancing(ctx, clusterv1.SetRebalancing_ACTION_START)
 }
 
@@ -296,7 +296,7 @@ func (b *Balancer) finish(ctx context.Context) error {
 	err := b.setRebalancing(ctx, clusterv1.SetRebalancing_ACTION_FINISH)
 	if err == nil {
 		b.plan.Store(nil) // another rebalance may start before the next step
-		b.o.Logger.Info("rebalance finished")
+		b.opts.Logger.Info("rebalance finished")
 	}
 	return err
 }
@@ -313,7 +313,7 @@ func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (ele
 	if len(cmd.Topics) == 0 {
 		return false, nil
 	}
-	answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
+	answer, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
 	for _, t := range answer.GetElectLeaders().GetTopics() {
 		for _, p := range t.GetPartitions() {
 			elected = elected || p.GetCode() == 0
@@ -323,7 +323,7 @@ func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (ele
 }
 
 func (b *Balancer) setRebalancing(ctx context.Context, action clusterv1.SetRebalancing_Action) error {
-	answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{
+	answer, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{
 		Kind: &clusterv1.Command_SetRebalancing{SetRebalancing: &clusterv1.SetRebalancing{Action: action}},
 	})
 	if err != nil {

@@ -196,7 +196,7 @@ func TestAFullDiskStartsARebalance(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			onCluster(t, 2, times(4, 1), func(t *testing.T, c *cluster) {
 				c.free, c.size = tc.free, map[int32]int64{0: 100, 1: 100, 2: 100, 3: 100}
-				c.balancer.o.Auto = tc.auto
+				c.balancer.opts.Auto = tc.auto
 				c.run(time.Second)
 				c.wantRebalancing("after the check", tc.want)
 			})

@@ -64,7 +64,7 @@ func (b *Balancer) measure(ctx context.Context, img *metadata.Image, req *cluste
 	var calls sync.WaitGroup
 	for i, broker := range brokers {
 		if !broker.Fenced {
-			calls.Go(func() { responses[i], _ = b.o.Nodes.DiskUsage(ctx, broker.ID, req) })
+			calls.Go(func() { responses[i], _ = b.opts.Nodes.DiskUsage(ctx, broker.ID, req) })
 		}
 	}
 	calls.Wait()

@@ -92,7 +92,7 @@ func (b *Balancer) review(ctx context.Context, img *metadata.Image, now activity
 	results, err := b.reassign(ctx, requests)
 	for i, result := range results {
 		if c := excess[i]; int16(result.GetCode()) == metadata.CodeNone {
-			b.o.Logger.Warn("canceled partition move: destination has too little disk space",
+			b.opts.Logger.Warn("canceled partition move: destination has too little disk space",
 				"topic", c.topic.Name, "partition", c.Index, "destination", c.node, "remaining_bytes", u.remaining(c))
 			canceled = true
 		}

@@ -25,12 +25,12 @@ func (b *Balancer) registerMetrics() {
 		Name: "chronik_partitions_at_rack_risk", Help: "Partitions that would fall below their min ISR with the loss of one rack, " +
 			"although the racks allow a better spread; 0 on nodes other than the controller.",
 	}, func() (partitions float64) {
-		if img := b.o.Controller.Image(); img != nil {
+		if img := b.opts.Controller.Image(); img != nil {
 			for range img.AtRackRisk() {
 				partitions++
 			}
 		}
 		return partitions
 	})
-	b.o.Registerer.MustRegister(b.started, queued, atRisk)
+	b.opts.Registerer.MustRegister(b.started, queued, atRisk)
 }

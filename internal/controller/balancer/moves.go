@@ -184,7 +184,7 @@ func (b *Balancer) reassign(
 	if len(requests) == 0 {
 		return nil, nil
 	}
-	answer, err := b.o.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{
+	answer, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{
 		AlterPartitionReassignments: &clusterv1.AlterPartitionReassignments{
 			Topics: requests, KeepReplicationFactor: true, Origin: clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER,
 		},

@@ -21,7 +21,7 @@ const listedMoves = 1000
 
 // Preview returns what a change would move, or why it is rejected. It changes nothing.
 func (b *Balancer) Preview(ctx context.Context, change *clusterv1.BalanceChange) (*clusterv1.BalancePlan, error) {
-	img := b.o.Controller.Image()
+	img := b.opts.Controller.Image()
 	if img == nil {
 		return nil, ErrNotController
 	}

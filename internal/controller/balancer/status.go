@@ -16,14 +16,14 @@ import (
 // Status returns the states of the nodes, the remaining work, and why it is waiting.
 func (b *Balancer) Status(ctx context.Context) (*clusterv1.BalanceStatus, error) {
 	p := b.plan.Load() // before the image, so that a move that starts in between is in the image
-	img := b.o.Controller.Image()
+	img := b.opts.Controller.Image()
 	if img == nil {
 		return nil, ErrNotController
 	}
 	now := survey(img)
 	r := b.report(img, now, p, b.measureCopies(ctx, img, now))
 	s := &clusterv1.BalanceStatus{
-		Nodes: r.nodes(), Rebalancing: img.Balancer().Rebalancing, Auto: controller.AutoBalance(img, b.o.Auto), CopyRate: b.o.CopyRate(),
+		Nodes: r.nodes(), Rebalancing: img.Balancer().Rebalancing, Auto: controller.AutoBalance(img, b.opts.Auto), CopyRate: b.opts.CopyRate(),
 	}
 	s.Drains = r.work(replicasToDrain(img) > 0, img.Drains)
 	s.All = r.allWork()
@@ -42,7 +42,7 @@ func (b *Balancer) Problems() (problems []problem.Problem) {
 }
 
 func (b *Balancer) report(img *metadata.Image, now activity, p *plan, u usage) report {
-	return report{img, now, p, u, b.progress.Load().lagging, b.o.Nodes.PendingVoterChange()}
+	return report{img, now, p, u, b.progress.Load().lagging, b.opts.Nodes.PendingVoterChange()}
 }
 
 // report holds what a status is derived from.

@@ -44,11 +44,11 @@ func (s *sessions) silent(img *metadata.Image) (list map[int32]bool) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	for _, b := range img.Brokers() {
-		x := s.byBroker[b.ID]
-		if b.Fenced || x == nil || x.epoch != b.Epoch {
+		sess := s.byBroker[b.ID]
+		if b.Fenced || sess == nil || sess.epoch != b.Epoch {
 			continue
 		}
-		if !now.Before(x.ends) || x.heard.IsZero() && !s.o.Nodes.Met(b.ID, b.Incarnation) {
+		if !now.Before(sess.ends) || sess.heard.IsZero() && !s.opts.Nodes.Met(b.ID, b.Incarnation) {
 			if list == nil {
 				list = map[int32]bool{}
 			}

@@ -49,7 +49,7 @@ func (l *Loop) gather(lead *leadership) *batch {
 		l.decide(lead, b, draft, env, j) // an empty entry has room for it
 	}
 	for c := range controller.Classes {
-		l.m.queueDepth.WithLabelValues(c.String()).Set(float64(l.queue.depth(c)))
+		l.metrics.queueDepth.WithLabelValues(c.String()).Set(float64(l.queue.depth(c)))
 		for len(b.jobs) < batchCommands {
 			j := l.queue.pop(c)
 			if j == nil {
@@ -77,14 +77,14 @@ func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env con
 		return true
 	}
 	l.sessions.fillSessionAlive(j.cmd)
-	client := l.o.Quotas.Client(nil, j.cmd.GetClient().GetUser(), j.cmd.GetClient().GetClientId())
+	client := l.opts.Quotas.Client(nil, j.cmd.GetClient().GetUser(), j.cmd.GetClient().GetClientId())
 	env.Mutations = mutations(client, j.cmd)
 	records, answer := controller.Decide(draft.Image(), j.cmd, env)
 	if l.logEnds.hold(j) {
 		return true
 	}
 	size := metadata.RecordsSize(records)
-	if !b.fits(j.class, size, l.o.Env.Limits.EntryBytes) {
+	if !b.fits(j.class, size, l.opts.Env.Limits.EntryBytes) {
 		return false
 	}
 	if m := env.Mutations; m != nil && answer.GetCode() == 0 {
@@ -148,7 +148,7 @@ func (b *batch) add(j *job, records []*metadatav1.Record, size int, answer *clus
 // answer finishes the jobs of a batch. img must include the records of the batch.
 func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
 	if len(b.jobs) > 0 {
-		l.m.entryCommands.Observe(float64(len(b.jobs)))
+		l.metrics.entryCommands.Observe(float64(len(b.jobs)))
 	}
 	var refusal *metadata.Error
 	for _, d := range b.jobs {

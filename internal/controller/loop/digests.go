@@ -25,42 +25,42 @@ func (e *DivergedError) Error() string {
 // compare compares a broker's digest with that of this node's image of the same index. It
 // returns a *DivergedError if the broker differs from the majority, and calls
 // Host.Diverged if this node does. The caller holds mu.
-func (s *sessions) compare(x *session, b *clusterv1.Beat) error {
-	if x.broker == s.o.NodeID {
+func (s *sessions) compare(sess *session, b *clusterv1.Beat) error {
+	if sess.broker == s.opts.NodeID {
 		return nil
 	}
 	index := b.GetImageIndex()
-	digest, ok := s.o.Host.Digest(index)
+	digest, ok := s.opts.Host.Digest(index)
 	switch {
 	case !ok:
 		return nil
 	case digest == b.GetDigest():
-		x.agrees = same
+		sess.agrees = same
 		s.mismatch = s.mismatch && s.anyDiffers()
 		return nil
 	}
-	if x.agrees != differs {
-		s.m.mismatches.Inc()
-		s.log.Error("metadata images of two nodes differ at the same index", "node", s.o.NodeID, "other", x.broker,
+	if sess.agrees != differs {
+		s.metrics.mismatches.Inc()
+		s.log.Error("metadata images of two nodes differ at the same index", "node", s.opts.NodeID, "other", sess.broker,
 			"index", index, "digest", fmt.Sprintf("%016x", digest), "other_digest", fmt.Sprintf("%016x", b.GetDigest()))
 	}
 	if !s.mismatch {
 		// Earlier results are older than the mismatch, so every broker is compared again at
 		// its next heartbeat.
 		s.mismatch = true
-		for _, y := range s.byBroker {
-			y.agrees = unknown
+		for _, other := range s.byBroker {
+			other.agrees = unknown
 		}
 	}
-	x.agrees = differs
+	sess.agrees = differs
 	// This node agrees with itself. A broker that is silent or was not compared does not count.
 	live, agree, differ := 1, 1, 0
-	for id, y := range s.byBroker {
-		if id == s.o.NodeID || y.heard.IsZero() {
+	for id, other := range s.byBroker {
+		if id == s.opts.NodeID || other.heard.IsZero() {
 			continue
 		}
 		live++
-		switch y.agrees {
+		switch other.agrees {
 		case same:
 			agree++
 		case differs:
@@ -71,7 +71,7 @@ func (s *sessions) compare(x *session, b *clusterv1.Beat) error {
 	allCompared := agree+differ == len(s.lead.log.Image().Brokers())
 	switch {
 	case 2*differ > live:
-		s.o.Host.Diverged(index, x.broker)
+		s.opts.Host.Diverged(index, sess.broker)
 	// If all brokers are compared and tied, the controller's image wins, because the decisions were based on it.
 	case 2*agree > live, allCompared:
 		return &DivergedError{index}
@@ -80,8 +80,8 @@ func (s *sessions) compare(x *session, b *clusterv1.Beat) error {
 }
 
 func (s *sessions) anyDiffers() bool {
-	for _, x := range s.byBroker {
-		if x.agrees == differs {
+	for _, sess := range s.byBroker {
+		if sess.agrees == differs {
 			return true
 		}
 	}

@@ -27,14 +27,14 @@ const (
 func (l *Loop) watchInternal(ctx context.Context) {
 	enough := map[string]int{} // by topic, the number of nodes at which it last had all its replicas
 	for clock.Sleep(ctx, internalCheck) == nil {
-		img := l.o.Host.Image()
+		img := l.opts.Host.Image()
 		nodes, all := len(img.DataBrokers())-len(img.ClosedNodes()), true
 		for _, b := range img.DataBrokers() {
 			all = all && b.Active()
 		}
 		for _, t := range metadata.InternalTopics() {
 			name := t.Name
-			if enough[name] == nodes || !t.Enabled(img) || slices.Contains(l.o.FixedReplication, name) {
+			if enough[name] == nodes || !t.Enabled(img) || slices.Contains(l.opts.FixedReplication, name) {
 				continue
 			}
 			moves := controller.MoreReplicas(img, name, internalAtOnce)

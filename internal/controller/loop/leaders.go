@@ -24,10 +24,10 @@ const (
 
 // watchLeaders periodically returns leadership to the preferred replicas, until ctx ends.
 func (l *Loop) watchLeaders(ctx context.Context) {
-	if l.o.LeaderCheck < 0 {
+	if l.opts.LeaderCheck < 0 {
 		return
 	}
-	t := time.NewTicker(l.o.LeaderCheck)
+	t := time.NewTicker(l.opts.LeaderCheck)
 	defer t.Stop()
 	for {
 		select {
@@ -93,7 +93,7 @@ func (l *Loop) misplaced() map[partitionName]struct{} {
 		return nil
 	}
 	all := map[partitionName]struct{}{}
-	for _, t := range controller.Misplaced(img, l.o.Imbalance) {
+	for _, t := range controller.Misplaced(img, l.opts.Imbalance) {
 		for _, p := range t.GetPartitions() {
 			all[partitionName{t.GetName(), p}] = struct{}{}
 		}

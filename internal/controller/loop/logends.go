@@ -283,6 +283,6 @@ func (l *Loop) askLogEnds(ctx context.Context, broker int32, index uint64, of []
 	for _, p := range of {
 		req.Partitions = append(req.Partitions, &clusterv1.LogEndsRequest_Partition{TopicId: p.topic[:], Index: p.index})
 	}
-	resp, err := l.o.Nodes.LogEnds(ctx, broker, req)
+	resp, err := l.opts.Nodes.LogEnds(ctx, broker, req)
 	return resp.GetEnds(), err
 }

@@ -35,9 +35,9 @@ type leadership struct {
 //
 // The goroutine of run owns entryTook, entryEnded, elected and active. mu guards the other mutable fields.
 type Loop struct {
-	o         Options
+	opts      Options
 	log       *slog.Logger
-	m         *metrics
+	metrics   *metrics
 	queue     *queue
 	sessions  *sessions
 	logEnds   *logEnds
@@ -64,10 +64,10 @@ type Loop struct {
 // New returns a loop that does not lead. It starts nothing.
 func New(o Options) *Loop {
 	l := &Loop{
-		o: o, log: o.Logger, m: newMetrics(o.Registerer), queue: newQueue(), changed: make(chan struct{}, 1),
+		opts: o, log: o.Logger, metrics: newMetrics(o.Registerer), queue: newQueue(), changed: make(chan struct{}, 1),
 		absentees: absentees{epochs: map[int32]int64{}, wake: make(chan struct{}, 1)},
 	}
-	l.sessions = newSessions(&l.o, l.m, l.queue)
+	l.sessions = newSessions(&l.opts, l.metrics, l.queue)
 	l.logEnds = newLogEnds(l.queue, o.LogEndsWait, l.Image, l.askLogEnds)
 	return l
 }
@@ -119,7 +119,7 @@ func (l *Loop) refuseAll(err error) {
 		c.done <- err
 	}
 	l.readers, l.changes = nil, nil
-	l.m.active.Set(0)
+	l.metrics.active.Set(0)
 }
 
 // EndAndWait ends the leadership of a log that is about to stop, and waits for the entry in flight. Raft never
@@ -240,22 +240,22 @@ func (l *Loop) activate(lead *leadership) bool {
 	}
 	if l.elected != lead {
 		l.elected = lead
-		l.log.Info("Elected as Raft leader", "node", l.o.NodeID, "term", lead.term, "barrier", time.Since(start))
+		l.log.Info("Elected as Raft leader", "node", l.opts.NodeID, "term", lead.term, "barrier", time.Since(start))
 	}
 
 	img := lead.log.Image()
 	env := l.env()
 	var records []*metadatav1.Record
 	// The image has no cluster id yet, or still has the id of the cluster that it was forked from.
-	if form := l.o.Host.Formation(); img.ClusterID() != form.GetClusterId() {
+	if form := l.opts.Host.Formation(); img.ClusterID() != form.GetClusterId() {
 		form.ForkedFrom = img.ClusterID()
 		seed := l.initialSeed(img)
 		if seed != nil {
 			env.Features = seed.Features()
 		}
-		recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
-		if ans.GetCode() != 0 {
-			l.log.Error("cannot bootstrap cluster", "error", ans.GetMessage())
+		recs, answer := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
+		if answer.GetCode() != 0 {
+			l.log.Error("cannot bootstrap cluster", "error", answer.GetMessage())
 			return false
 		}
 		records = recs
@@ -263,10 +263,10 @@ func (l *Loop) activate(lead *leadership) bool {
 			records = append(records, seed.Start().Record())
 		}
 	}
-	act := &clusterv1.ActivateController{Node: l.o.NodeID, Term: lead.term}
-	recs, ans := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)
-	if ans.GetCode() != 0 {
-		l.log.Error("cannot activate controller", "term", lead.term, "error", ans.GetMessage())
+	act := &clusterv1.ActivateController{Node: l.opts.NodeID, Term: lead.term}
+	recs, answer := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)
+	if answer.GetCode() != 0 {
+		l.log.Error("cannot activate controller", "term", lead.term, "error", answer.GetMessage())
 		return false
 	}
 	img, err := l.propose(lead, append(records, recs...))
@@ -289,12 +289,12 @@ func (l *Loop) activate(lead *leadership) bool {
 	// First complete the elections that an earlier controller has left unfinished.
 	l.queue.repair()
 	l.sessions.tick(time.Now()) // fences the brokers that are known to have exited, without waiting for a tick
-	l.m.active.Set(1)
+	l.metrics.active.Set(1)
 	level := slog.LevelInfo
 	if len(img.Brokers()) <= 1 {
 		level = slog.LevelDebug // no other broker was waiting for a controller
 	}
-	l.log.Log(context.Background(), level, "controller is active", "node", l.o.NodeID, "term", lead.term, "index", img.Index(), "took", time.Since(start))
+	l.log.Log(context.Background(), level, "controller is active", "node", l.opts.NodeID, "term", lead.term, "index", img.Index(), "took", time.Since(start))
 	return true
 }
 
@@ -351,7 +351,7 @@ func (l *Loop) failed(lead *leadership, err error) {
 func (l *Loop) propose(lead *leadership, records []*metadatav1.Record) (*metadata.Image, error) {
 	e := &metadatav1.Envelope{
 		Term:    lead.term,
-		NowMs:   max(l.o.Clock.NowMillis(), lead.log.Image().NowMillis()),
+		NowMs:   max(l.opts.Clock.NowMillis(), lead.log.Image().NowMillis()),
 		Records: records,
 	}
 	data, err := metadata.Encode(e)
@@ -371,8 +371,8 @@ func (l *Loop) propose(lead *leadership, records []*metadatav1.Record) (*metadat
 	}
 	l.entryEnded = time.Now()
 	l.entryTook = l.entryEnded.Sub(start)
-	l.m.applySeconds.Observe(l.entryTook.Seconds())
-	l.m.entryBytes.Observe(float64(len(data)))
+	l.metrics.applySeconds.Observe(l.entryTook.Seconds())
+	l.metrics.entryBytes.Observe(float64(len(data)))
 	return img, nil
 }
 
@@ -416,7 +416,7 @@ func (l *Loop) takeChange() *change {
 }
 
 func (l *Loop) env() controller.Env {
-	env := l.o.Env
+	env := l.opts.Env
 	env.LogEnds = l.logEnds.find
 	return env
 }

@@ -35,9 +35,9 @@ type job struct {
 	cmd   *clusterv1.Command
 	class controller.Class
 
-	done chan struct{}
-	ans  *clusterv1.Answer // set before done is closed; nil with an error
-	err  error
+	done   chan struct{}
+	answer *clusterv1.Answer // set before done is closed; nil with an error
+	err    error
 }
 
 // queue holds the commands that wait for the controller. It is open while this node is the active controller. A
@@ -144,13 +144,13 @@ func (q *queue) pushFront(j *job) {
 }
 
 // finish sets the outcome of a job and wakes the goroutines that wait for it.
-func (q *queue) finish(j *job, ans *clusterv1.Answer, err error) {
+func (q *queue) finish(j *job, answer *clusterv1.Answer, err error) {
 	q.mu.Lock()
 	if key, ok := keyOf(j.cmd); ok && q.byRequest[key] == j {
 		delete(q.byRequest, key)
 	}
 	q.mu.Unlock()
-	j.ans, j.err = ans, err
+	j.answer, j.err = answer, err
 	close(j.done)
 }
 

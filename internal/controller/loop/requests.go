@@ -32,7 +32,7 @@ func (l *Loop) Decide(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 	}
 	select {
 	case <-j.done:
-		return j.ans, j.err
+		return j.answer, j.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -95,11 +95,11 @@ func (l *Loop) Progress(node int32) (Progress, bool) {
 	s := l.sessions
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.byBroker[node]
-	if x == nil || x.heard.IsZero() {
+	sess := s.byBroker[node]
+	if sess == nil || sess.heard.IsZero() {
 		return Progress{}, false
 	}
-	return Progress{x.index, x.heardMillis, x.caughtUpMillis}, true
+	return Progress{sess.index, sess.heardMillis, sess.caughtUpMillis}, true
 }
 
 // Healthy returns the active brokers that send heartbeats, and had all of the metadata log at most maxLag ago. There
@@ -113,7 +113,7 @@ func (l *Loop) Healthy(maxLag time.Duration) (nodes []int32) {
 	}
 	now := time.Now()
 	for _, b := range s.lead.log.Image().Brokers() {
-		if x := s.byBroker[b.ID]; x != nil && b.Active() && !x.heard.IsZero() && now.Before(x.ends) && now.Sub(x.caughtUp) <= maxLag {
+		if sess := s.byBroker[b.ID]; sess != nil && b.Active() && !sess.heard.IsZero() && now.Before(sess.ends) && now.Sub(sess.caughtUp) <= maxLag {
 			nodes = append(nodes, b.ID)
 		}
 	}

@@ -15,10 +15,10 @@ type Seeds interface {
 
 // initialSeed returns the seed that the first entry of a cluster must announce, or nil.
 func (l *Loop) initialSeed(img *metadata.Image) *controller.Seed {
-	if l.o.Seeds == nil || img.ClusterID() != "" {
+	if l.opts.Seeds == nil || img.ClusterID() != "" {
 		return nil
 	}
-	return l.o.Seeds.Initial()
+	return l.opts.Seeds.Initial()
 }
 
 // loadSeed proposes the rest of the seed, and returns the complete image. The queue is still closed, so no broker
@@ -27,7 +27,7 @@ func (l *Loop) loadSeed(lead *leadership, img *metadata.Image) (*metadata.Image,
 	if img.Seeding().Remaining == 0 {
 		return img, nil
 	}
-	seed, err := l.o.Seeds.Resume(img.Seeding())
+	seed, err := l.opts.Seeds.Resume(img.Seeding())
 	if err != nil {
 		return nil, err
 	}

@@ -29,10 +29,10 @@ const (
 // Stream handlers record heartbeats, watch expires sessions, and the loop begins and ends terms. The commands
 // that result from heartbeats and expired sessions go through the controller's queue.
 type sessions struct {
-	o     *Options
-	log   *slog.Logger
-	m     *metrics
-	queue *queue
+	opts    *Options
+	log     *slog.Logger
+	metrics *metrics
+	queue   *queue
 
 	mu       sync.Mutex
 	lead     *leadership // nil while this node is not the controller
@@ -70,7 +70,7 @@ type session struct {
 }
 
 func newSessions(o *Options, m *metrics, q *queue) *sessions {
-	return &sessions{o: o, log: o.Logger, m: m, queue: q, byBroker: make(map[int32]*session), began: make(chan struct{}, 1)}
+	return &sessions{opts: o, log: o.Logger, metrics: m, queue: q, byBroker: make(map[int32]*session), began: make(chan struct{}, 1)}
 }
 
 // begin opens a session for every unfenced broker at the start of a term. Each session runs from the last time
@@ -87,17 +87,17 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 		if b.Fenced {
 			continue
 		}
-		x := &session{broker: b.ID, epoch: b.Epoch, incarnation: b.Incarnation, controllerOnly: b.ControllerOnly()}
-		x.late.Note(lead.log.Lateness(now), now)
-		full := x.late.Timeout(s.o.Session, now)
-		x.ends = now.Add(full / 2)
-		if heard := s.o.Nodes.Heard(b.ID).Add(full); heard.After(x.ends) {
-			x.ends = heard
+		sess := &session{broker: b.ID, epoch: b.Epoch, incarnation: b.Incarnation, controllerOnly: b.ControllerOnly()}
+		sess.late.Note(lead.log.Lateness(now), now)
+		full := sess.late.Timeout(s.opts.Session, now)
+		sess.ends = now.Add(full / 2)
+		if heard := s.opts.Nodes.Heard(b.ID).Add(full); heard.After(sess.ends) {
+			sess.ends = heard
 		}
-		if s.o.Nodes.Gone(b.ID, b.Incarnation) {
-			x.ends, x.extended = now, true
+		if s.opts.Nodes.Gone(b.ID, b.Incarnation) {
+			sess.ends, sess.extended = now, true
 		}
-		s.byBroker[b.ID] = x
+		s.byBroker[b.ID] = sess
 	}
 	signal(s.began)
 }
@@ -106,22 +106,22 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 func (s *sessions) gone(node int32, incarnation metadata.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.byBroker[node]
-	if s.lead == nil || x == nil || x.incarnation != incarnation {
+	sess := s.byBroker[node]
+	if s.lead == nil || sess == nil || sess.incarnation != incarnation {
 		return
 	}
-	x.heard, x.ends, x.extended = time.Time{}, time.Now(), true
-	s.fenceGone(x)
+	sess.heard, sess.ends, sess.extended = time.Time{}, time.Now(), true
+	s.fenceGone(sess)
 }
 
 // fenceGone fences a broker whose process has exited. If another command about the broker is pending, a later
 // tick does it.
-func (s *sessions) fenceGone(x *session) {
-	if reg := s.lead.log.Image().Broker(x.broker); reg == nil || reg.Epoch != x.epoch || reg.Fenced {
+func (s *sessions) fenceGone(sess *session) {
+	if reg := s.lead.log.Image().Broker(sess.broker); reg == nil || reg.Epoch != sess.epoch || reg.Fenced {
 		return
 	}
-	s.log.Warn("fencing broker: its process exited", "broker", x.broker, "epoch", x.epoch)
-	s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_CONFIRMED_DEAD)
+	s.log.Warn("fencing broker: its process exited", "broker", sess.broker, "epoch", sess.epoch)
+	s.fence(sess, clusterv1.FenceCause_FENCE_CAUSE_CONFIRMED_DEAD)
 }
 
 // end forgets all sessions.
@@ -151,132 +151,132 @@ func (s *sessions) beat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 		reply.Code, reply.Message = int32(metadata.CodeStaleBrokerEpoch), "another process is registered with this node id at "+reg.RaftAddr
 		return reply, nil
 	}
-	x := s.sessionOf(reg)
-	s.recordBeat(x, b, img)
-	if err := s.compare(x, b); err != nil {
+	sess := s.sessionOf(reg)
+	s.recordBeat(sess, b, img)
+	if err := s.compare(sess, b); err != nil {
 		return nil, err
 	}
-	s.queueRequest(x, reg, b)
+	s.queueRequest(sess, reg, b)
 	reply.Fenced = reg.Fenced
-	reply.MayShutdown = b.GetWant() == clusterv1.Want_WANT_SHUTDOWN && reg.Fenced && s.allKnowFenced(x)
+	reply.MayShutdown = b.GetWant() == clusterv1.Want_WANT_SHUTDOWN && reg.Fenced && s.allKnowFenced(sess)
 	return reply, nil
 }
 
 // sessionOf returns the session of a registration. It creates one if there is none for this broker epoch.
 func (s *sessions) sessionOf(reg *metadata.Broker) *session {
-	x := s.byBroker[reg.ID]
-	if x == nil || x.epoch != reg.Epoch {
-		x = &session{broker: reg.ID, epoch: reg.Epoch, incarnation: reg.Incarnation, controllerOnly: reg.ControllerOnly()}
-		s.byBroker[reg.ID] = x
+	sess := s.byBroker[reg.ID]
+	if sess == nil || sess.epoch != reg.Epoch {
+		sess = &session{broker: reg.ID, epoch: reg.Epoch, incarnation: reg.Incarnation, controllerOnly: reg.ControllerOnly()}
+		s.byBroker[reg.ID] = sess
 	}
-	return x
+	return sess
 }
 
 // recordBeat updates a session with a heartbeat.
-func (s *sessions) recordBeat(x *session, b *clusterv1.Beat, img *metadata.Image) {
+func (s *sessions) recordBeat(sess *session, b *clusterv1.Beat, img *metadata.Image) {
 	now := time.Now()
-	wall := s.o.Clock.NowMillis()
+	wall := s.opts.Clock.NowMillis()
 	// A broker that reports this node's current index is caught up. If it reports the index that this node had
 	// at the previous heartbeat, it counts as caught up at that time.
-	if x.heard.IsZero() || b.GetImageIndex() >= img.Index() {
-		x.caughtUp, x.caughtUpMillis = now, wall
-	} else if b.GetImageIndex() >= x.controllerIndex {
-		x.caughtUp, x.caughtUpMillis = x.heard, x.heardMillis
+	if sess.heard.IsZero() || b.GetImageIndex() >= img.Index() {
+		sess.caughtUp, sess.caughtUpMillis = now, wall
+	} else if b.GetImageIndex() >= sess.controllerIndex {
+		sess.caughtUp, sess.caughtUpMillis = sess.heard, sess.heardMillis
 	}
-	if !x.heard.IsZero() && now.Before(x.ends) {
-		x.late.Note(now.Sub(x.heard)-s.o.Beat, now)
+	if !sess.heard.IsZero() && now.Before(sess.ends) {
+		sess.late.Note(now.Sub(sess.heard)-s.opts.Beat, now)
 	}
-	x.heard, x.heardMillis = now, wall
-	x.controllerIndex = img.Index()
-	x.index = max(x.index, b.GetImageIndex())
-	x.ends = now.Add(x.late.Timeout(s.o.Session, now))
-	x.extended = false
-	x.flush = time.Duration(b.GetFlushMs()) * time.Millisecond
-	x.flushes.note(x.flush, now)
+	sess.heard, sess.heardMillis = now, wall
+	sess.controllerIndex = img.Index()
+	sess.index = max(sess.index, b.GetImageIndex())
+	sess.ends = now.Add(sess.late.Timeout(s.opts.Session, now))
+	sess.extended = false
+	sess.flush = time.Duration(b.GetFlushMs()) * time.Millisecond
+	sess.flushes.note(sess.flush, now)
 }
 
 // queueRequest queues the command that a heartbeat calls for, if any.
-func (s *sessions) queueRequest(x *session, reg *metadata.Broker, b *clusterv1.Beat) {
+func (s *sessions) queueRequest(sess *session, reg *metadata.Broker, b *clusterv1.Beat) {
 	switch {
 	case b.GetGoodbye():
 		// The session stays until the next tick: a command in flight may be about to unfence the broker.
-		x.heard, x.ends, x.extended = time.Time{}, time.Now(), true
+		sess.heard, sess.ends, sess.extended = time.Time{}, time.Now(), true
 		if !reg.Fenced {
-			s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_GOODBYE)
+			s.fence(sess, clusterv1.FenceCause_FENCE_CAUSE_GOODBYE)
 		}
 	case b.GetStorage() == clusterv1.Storage_STORAGE_FAILED:
 		if !reg.Fenced {
-			s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_STORAGE_FAILED)
+			s.fence(sess, clusterv1.FenceCause_FENCE_CAUSE_STORAGE_FAILED)
 		}
 	case b.GetWant() == clusterv1.Want_WANT_SHUTDOWN:
-		s.shutdown(x, reg)
+		s.shutdown(sess, reg)
 	case b.GetWant() == clusterv1.Want_WANT_UNFENCE && reg.Fenced && !reg.InControlledShutdown &&
-		b.GetImageIndex() >= uint64(reg.Epoch) && !s.o.Nodes.Gone(x.broker, x.incarnation): // heartbeats can arrive after the exit
-		s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_UnfenceBroker{
-			UnfenceBroker: &clusterv1.UnfenceBroker{BrokerId: x.broker, BrokerEpoch: x.epoch},
+		b.GetImageIndex() >= uint64(reg.Epoch) && !s.opts.Nodes.Gone(sess.broker, sess.incarnation): // heartbeats can arrive after the exit
+		s.queueCommand(sess, &clusterv1.Command{Kind: &clusterv1.Command_UnfenceBroker{
+			UnfenceBroker: &clusterv1.UnfenceBroker{BrokerId: sess.broker, BrokerEpoch: sess.epoch},
 		}})
 	case !reg.Fenced:
-		s.noteStorage(x, reg, b)
+		s.noteStorage(sess, reg, b)
 	}
 }
 
 // shutdown performs the next step of a controlled shutdown. First the broker's leaderships move to other brokers
 // where possible. Then the broker is fenced: its remaining partitions have no leader, so that clients notice
 // before their connections close.
-func (s *sessions) shutdown(x *session, reg *metadata.Broker) {
+func (s *sessions) shutdown(sess *session, reg *metadata.Broker) {
 	switch {
 	case !reg.InControlledShutdown:
-		s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_ShutdownBroker{
-			ShutdownBroker: &clusterv1.ShutdownBroker{BrokerId: x.broker, BrokerEpoch: x.epoch},
+		s.queueCommand(sess, &clusterv1.Command{Kind: &clusterv1.Command_ShutdownBroker{
+			ShutdownBroker: &clusterv1.ShutdownBroker{BrokerId: sess.broker, BrokerEpoch: sess.epoch},
 		}})
 	case !reg.Fenced:
-		s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_GOODBYE)
-	case x.fencedIndex == 0:
-		x.fencedIndex = s.lead.log.Image().Index()
+		s.fence(sess, clusterv1.FenceCause_FENCE_CAUSE_GOODBYE)
+	case sess.fencedIndex == 0:
+		sess.fencedIndex = s.lead.log.Image().Index()
 	}
 }
 
-// allKnowFenced reports whether every broker with a session has an image in which x is
+// allKnowFenced reports whether every broker with a session has an image in which sess is
 // fenced. Brokers that have stopped sending heartbeats do not count.
-func (s *sessions) allKnowFenced(x *session) bool {
+func (s *sessions) allKnowFenced(sess *session) bool {
 	for _, other := range s.byBroker {
-		if other != x && !other.heard.IsZero() && other.index < x.fencedIndex {
+		if other != sess && !other.heard.IsZero() && other.index < sess.fencedIndex {
 			return false
 		}
 	}
-	return x.fencedIndex != 0
+	return sess.fencedIndex != 0
 }
 
 // fence queues the command that fences a broker.
-func (s *sessions) fence(x *session, cause clusterv1.FenceCause) {
-	queued := s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
-		FenceBroker: &clusterv1.FenceBroker{BrokerId: x.broker, BrokerEpoch: x.epoch, Cause: cause},
+func (s *sessions) fence(sess *session, cause clusterv1.FenceCause) {
+	queued := s.queueCommand(sess, &clusterv1.Command{Kind: &clusterv1.Command_FenceBroker{
+		FenceBroker: &clusterv1.FenceBroker{BrokerId: sess.broker, BrokerEpoch: sess.epoch, Cause: cause},
 	}})
 	if queued {
-		s.m.fenced.WithLabelValues(causeLabel(cause)).Inc()
+		s.metrics.fenced.WithLabelValues(causeLabel(cause)).Inc()
 	}
 }
 
 // queueCommand queues a command about a broker, unless the previous one is still pending. It reports whether it
 // did. If not, the next heartbeat or tick tries again.
-func (s *sessions) queueCommand(x *session, cmd *clusterv1.Command) bool {
-	if x.busy() {
+func (s *sessions) queueCommand(sess *session, cmd *clusterv1.Command) bool {
+	if sess.busy() {
 		return false
 	}
 	j, err := s.queue.put(cmd)
 	if err == nil {
-		x.job = j
+		sess.job = j
 	}
 	return err == nil
 }
 
 // busy reports whether the last command about the broker is not done yet.
-func (x *session) busy() bool {
-	if x.job == nil {
+func (sess *session) busy() bool {
+	if sess.job == nil {
 		return false
 	}
 	select {
-	case <-x.job.done:
+	case <-sess.job.done:
 		return false
 	default:
 		return true
@@ -301,15 +301,15 @@ func (s *sessions) fillSessionAlive(cmd *clusterv1.Command) {
 // directory. The registered process must then have exited, unless the disk was cloned. So the new process need
 // not wait for the session to expire, but only for two missed heartbeats.
 func (s *sessions) otherProcessAlive(req *clusterv1.RegisterRequest) bool {
-	x := s.byBroker[req.GetNodeId()]
-	if x == nil || string(x.incarnation[:]) == string(req.GetIncarnation()) {
+	sess := s.byBroker[req.GetNodeId()]
+	if sess == nil || string(sess.incarnation[:]) == string(req.GetIncarnation()) {
 		return false
 	}
 	now := time.Now()
 	if s.lead != nil && s.sharesDirectory(req) {
-		return now.Sub(x.heard) < 2*s.o.Beat+s.o.Beat/2
+		return now.Sub(sess.heard) < 2*s.opts.Beat+s.opts.Beat/2
 	}
-	return now.Before(x.ends)
+	return now.Before(sess.ends)
 }
 
 func (s *sessions) sharesDirectory(req *clusterv1.RegisterRequest) bool {
@@ -353,8 +353,8 @@ func (s *sessions) untilTick() time.Duration {
 		return 0
 	}
 	now, wait := time.Now(), clock.UntilTick(longestTick)
-	for _, x := range s.byBroker {
-		wait = min(wait, max(x.ends.Sub(now), sessionTick))
+	for _, sess := range s.byBroker {
+		wait = min(wait, max(sess.ends.Sub(now), sessionTick))
 	}
 	s.due = now.Add(wait)
 	return wait
@@ -376,28 +376,28 @@ func (s *sessions) tick(now time.Time) {
 			level = slog.LevelWarn
 		}
 		s.log.Log(context.Background(), level, "process was paused; extending all broker sessions", "late", late)
-		s.m.lateness.Observe(late.Seconds())
-		for _, x := range s.byBroker {
-			x.ends = x.ends.Add(late)
+		s.metrics.lateness.Observe(late.Seconds())
+		for _, sess := range s.byBroker {
+			sess.ends = sess.ends.Add(late)
 		}
 	}
 	unfenced := 0
 	var ended []*session
-	for id, x := range s.byBroker {
-		busy := x.busy() // read before the image, so that the image includes a finished command
+	for id, sess := range s.byBroker {
+		busy := sess.busy() // read before the image, so that the image includes a finished command
 		reg := s.lead.log.Image().Broker(id)
-		if reg == nil || reg.Epoch != x.epoch {
+		if reg == nil || reg.Epoch != sess.epoch {
 			delete(s.byBroker, id) // the broker was removed, or another process has registered
 			continue
 		}
-		over := !now.Before(x.ends)
+		over := !now.Before(sess.ends)
 		switch {
 		case reg.Fenced && over && !busy: // a command in flight may unfence it, and it then needs this session
 			delete(s.byBroker, id)
 		case !reg.Fenced:
 			unfenced++
 			if over && !busy {
-				ended = append(ended, x)
+				ended = append(ended, sess)
 			}
 		}
 	}
@@ -407,27 +407,27 @@ func (s *sessions) tick(now time.Time) {
 // expire fences the brokers whose sessions have expired. If they are more than half of the unfenced brokers,
 // each first gets one more heartbeat interval, because the fault may be in this node's network.
 func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
-	for _, x := range ended {
-		if 2*len(ended) > unfenced && !x.extended {
-			x.extended = true
-			x.ends = now.Add(s.o.Beat)
+	for _, sess := range ended {
+		if 2*len(ended) > unfenced && !sess.extended {
+			sess.extended = true
+			sess.ends = now.Add(s.opts.Beat)
 			continue
 		}
-		if s.o.Nodes.Gone(x.broker, x.incarnation) {
-			s.fenceGone(x)
+		if s.opts.Nodes.Gone(sess.broker, sess.incarnation) {
+			s.fenceGone(sess)
 			continue
 		}
-		s.log.Warn("fencing broker: its session expired", "broker", x.broker, "epoch", x.epoch,
-			"silent", s.silence(x, now), "timeout", x.late.Timeout(s.o.Session, now).Round(time.Millisecond))
-		s.fence(x, clusterv1.FenceCause_FENCE_CAUSE_SESSION_EXPIRED)
+		s.log.Warn("fencing broker: its session expired", "broker", sess.broker, "epoch", sess.epoch,
+			"silent", s.silence(sess, now), "timeout", sess.late.Timeout(s.opts.Session, now).Round(time.Millisecond))
+		s.fence(sess, clusterv1.FenceCause_FENCE_CAUSE_SESSION_EXPIRED)
 	}
 }
 
 // silence returns how long a broker has been silent, as a value for the log.
-func (s *sessions) silence(x *session, now time.Time) any {
-	heard := x.heard
+func (s *sessions) silence(sess *session, now time.Time) any {
+	heard := sess.heard
 	if heard.IsZero() {
-		heard = s.o.Nodes.Heard(x.broker)
+		heard = s.opts.Nodes.Heard(sess.broker)
 	}
 	if heard.IsZero() {
 		return "since this node started"

@@ -184,7 +184,7 @@ type unheard struct{ Nodes }
 func (unheard) Heard(int32) time.Time { return time.Time{} }
 
 func TestSilenceInTheLog(t *testing.T) {
-	s, now := &sessions{o: &Options{Nodes: unheard{}}}, time.Now()
+	s, now := &sessions{opts: &Options{Nodes: unheard{}}}, time.Now()
 	if got := s.silence(&session{heard: now.Add(-3 * time.Second)}, now); got != 3*time.Second {
 		t.Errorf("heard three seconds ago: %v", got)
 	}

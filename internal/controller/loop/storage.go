@@ -49,42 +49,42 @@ func (h *flushHistory) slowest(now time.Time) (flush time.Duration) {
 }
 
 // noteStorage queues a change of the broker's disk state, if the heartbeat calls for one.
-func (s *sessions) noteStorage(x *session, reg *metadata.Broker, b *clusterv1.Beat) {
+func (s *sessions) noteStorage(sess *session, reg *metadata.Broker, b *clusterv1.Beat) {
 	if !s.lead.log.Image().Replicates() {
 		return
 	}
-	storage := s.storageOf(x, reg, b.GetStorage())
+	storage := s.storageOf(sess, reg, b.GetStorage())
 	if storage == reg.Storage {
 		return
 	}
-	queued := s.queueCommand(x, &clusterv1.Command{Kind: &clusterv1.Command_SetStorage{
-		SetStorage: &clusterv1.SetStorage{BrokerId: x.broker, BrokerEpoch: x.epoch, Storage: storage},
+	queued := s.queueCommand(sess, &clusterv1.Command{Kind: &clusterv1.Command_SetStorage{
+		SetStorage: &clusterv1.SetStorage{BrokerId: sess.broker, BrokerEpoch: sess.epoch, Storage: storage},
 	}})
 	if !queued {
 		return
 	}
 	switch storage {
 	case clusterv1.Storage_STORAGE_SUSPECT:
-		s.log.Warn("broker disk is slow; moving leadership to other brokers where possible", "broker", x.broker, "flush", x.flush)
+		s.log.Warn("broker disk is slow; moving leadership to other brokers where possible", "broker", sess.broker, "flush", sess.flush)
 	case clusterv1.Storage_STORAGE_LOW, clusterv1.Storage_STORAGE_FULL:
-		s.log.Warn("broker disk is nearly full; moving leadership to other brokers where possible", "broker", x.broker)
+		s.log.Warn("broker disk is nearly full; moving leadership to other brokers where possible", "broker", sess.broker)
 	case clusterv1.Storage_STORAGE_SETTLING:
-		s.log.Info("broker disk is fast again; leadership returns if it stays fast", "broker", x.broker, "settle_time", settleFor)
+		s.log.Info("broker disk is fast again; leadership returns if it stays fast", "broker", sess.broker, "settle_time", settleFor)
 	default:
-		s.log.Info("broker disk is healthy again", "broker", x.broker)
+		s.log.Info("broker disk is healthy again", "broker", sess.broker)
 	}
 }
 
 // storageOf returns the state of a broker's disk that the metadata should have.
-func (s *sessions) storageOf(x *session, reg *metadata.Broker, said clusterv1.Storage) clusterv1.Storage {
+func (s *sessions) storageOf(sess *session, reg *metadata.Broker, said clusterv1.Storage) clusterv1.Storage {
 	const suspect, settling = clusterv1.Storage_STORAGE_SUSPECT, clusterv1.Storage_STORAGE_SETTLING
 	now := time.Now()
 	switch said {
 	case clusterv1.Storage_STORAGE_LOW, clusterv1.Storage_STORAGE_FULL:
 		return said
 	case suspect:
-		x.well = time.Time{}
-		if reg.Storage == suspect || s.othersBetterOff(x, now) {
+		sess.well = time.Time{}
+		if reg.Storage == suspect || s.othersBetterOff(sess, now) {
 			return suspect
 		}
 		return reg.Storage
@@ -92,25 +92,25 @@ func (s *sessions) storageOf(x *session, reg *metadata.Broker, said clusterv1.St
 	if reg.Storage != suspect && reg.Storage != settling {
 		return clusterv1.Storage_STORAGE_UNSPECIFIED
 	}
-	if x.well.IsZero() {
-		x.well = now
+	if sess.well.IsZero() {
+		sess.well = now
 	}
-	if reg.Storage == suspect && now.Sub(x.well) < trustAfter {
+	if reg.Storage == suspect && now.Sub(sess.well) < trustAfter {
 		return suspect
 	}
-	if now.Sub(x.well) < settleFor {
+	if now.Sub(sess.well) < settleFor {
 		return settling
 	}
 	return clusterv1.Storage_STORAGE_UNSPECIFIED
 }
 
 // othersBetterOff reports whether another broker has had a much faster disk throughout the last seconds.
-func (s *sessions) othersBetterOff(x *session, now time.Time) bool {
+func (s *sessions) othersBetterOff(sess *session, now time.Time) bool {
 	for _, other := range s.byBroker {
 		if other.controllerOnly {
 			continue // its disk is idle, and it can take over no partition
 		}
-		if other != x && !other.heard.IsZero() && now.Before(other.ends) && betterOff*other.flushes.slowest(now) <= x.flush {
+		if other != sess && !other.heard.IsZero() && now.Before(other.ends) && betterOff*other.flushes.slowest(now) <= sess.flush {
 			return true
 		}
 	}

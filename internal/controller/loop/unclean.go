@@ -26,7 +26,7 @@ func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 		if p == nil || len(p.Replicas) == 1 {
 			continue
 		}
-		l.m.unclean.Inc()
+		l.metrics.unclean.Inc()
 		known := l.logEnds.settle(partitionKey{topic, p.Index})
 		n++
 		if n > maxUncleanLines {
