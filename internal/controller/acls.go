@@ -8,14 +8,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// aclsRefused returns an error if the cluster's metadata version does not support ACLs.
-func (d *decision) aclsRefused() *metadata.Error {
+// requireACLs returns an error if the cluster's metadata version does not support ACLs.
+func (d *decision) requireACLs() *metadata.Error {
 	return d.img.RequireFeature("ACLs", metadata.MetadataVersion, metadata.LevelUsers)
 }
 
 // createACLs adds ACLs, each with its own result. Creating an ACL that already exists succeeds.
 func (d *decision) createACLs(c *clusterv1.CreateAcls) (*clusterv1.Answer, *metadata.Error) {
-	if err := d.aclsRefused(); err != nil {
+	if err := d.requireACLs(); err != nil {
 		return nil, err
 	}
 	answer := &clusterv1.CreateAclsAnswer{}
@@ -48,12 +48,12 @@ func (d *decision) createACL(r *clusterv1.Acl) *metadata.Error {
 	return nil
 }
 
-// mostACLsSeen bounds the ACLs that the filters of one request may scan. The scan blocks all other commands.
-const mostACLsSeen = 10_000_000
+// maxACLsScanned bounds the ACLs that the filters of one request may scan. The scan blocks all other commands.
+const maxACLsScanned = 10_000_000
 
 // deleteACLs deletes the ACLs that match the filters. An ACL that matches several is reported for the first.
 func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *metadata.Error) {
-	if err := d.aclsRefused(); err != nil {
+	if err := d.requireACLs(); err != nil {
 		return nil, err
 	}
 	answer := &clusterv1.DeleteAclsAnswer{}
@@ -63,7 +63,7 @@ func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *meta
 		f := metadata.ACLFilterOf(r)
 		if !f.OfOnePattern() {
 			seen += d.img.ACLs().Len()
-			if seen > mostACLsSeen {
+			if seen > maxACLsScanned {
 				return nil, metadata.Errorf(metadata.CodePolicyViolation, "too many filters to match against %d ACLs; split the deletion into smaller requests", d.img.ACLs().Len())
 			}
 		}

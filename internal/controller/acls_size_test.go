@@ -31,7 +31,7 @@ func TestTooManyACLsAtOnce(t *testing.T) {
 	nobody := "User:nobody"
 	wide := &clusterv1.DeleteAcls{Filters: slices.Repeat([]*clusterv1.DeleteAcls_Filter{{
 		ResourceType: int32(acl.AnyResource), PatternType: int32(acl.AnyPattern), Operation: int32(acl.AnyOperation), Permission: int32(acl.AnyPermission), Principal: &nobody,
-	}}, mostACLsSeen/1000+1)}
+	}}, maxACLsScanned/1000+1)}
 	for what, decide := range map[string]func(d *decision) (*clusterv1.Answer, *metadata.Error){
 		"creation": func(d *decision) (*clusterv1.Answer, *metadata.Error) { return d.createACLs(create) },
 		"deletion": func(d *decision) (*clusterv1.Answer, *metadata.Error) { return d.deleteACLs(all) },

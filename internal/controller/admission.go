@@ -15,7 +15,7 @@ import (
 // complete copy of a partition.
 func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metadata.Error) {
 	req := c.GetRequest()
-	dir, err := d.newcomer(req)
+	dir, err := d.checkNewNode(req)
 	if err != nil {
 		return nil, err
 	}
@@ -55,9 +55,9 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	return d.ok(), nil
 }
 
-// newcomer makes the checks that do not depend on an earlier node with the same id, and returns the id of the
+// checkNewNode makes the checks that do not depend on an earlier node with the same id, and returns the id of the
 // new data directory.
-func (d *decision) newcomer(req *clusterv1.JoinRequest) (metadata.ID, *metadata.Error) {
+func (d *decision) checkNewNode(req *clusterv1.JoinRequest) (metadata.ID, *metadata.Error) {
 	dir, ok := toID(req.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || req.GetNodeId() < 0 {
 		return dir, metadata.Errorf(metadata.CodeInvalidRegistration, "node %d with data directory %x cannot join: the node id or directory id is invalid", req.GetNodeId(), req.GetDirectoryId())

@@ -51,7 +51,7 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 	case a.GetPartitionEpoch() < p.PartitionEpoch:
 		return nil, metadata.CodeInvalidUpdateVersion
 	}
-	isr, code := d.askedISR(p, a.GetIsr())
+	isr, code := d.requestedISR(p, a.GetIsr())
 	if code != metadata.CodeNone {
 		return nil, code
 	}
@@ -74,8 +74,8 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 	return n, metadata.CodeNone
 }
 
-// askedISR validates the ISR that the leader of p requests, and returns it in replica order.
-func (d *decision) askedISR(p *metadata.Partition, members []*clusterv1.AlterPartition_Member) ([]int32, int16) {
+// requestedISR validates the ISR that the leader of p requests, and returns it in replica order.
+func (d *decision) requestedISR(p *metadata.Partition, members []*clusterv1.AlterPartition_Member) ([]int32, int16) {
 	asked := make([]int32, 0, len(members))
 	for _, m := range members {
 		if slices.Contains(asked, m.GetBrokerId()) || !slices.Contains(p.Replicas, m.GetBrokerId()) {
@@ -123,7 +123,7 @@ func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadat
 	e := d.election(t, n)
 	n.ELR = e.eligible(n, p.ISR, p.ELR)
 	n.Durable = n.Durable && len(n.Replicas) > 1 && (p.Durable || len(n.ELR) == 0)
-	if n.Balancing && !reassigned(n) { // a balancer's move ends by electing the planned leader
+	if n.Balancing && !reassigning(n) { // a balancer's move ends by electing the planned leader
 		preferred := d.img.Broker(n.Replicas[0])
 		n.Balancing, e.preferred = false, preferred != nil && preferred.Sound()
 	}

@@ -53,13 +53,13 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	if !clean {
 		d.dropped = b
 	}
-	d.rolledBack = d.olderDirectories(req, old)
+	d.rolledBack = d.rolledBackDirectories(req, old)
 	if len(d.rolledBack) > 0 {
 		clean = false
 	}
 	d.emitAndApply(metadata.BrokerRecord(b))
 	if old.Awaited() {
-		d.foundUsers(b.ID, req.GetInitialUsers())
+		d.createInitialUsers(b.ID, req.GetInitialUsers())
 		d.adoptMinISR(req.GetKafka())
 	}
 	lost, done := d.electReplicas(b)
@@ -67,7 +67,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 		return d.registerInParts(old)
 	}
 	if old == nil {
-		d.foundUsers(b.ID, req.GetInitialUsers())
+		d.createInitialUsers(b.ID, req.GetInitialUsers())
 		d.rebalanceForNewNode(b)
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_RegisterBroker{
@@ -75,12 +75,12 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}}, nil
 }
 
-// olderDirectories returns the data directories that were replaced by an older copy of themselves. Such a
+// rolledBackDirectories returns the data directories that were replaced by an older copy of themselves. Such a
 // directory has not recorded the broker's last epoch, or its controlled shutdown.
 //
 // There are two cases in which that proves nothing: the last process exited before it could record its epoch, or
 // the cluster is below metadata.LevelReplication, where a release that records no epoch may have run in between.
-func (d *decision) olderDirectories(req *clusterv1.RegisterRequest, old *metadata.Broker) (older []metadata.ID) {
+func (d *decision) rolledBackDirectories(req *clusterv1.RegisterRequest, old *metadata.Broker) (older []metadata.ID) {
 	if old == nil || !d.img.Replicates() {
 		return nil
 	}
@@ -313,13 +313,13 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 	id := c.GetBrokerId()
 	b := d.img.Broker(id)
 	// An initial voter may have been lost before it ever registered.
-	founder := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == id })
+	isInitialVoter := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == id })
 	switch {
 	case !d.img.Replicates():
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "removing nodes requires %s=%d, and the cluster is at %d; "+
 			"run 'chronik-server cluster upgrade' first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
-	case b == nil && !founder:
+	case b == nil && !isInitialVoter:
 		return nil, metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "broker %d is not registered", id)
 	case c.GetDecommissioned() && !d.img.Departing(id):
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the removal of node %d was canceled", id)

@@ -19,15 +19,15 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 	case id != "":
 		return nil, metadata.Errorf(metadata.CodeInconsistentClusterID, "the cluster id is %q and cannot be changed to %q", id, c.GetClusterId())
 	}
-	var founders []*clusterv1.Founder
+	var initialVoters []*clusterv1.Founder
 	for _, f := range c.GetFounders() {
 		if _, ok := toID(f.GetDirectoryId()); !ok {
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "initial voter %d has an invalid directory id of %d bytes", f.GetNodeId(), len(f.GetDirectoryId()))
 		}
-		founders = append(founders, &clusterv1.Founder{NodeId: f.GetNodeId(), DirectoryId: f.GetDirectoryId()})
+		initialVoters = append(initialVoters, &clusterv1.Founder{NodeId: f.GetNodeId(), DirectoryId: f.GetDirectoryId()})
 	}
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
-		ClusterId: c.GetClusterId(), Founders: founders, Generation: c.GetGeneration(),
+		ClusterId: c.GetClusterId(), Founders: initialVoters, Generation: c.GetGeneration(),
 	}}})
 	for _, f := range d.supportedFeatures() { // an initial voter of an older release cannot register, and exits
 		d.setLevel(f.Name, f.Max)

@@ -45,7 +45,7 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 		answer.Resources = append(answer.Resources, result)
 	}
 	whole := &clusterv1.Answer{Kind: &clusterv1.Answer_AlterConfigs{AlterConfigs: answer}}
-	if d.more || d.bytes+keptSize(whole) > d.env.Limits.EntryBytes {
+	if d.more || d.bytes+storedResponseSize(whole) > d.env.Limits.EntryBytes {
 		return d.alterInParts(whole)
 	}
 	return whole, nil
@@ -216,14 +216,14 @@ func alterEntry(kind config.Kind, resource string, after map[string]string, c *c
 		return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)
 	}
 	if err := kind.Check(name, value); err != nil {
-		return metadata.Errorf(refusal(p, value), "%s", err)
+		return metadata.Errorf(invalidValueCode(p, value), "%s", err)
 	}
 	after[name] = value
 	return nil
 }
 
-// refusal returns Kafka's error code for an invalid value of a property.
-func refusal(p *config.Property, value string) int16 {
+// invalidValueCode returns Kafka's error code for an invalid value of a property.
+func invalidValueCode(p *config.Property, value string) int16 {
 	_, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
 	switch {
 	// Kafka uses this code for a broker property, and for an integer of a subscription that is out of range.

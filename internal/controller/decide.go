@@ -66,7 +66,7 @@ type Inquiry struct {
 // or may have lost writes. One response is enough if its log is known to be Kept. Otherwise two are needed, at
 // least one with a usable log: if only one of the two disks is faulty, the longer usable log is complete.
 func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
-	answers, usable := 0, 0
+	responses, usable := 0, 0
 	for _, b := range q.Replicas {
 		end, ok := ends[b]
 		switch {
@@ -74,12 +74,12 @@ func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
 		case end.Kept:
 			return q.Members
 		case end.Failed:
-			answers++
+			responses++
 		default:
-			answers, usable = answers+1, usable+1
+			responses, usable = responses+1, usable+1
 		}
 	}
-	return q.Members && answers > 1 && usable > 0
+	return q.Members && responses > 1 && usable > 0
 }
 
 // LogEnd is the end of a replica's log. Of two logs, the one whose last record has the higher leader epoch has
@@ -323,20 +323,20 @@ func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer 
 	}
 	incarnation, ok := toID(id.GetIncarnation())
 	if !ok {
-		return refuse(metadata.CodeInvalidRequest, "the incarnation in a request id has %d bytes instead of 16", len(id.GetIncarnation()))
+		return reject(metadata.CodeInvalidRequest, "the incarnation in a request id has %d bytes instead of 16", len(id.GetIncarnation()))
 	}
 	r, overwritten := img.Result(id.GetNode(), incarnation, id.GetSequence())
 	switch {
 	case r != nil:
 		return withNewIndex(r.Answer, r.Index)
 	case overwritten:
-		return refuse(metadata.CodeRequestTimedOut,
+		return reject(metadata.CodeRequestTimedOut,
 			"request %d of node %d is too old: its response is no longer stored, so its outcome is unknown", id.GetSequence(), id.GetNode())
 	}
 	// The responses of an incarnation are deleted when a newer incarnation appears. A late request of the older
 	// one could therefore run a second time, and would delete the responses of the newer one.
 	if b := img.Broker(id.GetNode()); b != nil && b.Incarnation != incarnation {
-		return refuse(metadata.CodeStaleBrokerEpoch,
+		return reject(metadata.CodeStaleBrokerEpoch,
 			"the request comes from a process that is not the registered incarnation of node %d; register first", id.GetNode())
 	}
 	return nil
@@ -371,7 +371,7 @@ func withNewIndex(a *clusterv1.Answer, index uint64) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: a.GetCode(), Message: a.GetMessage(), Index: index, More: a.GetMore(), Kind: a.GetKind()}
 }
 
-func refuse(code int16, format string, args ...any) *clusterv1.Answer {
+func reject(code int16, format string, args ...any) *clusterv1.Answer {
 	err := metadata.Errorf(code, format, args...)
 	return &clusterv1.Answer{Code: int32(err.Code), Message: err.Message}
 }

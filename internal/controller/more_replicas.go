@@ -8,13 +8,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// usualFactor is the default replication factor, if the cluster has at least that many nodes.
-const usualFactor = 3
+// standardFactor is the default replication factor, if the cluster has at least that many nodes.
+const standardFactor = 3
 
 // MoreReplicas returns reassignments for the partitions of a topic that have fewer replicas than the cluster
-// would give them now, or nil if there are none to start. It keeps at most atOnce partitions in reassignment,
+// would give them now, or nil if there are none to start. It keeps at most maxConcurrent partitions in reassignment,
 // not counting those that wait for a node that is down.
-func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.AlterPartitionReassignments {
+func MoreReplicas(img *metadata.Image, topic string, maxConcurrent int) *clusterv1.AlterPartitionReassignments {
 	t := img.TopicByName(topic)
 	if t == nil || !img.Replicates() {
 		return nil
@@ -27,15 +27,15 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 	for _, p := range t.Partitions {
 		switch {
 		case p.Leader == metadata.NoLeader:
-		case !reassigned(p):
+		case !reassigning(p):
 			if wantedFactor(img, p) > len(p.Replicas) {
 				short = append(short, p)
 			}
 		case !slices.ContainsFunc(p.Adding, func(b int32) bool { return !active(b) }):
-			atOnce--
+			maxConcurrent--
 		}
 	}
-	short = short[:max(0, min(atOnce, len(short)))]
+	short = short[:max(0, min(maxConcurrent, len(short)))]
 	if len(short) == 0 {
 		return nil
 	}
@@ -51,7 +51,7 @@ func MoreReplicas(img *metadata.Image, topic string, atOnce int) *clusterv1.Alte
 	}
 }
 
-// wantedFactor returns how many replicas p can have now, up to usualFactor or its current number. Only an active
+// wantedFactor returns how many replicas p can have now, up to standardFactor or its current number. Only an active
 // node gets a new replica. A replica on an initial voter that has not registered does not count, because no plan
 // can keep it. Nor does a replica on a draining node, or no node would be left to replace it.
 func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
@@ -61,7 +61,7 @@ func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
 			n++
 		}
 	}
-	return min(n, max(usualFactor, len(p.Replicas)))
+	return min(n, max(standardFactor, len(p.Replicas)))
 }
 
 // planFor returns a plan that has counted the partitions of img. It adds no replica on a node that is down.

@@ -19,7 +19,7 @@ type Mutations struct {
 	// Done is how many partitions the decision creates and deletes.
 	Done int
 
-	refused bool
+	rejected bool
 }
 
 // countMutations counts created or deleted partitions, or returns an error if the client must wait.
@@ -29,7 +29,7 @@ func (d *decision) countMutations(partitions int) *metadata.Error {
 		return nil
 	}
 	if m.Strict && m.left() < 0 {
-		m.refused = true
+		m.rejected = true
 		return metadata.Errorf(metadata.CodeThrottlingQuotaExceeded,
 			"the client exceeded its quota of %v partition creations and deletions per second (controller_mutation_rate); retry in %d ms", m.Rate, m.wait())
 	}
@@ -46,7 +46,7 @@ func (m *Mutations) wait() int32 {
 
 // throttle sets the throttle time of a response.
 func (m *Mutations) throttle(a *clusterv1.Answer) {
-	if m != nil && m.left() < 0 && (m.refused || !m.Strict) {
+	if m != nil && m.left() < 0 && (m.rejected || !m.Strict) {
 		a.ThrottleMs = m.wait()
 	}
 }

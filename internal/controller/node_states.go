@@ -94,9 +94,9 @@ func (d *decision) strandedPartitions(nodes []int32) (names []string) {
 	return slices.Compact(names)
 }
 
-// noteEmptied marks the nodes that an operator's reassignments leave without replicas, so that the balancer does
+// recordEmptied marks the nodes that an operator's reassignments leave without replicas, so that the balancer does
 // not refill them. It clears the mark of the nodes to which the operator has assigned replicas again.
-func (d *decision) noteEmptied(losing, gaining map[int32]bool) {
+func (d *decision) recordEmptied(losing, gaining map[int32]bool) {
 	for _, b := range d.img.Brokers() {
 		switch state := d.img.NodeState(b.ID); {
 		case state == metadata.NodeEmptied && gaining[b.ID]:

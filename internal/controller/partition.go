@@ -133,7 +133,7 @@ func lastKnownLeader(p *metadata.Partition) []int32 {
 
 func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 	sound := func(b int32) bool { return e.inSync(p, b) && e.broker(b).Sound() }
-	leads := slices.Contains(p.ISR, p.Leader) && !e.givenUp(p)
+	leads := slices.Contains(p.ISR, p.Leader) && !e.leaderDeposed(p)
 	compare := p.Leader == metadata.NoLeader && e.logEnds != nil
 	switch {
 	case compare:
@@ -151,14 +151,14 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 		return p.Leader, false // it is shutting down, but no other member can take over
 	}
 	members := slices.Concat(p.ISR, p.ELR)
-	if there := without(inOrder(p.Replicas, members), func(b int32) bool { return !e.mayLead(p, b) }); len(there) > 0 {
-		return e.complete(p, there, len(members)-len(there))
+	if available := without(inOrder(p.Replicas, members), func(b int32) bool { return !e.mayLead(p, b) }); len(available) > 0 {
+		return e.electComplete(p, available, len(members)-len(available))
 	}
 	if len(members) == 0 && len(p.LastKnownELR) == 1 && e.mayLead(p, p.LastKnownELR[0]) {
-		return e.longest(p, p.LastKnownELR)
+		return e.electLongest(p, p.LastKnownELR)
 	}
 	if e.unclean {
-		return e.longest(p, e.uncleanCandidates(p))
+		return e.electLongest(p, e.uncleanCandidates(p))
 	}
 	return metadata.NoLeader, false
 }
@@ -174,20 +174,20 @@ func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
 	return original
 }
 
-// givenUp reports whether p's leader is absent, and is deposed because another ISR member is returning.
-func (e election) givenUp(p *metadata.Partition) bool {
+// leaderDeposed reports whether p's leader is absent, and is deposed because another ISR member is returning.
+func (e election) leaderDeposed(p *metadata.Partition) bool {
 	return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)
 }
 
-// complete elects the replica that has all records. there lists the available members of the ISR and ELR, and
+// electComplete elects the replica that has all records. available lists the available members of the ISR and ELR, and
 // down counts the unavailable ones. The partition has no leader until the log ends identify a complete replica.
 // After a timeout the best available member is elected uncleanly. With e.unclean, members that are down are not
 // waited for.
-func (e election) complete(p *metadata.Partition, there []int32, down int) (leader int32, unclean bool) {
-	if e.logEnds == nil || len(there)+down == 1 {
-		return there[0], false
+func (e election) electComplete(p *metadata.Partition, available []int32, down int) (leader int32, unclean bool) {
+	if e.logEnds == nil || len(available)+down == 1 {
+		return available[0], false
 	}
-	q := Inquiry{Replicas: there, Members: true, Patient: !e.unclean, Down: down}
+	q := Inquiry{Replicas: available, Members: true, Patient: !e.unclean, Down: down}
 	if e.unclean {
 		q.Down = 0
 	}
@@ -195,15 +195,15 @@ func (e election) complete(p *metadata.Partition, there []int32, down int) (lead
 	if !known {
 		return metadata.NoLeader, false
 	}
-	leader = there[0]
-	for _, b := range there[1:] {
+	leader = available[0]
+	for _, b := range available[1:] {
 		if e.better(ends, b, leader) {
 			leader = b
 		}
 	}
 	switch {
 	case ends[leader].Failed && e.unclean:
-		return e.longest(p, e.uncleanCandidates(p))
+		return e.electLongest(p, e.uncleanCandidates(p))
 	case ends[leader].Failed:
 		return metadata.NoLeader, false
 	}
@@ -213,9 +213,9 @@ func (e election) complete(p *metadata.Partition, there []int32, down int) (lead
 // better reports whether a is a better leader than b, judging by their log ends. Kept logs all have every
 // record, so only the health of the disk decides between them.
 func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
-	x, answered := ends[a]
+	x, responded := ends[a]
 	y, other := ends[b]
-	x.Failed, y.Failed = x.Failed || !answered, y.Failed || !other
+	x.Failed, y.Failed = x.Failed || !responded, y.Failed || !other
 	switch {
 	case x.Failed != y.Failed:
 		return y.Failed
@@ -227,10 +227,10 @@ func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	return e.broker(a).Sound() && !e.broker(b).Sound()
 }
 
-// longest returns the available replica with the highest log end. If log ends are not collected, or none is
+// electLongest returns the available replica with the highest log end. If log ends are not collected, or none is
 // usable, it returns the first available one of candidates. It returns no leader while the log ends are pending.
 // With e.unclean, replicas that are down are not waited for.
-func (e election) longest(p *metadata.Partition, candidates []int32) (leader int32, found bool) {
+func (e election) electLongest(p *metadata.Partition, candidates []int32) (leader int32, found bool) {
 	if e.logEnds != nil && len(p.Replicas) > 1 {
 		asked := without(p.Replicas, func(b int32) bool { return e.lost(p, b) || e.unclean && !e.mayLead(p, b) })
 		ends, complete := e.logEnds(p, Inquiry{Replicas: asked, Patient: !e.unclean})

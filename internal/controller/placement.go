@@ -55,9 +55,9 @@ func (d *decision) defaultFactor(internal bool) int32 {
 		return d.env.ReplicationFactor
 	case internal: // an internal topic cannot wait for a cordoned node, and gets its missing replicas later
 		up, down := d.nodes()
-		return int32(min(usualFactor, max(1, len(up)+len(down))))
+		return int32(min(standardFactor, max(1, len(up)+len(down))))
 	}
-	return int32(min(usualFactor, d.img.Nodes()))
+	return int32(min(standardFactor, d.img.Nodes()))
 }
 
 // assignedReplicas returns the brokers that a request names for the partitions of a new topic.

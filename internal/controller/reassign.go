@@ -35,7 +35,7 @@ func (d *decision) alterPartitionReassignments(c *clusterv1.AlterPartitionReassi
 		answer.Topics = append(answer.Topics, result)
 	}
 	if c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR {
-		d.noteEmptied(losing, gaining)
+		d.recordEmptied(losing, gaining)
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartitionReassignments{AlterPartitionReassignments: answer}}, nil
 }
@@ -76,7 +76,7 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 	}
 	target := slices.Clone(a.GetReplicas())
 	if a.GetCancel() {
-		if !reassigned(p) {
+		if !reassigning(p) {
 			return metadata.Errorf(metadata.CodeNoReassignmentInProgress, "no reassignment of %s-%d is in progress", t.Name, p.Index)
 		}
 		target = replicasBefore(p)
@@ -108,8 +108,8 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 	return nil
 }
 
-// reassigned reports whether a reassignment of p is in progress.
-func reassigned(p *metadata.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
+// reassigning reports whether a reassignment of p is in progress.
+func reassigning(p *metadata.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
 
 // replicasBefore returns the replicas that p had before the reassignment in progress.
 func replicasBefore(p *metadata.Partition) []int32 {
@@ -143,7 +143,7 @@ func directoriesOf(p *metadata.Partition, replicas []int32) []metadata.ID {
 // are in sync, and the remaining ISR meets the min ISR. If the replication factor decreases, every target
 // replica must be in sync, so that a complete copy is not dropped in favor of an incomplete one.
 func (d *decision) endReassignment(t *metadata.Topic, n *metadata.Partition) {
-	if !reassigned(n) {
+	if !reassigning(n) {
 		return
 	}
 	end := *n
@@ -165,7 +165,7 @@ func (d *decision) endReassignment(t *metadata.Topic, n *metadata.Partition) {
 func (d *decision) ended(t *metadata.Topic, p *metadata.Partition) *metadata.Partition {
 	n := *p
 	d.endReassignment(t, &n)
-	if reassigned(&n) == reassigned(p) {
+	if reassigning(&n) == reassigning(p) {
 		return nil
 	}
 	return d.settled(t, p, &n)

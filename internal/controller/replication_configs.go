@@ -125,7 +125,7 @@ func (d *decision) alterInParts(whole *clusterv1.Answer) (*clusterv1.Answer, *me
 	return whole, nil
 }
 
-// keptSize returns an upper bound for the size of the record that stores a response.
-func keptSize(a *clusterv1.Answer) int {
+// storedResponseSize returns an upper bound for the size of the record that stores a response.
+func storedResponseSize(a *clusterv1.Answer) int {
 	return metadata.RecordSize(metadata.NewResult(&clusterv1.RequestId{Node: math.MaxInt32, Incarnation: make([]byte, 16), Sequence: math.MaxUint64}, a))
 }

@@ -29,7 +29,7 @@ func (d *decision) withdrawReplicas(id int32) (done bool) {
 		n, at := *p, slices.Index(p.Replicas, id)
 		n.Replicas, n.Directories = without(p.Replicas, gone), slices.Delete(slices.Clone(p.Directories), at, at+1)
 		n.ELR, n.LastKnownELR, n.Removing = without(p.ELR, gone), without(p.LastKnownELR, gone), without(p.Removing, gone)
-		n.Balancing = p.Balancing && reassigned(&n)
+		n.Balancing = p.Balancing && reassigning(&n)
 		n.LeaderEpoch++
 		n.PartitionEpoch++
 		if !d.change(t, p, &n) {

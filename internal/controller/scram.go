@@ -32,18 +32,18 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 			users = append(users, user)
 		}
 	}
-	records, refused := map[string]*metadatav1.Record{}, map[string]*metadata.Error{}
+	records, rejected := map[string]*metadatav1.Record{}, map[string]*metadata.Error{}
 	for _, r := range c.GetRemovals() {
 		named(r.GetUser())
-		records[r.GetUser()], refused[r.GetUser()] = d.removeCredential(r)
+		records[r.GetUser()], rejected[r.GetUser()] = d.removeCredential(r)
 	}
 	for _, r := range c.GetCredentials() {
 		named(r.GetUser())
-		records[r.GetUser()], refused[r.GetUser()] = newCredential(r)
+		records[r.GetUser()], rejected[r.GetUser()] = newCredential(r)
 	}
 	answer := &clusterv1.AlterScramCredentialsAnswer{}
 	for _, user := range users {
-		err := refused[user]
+		err := rejected[user]
 		if times[user] > 1 {
 			err = metadata.Errorf(metadata.CodeDuplicateResource, "a request may change only one credential per user; use separate requests for the others")
 		}
@@ -59,11 +59,11 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterScramCredentials{AlterScramCredentials: answer}}, nil
 }
 
-// foundUsers creates the initial users from the first registration of an initial voter, unless the cluster has
+// createInitialUsers creates the initial users from the first registration of an initial voter, unless the cluster has
 // ever had users.
-func (d *decision) foundUsers(node int32, users []*clusterv1.AlterScramCredentials_Credential) {
-	founder := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == node })
-	if !founder || len(d.img.LoginSecret()) > 0 || d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelUsers {
+func (d *decision) createInitialUsers(node int32, users []*clusterv1.AlterScramCredentials_Credential) {
+	isInitialVoter := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == node })
+	if !isInitialVoter || len(d.img.LoginSecret()) > 0 || d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelUsers {
 		return
 	}
 	for _, u := range users {
@@ -81,12 +81,12 @@ func (d *decision) setCredential(r *metadatav1.Record) *metadata.Error {
 	if adds && len(d.img.ScramCredentials()) >= d.env.Limits.Resources {
 		return metadata.Errorf(metadata.CodePolicyViolation, "the limit of %d user credentials is reached; delete some", d.env.Limits.Resources)
 	}
-	d.ensureLoginSecret()
+	d.ensureSaltSecret()
 	d.emitAndApply(r)
 	return nil
 }
 
-func (d *decision) ensureLoginSecret() {
+func (d *decision) ensureSaltSecret() {
 	if len(d.img.LoginSecret()) == 0 {
 		a, b := d.env.NewID(), d.env.NewID()
 		d.emitAndApply(metadata.LoginSecretRecord(slices.Concat(a[:], b[:])))

@@ -46,7 +46,7 @@ func (s *Seed) Next(img *metadata.Image, env Env) []*metadata.Record {
 	d, progress := newDecision(img, env), img.Seeding()
 	d.bytes = metadata.RecordSize(progress.Record())
 	if len(s.image.ScramCredentials()) > 0 {
-		d.ensureLoginSecret()
+		d.ensureSaltSecret()
 	}
 	for i, r := range s.records[len(s.records)-int(progress.Remaining):] {
 		if ids := r.GetProducerIds(); ids != nil && img.HasMirroring() { // the seed's origin may still issue ids

@@ -46,7 +46,7 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 	total := 0
 	for _, t := range c.GetTopics() {
 		names[t.GetName()]++
-		total += d.partitionsAskedFor(t)
+		total += d.requestedPartitions(t)
 	}
 	if total > d.env.Limits.Partitions {
 		return nil, tooManyPartitions(total, d.env.Limits.Partitions)
@@ -70,9 +70,9 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
 }
 
-// partitionsAskedFor returns the number of partitions requested for a topic. It is at least 1, so that the
+// requestedPartitions returns the number of partitions requested for a topic. It is at least 1, so that the
 // partition limit also bounds the number of topics.
-func (d *decision) partitionsAskedFor(t *clusterv1.CreateTopics_Topic) int {
+func (d *decision) requestedPartitions(t *clusterv1.CreateTopics_Topic) int {
 	n := int(t.GetNumPartitions())
 	if n == -1 {
 		n = int(d.env.Partitions)

@@ -48,7 +48,7 @@ func (s *sessions) silent(img *metadata.Image) (list map[int32]bool) {
 		if b.Fenced || sess == nil || sess.epoch != b.Epoch {
 			continue
 		}
-		if !now.Before(sess.ends) || sess.heard.IsZero() && !s.opts.Nodes.Met(b.ID, b.Incarnation) {
+		if !now.Before(sess.expires) || sess.heard.IsZero() && !s.opts.Nodes.Met(b.ID, b.Incarnation) {
 			if list == nil {
 				list = map[int32]bool{}
 			}

@@ -150,11 +150,11 @@ func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
 	if len(b.jobs) > 0 {
 		l.metrics.entryCommands.Observe(float64(len(b.jobs)))
 	}
-	var refusal *metadata.Error
+	var rejection *metadata.Error
 	for _, d := range b.jobs {
 		switch {
-		case errors.As(err, &refusal):
-			l.queue.finish(d.job, &clusterv1.Answer{Code: int32(refusal.Code), Message: refusal.Message}, nil)
+		case errors.As(err, &rejection):
+			l.queue.finish(d.job, &clusterv1.Answer{Code: int32(rejection.Code), Message: rejection.Message}, nil)
 			continue
 		case err != nil:
 			l.queue.finish(d.job, nil, err)

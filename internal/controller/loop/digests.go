@@ -35,11 +35,11 @@ func (s *sessions) compare(sess *session, b *clusterv1.Beat) error {
 	case !ok:
 		return nil
 	case digest == b.GetDigest():
-		sess.agrees = same
+		sess.agreement = same
 		s.mismatch = s.mismatch && s.anyDiffers()
 		return nil
 	}
-	if sess.agrees != differs {
+	if sess.agreement != differs {
 		s.metrics.mismatches.Inc()
 		s.log.Error("metadata images of two nodes differ at the same index", "node", s.opts.NodeID, "other", sess.broker,
 			"index", index, "digest", fmt.Sprintf("%016x", digest), "other_digest", fmt.Sprintf("%016x", b.GetDigest()))
@@ -49,10 +49,10 @@ func (s *sessions) compare(sess *session, b *clusterv1.Beat) error {
 		// its next heartbeat.
 		s.mismatch = true
 		for _, other := range s.byBroker {
-			other.agrees = unknown
+			other.agreement = unknown
 		}
 	}
-	sess.agrees = differs
+	sess.agreement = differs
 	// This node agrees with itself. A broker that is silent or was not compared does not count.
 	live, agree, differ := 1, 1, 0
 	for id, other := range s.byBroker {
@@ -60,7 +60,7 @@ func (s *sessions) compare(sess *session, b *clusterv1.Beat) error {
 			continue
 		}
 		live++
-		switch other.agrees {
+		switch other.agreement {
 		case same:
 			agree++
 		case differs:
@@ -81,7 +81,7 @@ func (s *sessions) compare(sess *session, b *clusterv1.Beat) error {
 
 func (s *sessions) anyDiffers() bool {
 	for _, sess := range s.byBroker {
-		if sess.agrees == differs {
+		if sess.agreement == differs {
 			return true
 		}
 	}

@@ -14,8 +14,8 @@ import (
 const (
 	// internalCheck is the interval between checks for internal topics that lack replicas.
 	internalCheck = time.Second
-	// internalAtOnce is how many partitions of an internal topic are copied concurrently.
-	internalAtOnce = 5
+	// internalConcurrency is how many partitions of an internal topic are copied concurrently.
+	internalConcurrency = 5
 )
 
 // watchInternal adds replicas to internal topics after an upgrade or when the cluster grows, until ctx ends.
@@ -37,7 +37,7 @@ func (l *Loop) watchInternal(ctx context.Context) {
 			if enough[name] == nodes || !t.Enabled(img) || slices.Contains(l.opts.FixedReplication, name) {
 				continue
 			}
-			moves := controller.MoreReplicas(img, name, internalAtOnce)
+			moves := controller.MoreReplicas(img, name, internalConcurrency)
 			if moves == nil && all && settled(img, name) {
 				enough[name] = nodes
 			}

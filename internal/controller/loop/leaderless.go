@@ -23,7 +23,7 @@ const (
 // the only explanation of why their clients stall.
 func (l *Loop) watchLeaderless(ctx context.Context) {
 	before := map[partitionKey]int32{} // leader epochs of the leaderless partitions at the previous check
-	var told time.Time
+	var lastWarning time.Time
 	for clock.Sleep(ctx, leaderlessCheck) == nil {
 		now, waiting, nodes, example := map[partitionKey]int32{}, 0, []int32{}, ""
 		img := l.Image()
@@ -49,10 +49,10 @@ func (l *Loop) watchLeaderless(ctx context.Context) {
 		}
 		before = now
 		nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
-		if waiting == 0 || len(nodes) == 0 || time.Since(told) < leaderlessEvery {
+		if waiting == 0 || len(nodes) == 0 || time.Since(lastWarning) < leaderlessEvery {
 			continue
 		}
-		told = time.Now()
+		lastWarning = time.Now()
 		l.log.Warn("partitions have no leader; waiting for nodes that may have the only copy of some records",
 			"partitions", waiting, "example", example, "waiting_for", strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", "),
 			"advice", "run 'chronik-server cluster status' to see the options")

@@ -15,11 +15,11 @@ const (
 	// leaderSettle is how long a preferred leader must have been in sync before it takes over.
 	leaderSettle = 5 * time.Second
 	// Leaderships move in batches that are leaderPause apart, so that clients do not all look for new leaders at
-	// the same time. A batch has at least leadersAtOnce partitions, and more if that is needed to finish in
+	// the same time. A batch has at least minLeaderBatch partitions, and more if that is needed to finish in
 	// about leaderRounds batches.
-	leaderPause   = 250 * time.Millisecond
-	leadersAtOnce = 25
-	leaderRounds  = 40
+	leaderPause    = 250 * time.Millisecond
+	minLeaderBatch = 25
+	leaderRounds   = 40
 )
 
 // watchLeaders periodically returns leadership to the preferred replicas, until ctx ends.
@@ -56,7 +56,7 @@ func (l *Loop) placeLeaders(ctx context.Context) {
 	if len(due) > 0 {
 		l.log.Info("electing preferred leaders", "partitions", len(due))
 	}
-	for batch := range slices.Chunk(due, max(leadersAtOnce, len(due)/leaderRounds)) {
+	for batch := range slices.Chunk(due, max(minLeaderBatch, len(due)/leaderRounds)) {
 		cmd := &clusterv1.ElectLeaders{}
 		for _, p := range batch {
 			cmd.Topics = append(cmd.Topics, &clusterv1.ElectLeaders_Topic{Name: p.topic, Partitions: []int32{p.index}})

@@ -18,8 +18,8 @@ const (
 	logEndsTimeout = time.Second
 	// logEndsRetry is the interval between requests to replicas that have not reported.
 	logEndsRetry = 250 * time.Millisecond
-	// lateAnswer is the time that a replica gets to respond if it returns near or after the end of an inquiry.
-	lateAnswer = 2 * logEndsTimeout
+	// lateResponseWait is the time that a replica gets to respond if it returns near or after the end of an inquiry.
+	lateResponseWait = 2 * logEndsTimeout
 	// logEndsApply is the polling interval while an entry that an inquiry depends on is not applied yet.
 	logEndsApply = 5 * time.Millisecond
 )
@@ -58,9 +58,9 @@ type inquiry struct {
 	ends  map[int32]controller.LogEnd
 	// epochs has the broker epoch of each process that has responded. silent has the time at which each replica
 	// last failed to respond.
-	epochs map[int32]int64
-	silent map[int32]time.Time
-	told   bool // a new decision was already requested for this result
+	epochs   map[int32]int64
+	silent   map[int32]time.Time
+	notified bool // a new decision was already requested for this result
 }
 
 func newLogEnds(q *queue, timeout time.Duration, image func() *metadata.Image, ask askFunc) *logEnds {
@@ -74,7 +74,7 @@ func (q *inquiry) complete(now time.Time, timeout time.Duration) bool {
 		return true
 	}
 	for _, b := range q.Replicas {
-		if _, answered := q.ends[b]; !answered && (q.Patient || now.Sub(q.silent[b]) >= logEndsTimeout) {
+		if _, responded := q.ends[b]; !responded && (q.Patient || now.Sub(q.silent[b]) >= logEndsTimeout) {
 			return false
 		}
 	}
@@ -91,24 +91,24 @@ func (l *logEnds) find(of controller.Inquiry) (map[int32]controller.LogEnd, bool
 	defer l.mu.Unlock()
 	key, now := partitionKey{of.Topic, of.Partition}, time.Now()
 	q := l.open[key]
-	if q == nil || q.LeaderEpoch != of.LeaderEpoch || q.told && now.Sub(q.began) > 2*l.timeout {
+	if q == nil || q.LeaderEpoch != of.LeaderEpoch || q.notified && now.Sub(q.began) > 2*l.timeout {
 		q = &inquiry{began: now, ends: map[int32]controller.LogEnd{}, epochs: map[int32]int64{}, silent: map[int32]time.Time{}}
 		l.open[key] = q
 	}
-	asked, answered := q.Replicas, len(q.ends)
+	asked, responded := q.Replicas, len(q.ends)
 	q.Inquiry = of
 	maps.DeleteFunc(q.ends, func(b int32, _ controller.LogEnd) bool { // a restarted broker may have another log
 		return img == nil || img.Broker(b) == nil || img.Broker(b).Epoch != q.epochs[b]
 	})
 	returned := slices.ContainsFunc(of.Replicas, func(b int32) bool { return !slices.Contains(asked, b) })
 	// A replica that returns near or after the timeout still gets time to respond.
-	if (returned || len(q.ends) < answered) && now.Sub(q.began) > l.timeout-lateAnswer {
-		q.began = now.Add(lateAnswer - l.timeout)
+	if (returned || len(q.ends) < responded) && now.Sub(q.began) > l.timeout-lateResponseWait {
+		q.began = now.Add(lateResponseWait - l.timeout)
 	}
 	if q.complete(now, l.timeout) {
 		return maps.Clone(q.ends), true
 	}
-	q.told, l.missed = false, true
+	q.notified, l.missed = false, true
 	signal(l.wake)
 	return nil, false
 }
@@ -170,8 +170,8 @@ func (l *logEnds) run(ctx context.Context) {
 				ctx, cancel := context.WithTimeout(ctx, logEndsTimeout)
 				defer cancel()
 				ends, err := l.ask(ctx, broker, img.Index(), partitions)
-				l.take(img.Broker(broker), partitions, ends, err)
-				l.decideAgain(false) // this answer may be enough
+				l.recordResponse(img.Broker(broker), partitions, ends, err)
+				l.decideAgain(false) // this response may be enough
 			})
 		}
 		asked.Wait()
@@ -216,7 +216,7 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 			pause = logEndsRetry
 		}
 		for _, b := range q.Replicas {
-			if _, answered := q.ends[b]; answered {
+			if _, responded := q.ends[b]; responded {
 				continue
 			}
 			if broker := img.Broker(b); broker != nil && broker.Active() {
@@ -233,8 +233,8 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 	return ask, pause, left
 }
 
-// take records a broker's response.
-func (l *logEnds) take(b *metadata.Broker, of []partitionKey, ends []*clusterv1.LogEndsResponse_LogEnd, err error) {
+// recordResponse records a broker's response.
+func (l *logEnds) recordResponse(b *metadata.Broker, of []partitionKey, ends []*clusterv1.LogEndsResponse_LogEnd, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, key := range of {
@@ -245,7 +245,7 @@ func (l *logEnds) take(b *metadata.Broker, of []partitionKey, ends []*clusterv1.
 			q.silent[b.ID] = time.Now()
 		default:
 			if q.ends[b.ID].Failed && !ends[i].GetFailed() {
-				q.told = false
+				q.notified = false
 			}
 			q.epochs[b.ID] = b.Epoch
 			q.ends[b.ID] = controller.LogEnd{Epoch: ends[i].GetEpoch(), Offset: ends[i].GetOffset(), Start: ends[i].GetStart(), Kept: ends[i].GetKept(), Failed: ends[i].GetFailed()}
@@ -260,8 +260,8 @@ func (l *logEnds) decideAgain(all bool) {
 	now, decide, waiting := time.Now(), false, false
 	for _, q := range l.open {
 		complete := q.complete(now, l.timeout)
-		decide = decide || complete && !q.told
-		q.told = q.told || complete
+		decide = decide || complete && !q.notified
+		q.notified = q.notified || complete
 		waiting = waiting || !complete && !q.Patient
 	}
 	var held []*job

@@ -102,14 +102,14 @@ func (l *Loop) End(log Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lead != nil && l.lead.log == log {
-		l.refuseAll(ErrNotController)
+		l.rejectAll(ErrNotController)
 		l.lead = nil
 	}
 }
 
-// refuseAll fails the waiting commands, readers and changes with err, closes the queue, and drops the sessions.
+// rejectAll fails the waiting commands, readers and changes with err, closes the queue, and drops the sessions.
 // The caller holds mu.
-func (l *Loop) refuseAll(err error) {
+func (l *Loop) rejectAll(err error) {
 	l.queue.close(err)
 	l.sessions.end()
 	for _, r := range l.readers {
@@ -176,7 +176,7 @@ func (l *Loop) run(ctx context.Context) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.stopped, l.lead = true, nil
-		l.refuseAll(ErrStopped)
+		l.rejectAll(ErrStopped)
 	}()
 	for ctx.Err() == nil {
 		lead := l.current()
@@ -343,7 +343,7 @@ func (l *Loop) failed(lead *leadership, err error) {
 	l.active = nil
 	if l.lead == lead {
 		l.log.Debug("controller entry was not committed", "term", lead.term, "error", err)
-		l.refuseAll(ErrNotController)
+		l.rejectAll(ErrNotController)
 	}
 }
 

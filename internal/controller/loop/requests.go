@@ -113,7 +113,7 @@ func (l *Loop) Healthy(maxLag time.Duration) (nodes []int32) {
 	}
 	now := time.Now()
 	for _, b := range s.lead.log.Image().Brokers() {
-		if sess := s.byBroker[b.ID]; sess != nil && b.Active() && !sess.heard.IsZero() && now.Before(sess.ends) && now.Sub(sess.caughtUp) <= maxLag {
+		if sess := s.byBroker[b.ID]; sess != nil && b.Active() && !sess.heard.IsZero() && now.Before(sess.expires) && now.Sub(sess.caughtUp) <= maxLag {
 			nodes = append(nodes, b.ID)
 		}
 	}

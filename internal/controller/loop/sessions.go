@@ -51,22 +51,22 @@ type session struct {
 	controllerOnly bool // the node has no broker role
 
 	heard    time.Time // the last heartbeat; zero if this controller heard none
-	ends     time.Time
+	expires  time.Time
 	extended bool           // already got its one extension in expire, or must get none
 	late     clock.Lateness // recent delay of the heartbeats
 	job      *job           // the last command about the broker
 
 	index           uint64 // index of the broker's image
-	agrees          agreement
+	agreement       agreement
 	caughtUp        time.Time // when the broker last had every entry that this node had
 	controllerIndex uint64    // this node's index at the last heartbeat
 	fencedIndex     uint64    // index at which the broker was fenced for its controlled shutdown; 0 before that
 
 	heardMillis, caughtUpMillis int64 // heard and caughtUp on the wall clock, for DescribeQuorum
 
-	flush   time.Duration // the disk's flush latency, as of the last heartbeat
-	flushes flushHistory
-	well    time.Time // when the disk recovered from being slow; zero if it is slow or never was
+	flush        time.Duration // the disk's flush latency, as of the last heartbeat
+	flushes      flushHistory
+	healthySince time.Time // when the disk recovered from being slow; zero if it is slow or never was
 }
 
 func newSessions(o *Options, m *metrics, q *queue) *sessions {
@@ -90,12 +90,12 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 		sess := &session{broker: b.ID, epoch: b.Epoch, incarnation: b.Incarnation, controllerOnly: b.ControllerOnly()}
 		sess.late.Note(lead.log.Lateness(now), now)
 		full := sess.late.Timeout(s.opts.Session, now)
-		sess.ends = now.Add(full / 2)
-		if heard := s.opts.Nodes.Heard(b.ID).Add(full); heard.After(sess.ends) {
-			sess.ends = heard
+		sess.expires = now.Add(full / 2)
+		if heard := s.opts.Nodes.Heard(b.ID).Add(full); heard.After(sess.expires) {
+			sess.expires = heard
 		}
 		if s.opts.Nodes.Gone(b.ID, b.Incarnation) {
-			sess.ends, sess.extended = now, true
+			sess.expires, sess.extended = now, true
 		}
 		s.byBroker[b.ID] = sess
 	}
@@ -110,7 +110,7 @@ func (s *sessions) gone(node int32, incarnation metadata.ID) {
 	if s.lead == nil || sess == nil || sess.incarnation != incarnation {
 		return
 	}
-	sess.heard, sess.ends, sess.extended = time.Time{}, time.Now(), true
+	sess.heard, sess.expires, sess.extended = time.Time{}, time.Now(), true
 	s.fenceGone(sess)
 }
 
@@ -183,16 +183,16 @@ func (s *sessions) recordBeat(sess *session, b *clusterv1.Beat, img *metadata.Im
 	} else if b.GetImageIndex() >= sess.controllerIndex {
 		sess.caughtUp, sess.caughtUpMillis = sess.heard, sess.heardMillis
 	}
-	if !sess.heard.IsZero() && now.Before(sess.ends) {
+	if !sess.heard.IsZero() && now.Before(sess.expires) {
 		sess.late.Note(now.Sub(sess.heard)-s.opts.Beat, now)
 	}
 	sess.heard, sess.heardMillis = now, wall
 	sess.controllerIndex = img.Index()
 	sess.index = max(sess.index, b.GetImageIndex())
-	sess.ends = now.Add(sess.late.Timeout(s.opts.Session, now))
+	sess.expires = now.Add(sess.late.Timeout(s.opts.Session, now))
 	sess.extended = false
 	sess.flush = time.Duration(b.GetFlushMs()) * time.Millisecond
-	sess.flushes.note(sess.flush, now)
+	sess.flushes.record(sess.flush, now)
 }
 
 // queueRequest queues the command that a heartbeat calls for, if any.
@@ -200,7 +200,7 @@ func (s *sessions) queueRequest(sess *session, reg *metadata.Broker, b *clusterv
 	switch {
 	case b.GetGoodbye():
 		// The session stays until the next tick: a command in flight may be about to unfence the broker.
-		sess.heard, sess.ends, sess.extended = time.Time{}, time.Now(), true
+		sess.heard, sess.expires, sess.extended = time.Time{}, time.Now(), true
 		if !reg.Fenced {
 			s.fence(sess, clusterv1.FenceCause_FENCE_CAUSE_GOODBYE)
 		}
@@ -216,7 +216,7 @@ func (s *sessions) queueRequest(sess *session, reg *metadata.Broker, b *clusterv
 			UnfenceBroker: &clusterv1.UnfenceBroker{BrokerId: sess.broker, BrokerEpoch: sess.epoch},
 		}})
 	case !reg.Fenced:
-		s.noteStorage(sess, reg, b)
+		s.updateStorage(sess, reg, b)
 	}
 }
 
@@ -309,7 +309,7 @@ func (s *sessions) otherProcessAlive(req *clusterv1.RegisterRequest) bool {
 	if s.lead != nil && s.sharesDirectory(req) {
 		return now.Sub(sess.heard) < 2*s.opts.Beat+s.opts.Beat/2
 	}
-	return now.Before(sess.ends)
+	return now.Before(sess.expires)
 }
 
 func (s *sessions) sharesDirectory(req *clusterv1.RegisterRequest) bool {
@@ -354,7 +354,7 @@ func (s *sessions) untilTick() time.Duration {
 	}
 	now, wait := time.Now(), clock.UntilTick(longestTick)
 	for _, sess := range s.byBroker {
-		wait = min(wait, max(sess.ends.Sub(now), sessionTick))
+		wait = min(wait, max(sess.expires.Sub(now), sessionTick))
 	}
 	s.due = now.Add(wait)
 	return wait
@@ -378,7 +378,7 @@ func (s *sessions) tick(now time.Time) {
 		s.log.Log(context.Background(), level, "process was paused; extending all broker sessions", "late", late)
 		s.metrics.lateness.Observe(late.Seconds())
 		for _, sess := range s.byBroker {
-			sess.ends = sess.ends.Add(late)
+			sess.expires = sess.expires.Add(late)
 		}
 	}
 	unfenced := 0
@@ -390,7 +390,7 @@ func (s *sessions) tick(now time.Time) {
 			delete(s.byBroker, id) // the broker was removed, or another process has registered
 			continue
 		}
-		over := !now.Before(sess.ends)
+		over := !now.Before(sess.expires)
 		switch {
 		case reg.Fenced && over && !busy: // a command in flight may unfence it, and it then needs this session
 			delete(s.byBroker, id)
@@ -410,7 +410,7 @@ func (s *sessions) expire(ended []*session, unfenced int, now time.Time) {
 	for _, sess := range ended {
 		if 2*len(ended) > unfenced && !sess.extended {
 			sess.extended = true
-			sess.ends = now.Add(s.opts.Beat)
+			sess.expires = now.Add(s.opts.Beat)
 			continue
 		}
 		if s.opts.Nodes.Gone(sess.broker, sess.incarnation) {

@@ -39,7 +39,7 @@ func TestSessionWatch(t *testing.T) {
 		for end := e.now.Add(d); e.now.Before(end); {
 			tick(e, sessionTick)
 			for _, id := range heard {
-				e.s.byBroker[id].ends = e.now.Add(450 * time.Millisecond)
+				e.s.byBroker[id].expires = e.now.Add(450 * time.Millisecond)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func TestSessionWatch(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			left := func() time.Duration { return time.Until(e.s.byBroker[2].ends) }
+			left := func() time.Duration { return time.Until(e.s.byBroker[2].expires) }
 			for range 3 {
 				beat(100 * time.Millisecond)
 			}

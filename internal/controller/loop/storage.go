@@ -12,8 +12,8 @@ import (
 // perhaps because they share a device, nothing moves.
 
 const (
-	// betterOff is how many times faster another broker's disk must be before a disk counts as slow.
-	betterOff = 4
+	// fasterDiskFactor is how many times faster another broker's disk must be before a disk counts as slow.
+	fasterDiskFactor = 4
 	// flushMemory is how many seconds a slow flush is remembered when brokers are compared. After a hang of all
 	// disks, a busy broker immediately reports fast flushes again, while that one flush stays the 99th
 	// percentile of a quiet broker for ten seconds. The quiet broker would otherwise look slower.
@@ -31,7 +31,7 @@ type flushHistory [flushMemory]struct {
 	slowest time.Duration
 }
 
-func (h *flushHistory) note(flush time.Duration, now time.Time) {
+func (h *flushHistory) record(flush time.Duration, now time.Time) {
 	if now.Sub(h[0].began) >= time.Second {
 		copy(h[1:], h[:])
 		h[0].began, h[0].slowest = now, 0
@@ -48,8 +48,8 @@ func (h *flushHistory) slowest(now time.Time) (flush time.Duration) {
 	return flush
 }
 
-// noteStorage queues a change of the broker's disk state, if the heartbeat calls for one.
-func (s *sessions) noteStorage(sess *session, reg *metadata.Broker, b *clusterv1.Beat) {
+// updateStorage queues a change of the broker's disk state, if the heartbeat calls for one.
+func (s *sessions) updateStorage(sess *session, reg *metadata.Broker, b *clusterv1.Beat) {
 	if !s.lead.log.Image().Replicates() {
 		return
 	}
@@ -76,15 +76,15 @@ func (s *sessions) noteStorage(sess *session, reg *metadata.Broker, b *clusterv1
 }
 
 // storageOf returns the state of a broker's disk that the metadata should have.
-func (s *sessions) storageOf(sess *session, reg *metadata.Broker, said clusterv1.Storage) clusterv1.Storage {
+func (s *sessions) storageOf(sess *session, reg *metadata.Broker, reported clusterv1.Storage) clusterv1.Storage {
 	const suspect, settling = clusterv1.Storage_STORAGE_SUSPECT, clusterv1.Storage_STORAGE_SETTLING
 	now := time.Now()
-	switch said {
+	switch reported {
 	case clusterv1.Storage_STORAGE_LOW, clusterv1.Storage_STORAGE_FULL:
-		return said
+		return reported
 	case suspect:
-		sess.well = time.Time{}
-		if reg.Storage == suspect || s.othersBetterOff(sess, now) {
+		sess.healthySince = time.Time{}
+		if reg.Storage == suspect || s.otherDiskFaster(sess, now) {
 			return suspect
 		}
 		return reg.Storage
@@ -92,25 +92,25 @@ func (s *sessions) storageOf(sess *session, reg *metadata.Broker, said clusterv1
 	if reg.Storage != suspect && reg.Storage != settling {
 		return clusterv1.Storage_STORAGE_UNSPECIFIED
 	}
-	if sess.well.IsZero() {
-		sess.well = now
+	if sess.healthySince.IsZero() {
+		sess.healthySince = now
 	}
-	if reg.Storage == suspect && now.Sub(sess.well) < trustAfter {
+	if reg.Storage == suspect && now.Sub(sess.healthySince) < trustAfter {
 		return suspect
 	}
-	if now.Sub(sess.well) < settleFor {
+	if now.Sub(sess.healthySince) < settleFor {
 		return settling
 	}
 	return clusterv1.Storage_STORAGE_UNSPECIFIED
 }
 
-// othersBetterOff reports whether another broker has had a much faster disk throughout the last seconds.
-func (s *sessions) othersBetterOff(sess *session, now time.Time) bool {
+// otherDiskFaster reports whether another broker has had a much faster disk throughout the last seconds.
+func (s *sessions) otherDiskFaster(sess *session, now time.Time) bool {
 	for _, other := range s.byBroker {
 		if other.controllerOnly {
 			continue // its disk is idle, and it can take over no partition
 		}
-		if other != sess && !other.heard.IsZero() && now.Before(other.ends) && betterOff*other.flushes.slowest(now) <= sess.flush {
+		if other != sess && !other.heard.IsZero() && now.Before(other.expires) && fasterDiskFactor*other.flushes.slowest(now) <= sess.flush {
 			return true
 		}
 	}

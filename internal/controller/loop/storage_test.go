@@ -17,12 +17,12 @@ func TestStorageOfABroker(t *testing.T) {
 	)
 	synctest.Test(t, func(t *testing.T) {
 		alive := time.Now().Add(time.Hour)
-		a, b := &session{broker: 1, heard: time.Now(), ends: alive}, &session{broker: 2, heard: time.Now(), ends: alive}
+		a, b := &session{broker: 1, heard: time.Now(), expires: alive}, &session{broker: 2, heard: time.Now(), expires: alive}
 		s, reg := &sessions{byBroker: map[int32]*session{1: a, 2: b}}, &metadata.Broker{ID: 1}
 		step := func(what string, own, other time.Duration, said, want clusterv1.Storage) {
 			t.Helper()
 			a.flush = own
-			b.flushes.note(other, time.Now())
+			b.flushes.record(other, time.Now())
 			if reg.Storage = s.storageOf(a, reg, said); reg.Storage != want {
 				t.Errorf("%s: %v, want %v", what, reg.Storage, want)
 			}
@@ -50,7 +50,7 @@ func TestStorageOfABroker(t *testing.T) {
 		step("five minutes later", 0, 0, ok, well)
 		step("nearly full", 0, 0, low, low)
 		step("with space", 0, 0, ok, well)
-		b.ends = time.Now()
+		b.expires = time.Now()
 		step("the other one is silent", time.Second, 0, suspect, well)
 	})
 }

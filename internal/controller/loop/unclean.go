@@ -33,21 +33,21 @@ func (l *Loop) reportUnclean(recs []*metadatav1.Record, img *metadata.Image) {
 			continue
 		}
 		l.log.Warn("unclean leader election; the new leader may lack acknowledged records", "topic", t.Name, "partition", p.Index,
-			"leader", p.Leader, "leader_epoch", p.LeaderEpoch, "possible_loss", known.cost(p))
+			"leader", p.Leader, "leader_epoch", p.LeaderEpoch, "possible_loss", known.possibleLoss(p))
 	}
 	if n > maxUncleanLines {
 		l.log.Warn("unclean leader elections in more partitions", "partitions", n-maxUncleanLines)
 	}
 }
 
-// cost describes the records that an election may have lost. q may be nil.
-func (q *inquiry) cost(p *metadata.Partition) string {
+// possibleLoss describes the records that an election may have lost. q may be nil.
+func (q *inquiry) possibleLoss(p *metadata.Partition) string {
 	if q == nil {
 		return "unknown: no replica has reported its log end offset"
 	}
 	own, ok := q.ends[p.Leader]
 	if !ok || own.Failed {
-		return (*inquiry)(nil).cost(p)
+		return (*inquiry)(nil).possibleLoss(p)
 	}
 	var others, silent []string
 	for _, b := range p.Replicas {
