@@ -78,8 +78,8 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 // rolledBackDirectories returns the data directories that were replaced by an older copy of themselves. Such a
 // directory has not recorded the broker's last epoch, or its controlled shutdown.
 //
-// There are two cases in which that proves nothing: the last process exited before it could record its epoch, or
-// the cluster is below metadata.LevelReplication, where a release that records no epoch may have run in between.
+// It returns none where an outdated epoch proves nothing: if the last process exited before it could record its
+// epoch, or below metadata.LevelReplication, where a release that records no epoch may have run in between.
 func (d *decision) rolledBackDirectories(req *clusterv1.RegisterRequest, old *metadata.Broker) (older []metadata.ID) {
 	if old == nil || !d.img.Replicates() {
 		return nil
@@ -259,8 +259,8 @@ func (d *decision) registered(id int32, epoch int64) (*metadata.Broker, *metadat
 	return b, nil
 }
 
-// fenceBroker ends the broker's leaderships, and removes it from every ISR that has other members. Fencing a fenced broker completes
-// the changes that did not fit into an earlier entry.
+// fenceBroker ends the broker's leaderships, and removes it from every ISR that has other members. Fencing a
+// fenced broker completes the changes that did not fit into an earlier entry.
 func (d *decision) fenceBroker(c *clusterv1.FenceBroker) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {

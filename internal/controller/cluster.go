@@ -86,8 +86,8 @@ func (d *decision) repairPartitions() (*clusterv1.Answer, *metadata.Error) {
 	return d.ok(), nil
 }
 
-// assignDirectories records the data directories in which a broker's logs are durable. If the broker later registers
-// without that directory, the replica is lost.
+// assignDirectories records the data directories in which a broker's logs are durable. If the broker later
+// registers without that directory, the replica is lost.
 func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {

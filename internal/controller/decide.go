@@ -301,8 +301,8 @@ func (d *decision) emit(recs ...*metadatav1.Record) {
 	d.bytes += metadata.RecordsSize(recs)
 }
 
-// fits reports whether another change of a partition fits into the entry. If it does not, the command must be decided
-// again for the next entry.
+// fits reports whether another change of a partition fits into the entry. If it does not, the command must be
+// decided again for the next entry.
 func (d *decision) fits(r *metadatav1.Record) bool {
 	if d.bytes+metadata.RecordSize(r) <= d.env.Limits.EntryBytes {
 		return true

@@ -15,8 +15,8 @@ func (d *decision) supportedFeatures() []metadata.FeatureRange {
 	return metadata.SupportedFeatures()
 }
 
-// updateFeatures changes the levels of all named features, or of none (KIP-584). Every registered broker must support
-// the new level. That includes fenced brokers, because they will return and read the log.
+// updateFeatures changes the levels of all named features, or of none (KIP-584). Every registered broker must
+// support the new level. That includes fenced brokers, because they will return and read the log.
 func (d *decision) updateFeatures(c *clusterv1.UpdateFeatures) (*clusterv1.Answer, *metadata.Error) {
 	var updates []*clusterv1.UpdateFeatures_Update
 	seen := map[string]bool{}

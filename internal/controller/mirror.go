@@ -114,7 +114,8 @@ func (d *decision) deleteMirror(c *clusterv1.DeleteMirror) (*clusterv1.Answer, *
 	return d.ok(), nil
 }
 
-// checkMirrorConfigs rejects tiering before the cutover: uploads assume that the leader starts its epoch in the log.
+// checkMirrorConfigs rejects tiering before the cutover: uploads assume that the leader starts its epoch in the
+// log.
 func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *metadata.Error {
 	if t := d.img.TopicByName(topic); t != nil && t.ReadOnly() && metadata.Tiered(after) {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "the mirrored topic %q cannot be tiered; set remote.storage.enable after its cutover", topic)

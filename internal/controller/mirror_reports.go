@@ -12,7 +12,8 @@ import (
 // maxAborted bounds the aborted transactions that a partition lists.
 const maxAborted = 100
 
-// reportMirror applies the reports that are current. The broker repeats a request until the metadata shows its effect.
+// reportMirror applies the reports that are current. The broker repeats a request until the metadata shows its
+// effect.
 func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *metadata.Error) {
 	for _, r := range c.GetPartitions() {
 		id, _ := toID(r.GetTopicId())

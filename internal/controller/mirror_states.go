@@ -10,8 +10,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// cutoverLeap skips the leader epochs that an unreachable source may have used. Its clients remember them, and ignore a
-// leader with a lower one.
+// cutoverLeap skips the leader epochs that an unreachable source may have used. Its clients remember them, and
+// ignore a leader with a lower one.
 const cutoverLeap = 1000
 
 const (

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// mirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's, so that few of the
-	// source's elections interrupt the readers here.
+	// mirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's, so that few of
+	// the source's elections interrupt the readers here.
 	mirrorHeadroom = 100
 	// maxSourceEpoch leaves room for cutovers and elections.
 	maxSourceEpoch = math.MaxInt32 - 1_000_000
@@ -118,7 +118,7 @@ func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSo
 	if changed != nil {
 		d.emitAndApply(changed)
 	}
-	if id := sourceTopicID(from.GetSourceTopicId()); id != nil && len(t.Mirror.GetSourceTopicId()) == 0 { // the source was upgraded
+	if id := sourceTopicID(from.GetSourceTopicId()); id != nil && len(t.Mirror.GetSourceTopicId()) == 0 { // the source now has topic IDs
 		origin := proto.CloneOf(t.Mirror)
 		origin.SourceTopicId = id
 		d.emitAndApply(metadata.MirrorTopicRecord(t.ID, origin))

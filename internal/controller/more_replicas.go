@@ -12,8 +12,8 @@ import (
 const standardFactor = 3
 
 // MoreReplicas returns reassignments for the partitions of a topic that have fewer replicas than the cluster
-// would give them now, or nil if there are none to start. It keeps at most maxConcurrent partitions in reassignment,
-// not counting those that wait for a node that is down.
+// would give them now, or nil if there are none to start. It keeps at most maxConcurrent partitions in
+// reassignment, not counting those that wait for a node that is down.
 func MoreReplicas(img *metadata.Image, topic string, maxConcurrent int) *clusterv1.AlterPartitionReassignments {
 	t := img.TopicByName(topic)
 	if t == nil || !img.Replicates() {

@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// setNodeStates cordons, uncordons, drains or decommissions nodes: all of them, or none. Whether the other nodes can
-// take over the replicas depends on partition sizes, so package balancer checks that.
+// setNodeStates cordons, uncordons, drains or decommissions nodes: all of them, or none. Whether the other nodes
+// can take over the replicas depends on partition sizes, so package balancer checks that.
 func (d *decision) setNodeStates(c *clusterv1.SetNodeStates) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireMembership("node states"); err != nil {
 		return nil, err

@@ -179,8 +179,8 @@ func (e election) leaderDeposed(p *metadata.Partition) bool {
 	return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)
 }
 
-// electComplete elects the replica that has all records. available lists the available members of the ISR and ELR, and
-// down counts the unavailable ones. The partition has no leader until the log ends identify a complete replica.
+// electComplete elects the member of the ISR or ELR that has all records. available lists the members that can
+// lead, and down counts the others. The partition has no leader until the log ends identify a complete replica.
 // After a timeout the best available member is elected uncleanly. With e.unclean, members that are down are not
 // waited for.
 func (e election) electComplete(p *metadata.Partition, available []int32, down int) (leader int32, unclean bool) {

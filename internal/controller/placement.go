@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// checkFactor rejects more than one replica below metadata.LevelReplication.
+// checkFactor rejects a replication factor above 1 while the cluster is below metadata.LevelReplication.
 func (d *decision) checkFactor(factor int) *metadata.Error {
 	if factor <= 1 || d.img.Replicates() {
 		return nil
@@ -19,8 +19,8 @@ func (d *decision) checkFactor(factor int) *metadata.Error {
 		factor, metadata.MetadataVersion, metadata.LevelReplication)
 }
 
-// newReplicas returns the brokers of each partition of a new topic: those that the request names, or else those that
-// place chooses.
+// newReplicas returns the brokers of each partition of a new topic: those that the request names, or else those
+// that place chooses.
 func (d *decision) newReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32, *metadata.Error) {
 	if len(t.GetAssignments()) > 0 {
 		return d.assignedReplicas(t)
@@ -92,7 +92,8 @@ func sameFactor(replicas [][]int32, factor int) *metadata.Error {
 	return nil
 }
 
-// checkAssignment checks the brokers assigned to one partition. current are those that already have a replica of it.
+// checkAssignment checks the brokers assigned to one partition. current are those that already have a replica of
+// it.
 func (d *decision) checkAssignment(partition int32, brokers, current []int32) *metadata.Error {
 	if len(brokers) == 0 {
 		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is not assigned to any broker", partition)
@@ -205,7 +206,8 @@ func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOn
 	return nil
 }
 
-// addedReplicas returns the brokers of the partitions that are added to a topic. They get as many replicas as its first partition.
+// addedReplicas returns the brokers of the partitions that are added to a topic. They get as many replicas as
+// its first partition.
 func (d *decision) addedReplicas(t *clusterv1.CreatePartitions_Topic, topic *metadata.Topic, added int) ([][]int32, *metadata.Error) {
 	have, first := len(topic.Partitions), topic.Partitions[0]
 	factor := len(first.Replicas) - len(first.Removing)

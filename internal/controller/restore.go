@@ -50,8 +50,8 @@ func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
 }
 
-// completeRestore opens a partition of a cluster restore immediately. The partitions of a topic restore open together,
-// because restore points omit the topic until then, and would lack the records of its producers.
+// completeRestore opens a partition of a cluster restore immediately. The partitions of a topic restore open
+// together, because restore points omit the topic until then, and would lack the records of its producers.
 func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Answer, *metadata.Error) {
 	id, _ := toID(c.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, c.GetIndex())
@@ -90,8 +90,8 @@ func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Ans
 	return d.ok(), nil
 }
 
-// filled reports whether the current leader has completed a partition of a topic restore. An earlier leader's report
-// does not count, because an unclean election may have lost records that the point can still provide.
+// filled reports whether the current leader has completed a partition of a topic restore. An earlier leader's
+// report does not count, because an unclean election may have lost records that the point can still provide.
 func filled(p *metadata.Partition) bool { return p.Barrier.LeaderEpoch == p.LeaderEpoch+1 }
 
 // openRecord returns the record that changes p to n and opens it to clients. It starts a new leader epoch, which

@@ -13,8 +13,8 @@ var validationSettings = []string{
 	"confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
 }
 
-// checkValidation rejects new settings of schema validation in a cluster without a registry, where no producer could
-// register a schema. Unchanged settings and defaults pass, so that validation can always be disabled.
+// checkValidation rejects new settings of schema validation in a cluster without a registry, where no producer
+// could register a schema. Unchanged settings and defaults pass, so that validation can always be disabled.
 func (d *decision) checkValidation(topic string, before, after map[string]string) *metadata.Error {
 	for _, name := range validationSettings {
 		value, set := after[name]

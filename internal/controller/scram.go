@@ -59,8 +59,8 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterScramCredentials{AlterScramCredentials: answer}}, nil
 }
 
-// createInitialUsers creates the initial users from the first registration of an initial voter, unless the cluster has
-// ever had users.
+// createInitialUsers creates the initial users from the first registration of an initial voter, unless the
+// cluster has ever had users.
 func (d *decision) createInitialUsers(node int32, users []*clusterv1.AlterScramCredentials_Credential) {
 	isInitialVoter := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == node })
 	if !isInitialVoter || len(d.img.LoginSecret()) > 0 || d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelUsers {

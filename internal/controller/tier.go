@@ -12,7 +12,8 @@ import (
 // adoptionLeap skips the leader epochs that the previous owner of a store may have used after its last upload.
 const adoptionLeap = 1000
 
-// checkTiering rejects settings that break a rule of tiered storage, or enable it in a cluster that cannot provide it.
+// checkTiering rejects settings that break a rule of tiered storage, or enable it in a cluster that cannot
+// provide it.
 func (d *decision) checkTiering(topic string, before, after map[string]string) *metadata.Error {
 	if !metadata.Tiered(before) && !metadata.Tiered(after) {
 		return nil
@@ -83,8 +84,8 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	}
 	d.emit(metadata.TierRecord(topic, p.Index, next))
 	if !next.Empty() && (old.Adopting && next.End > old.End || next.LastEpoch > p.LeaderEpoch) {
-		// Another cluster wrote these records. The leader compares its log with the pointer when a leadership starts,
-		// and the followers may have to discard committed records, as after an unclean election.
+		// Another cluster wrote these records. The leader compares its log with the pointer when a leadership
+		// starts, and the followers may have to discard committed records, as after an unclean election.
 		n := *p
 		n.ISR, n.ELR, n.LastKnownELR, n.Recovering, n.Durable = []int32{n.Leader}, nil, nil, true, false
 		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + adoptionLeap

@@ -44,8 +44,8 @@ const (
 	maxRefinements = 3
 	// diskCheck is the interval between checks for disks near their limit.
 	diskCheck = 30 * time.Second
-	// reclaimTime is how long the files of a removed replica may still occupy the disk. It is a little more than the
-	// default of file.delete.delay.ms.
+	// reclaimTime is how long the files of a removed replica may still occupy the disk. It is a little more than
+	// the default of file.delete.delay.ms.
 	reclaimTime = 75 * time.Second
 )
 
@@ -82,7 +82,7 @@ type Options struct {
 type Balancer struct {
 	opts         Options
 	started      *prometheus.CounterVec
-	plan         atomic.Pointer[plan] // nil without work
+	plan         atomic.Pointer[plan] // nil while there is no drain or rebalance
 	progress     atomic.Pointer[progress]
 	reviewedWork atomic.Pointer[clusterv1.BalanceStatus_Work] // for Problems, which must not block
 
@@ -104,8 +104,8 @@ type plan struct {
 	nodes       []nodeView
 	rebalancing bool
 	relieves    bool // some moves are for the sake of free disk space
-	reclaiming  bool // more such moves may follow when the disks have released the space of the last ones
-	refinements int  // so far, for these nodes and this goal; see maxRefinements
+	reclaiming  bool // waiting for the disks to free the space of moved replicas
+	refinements int  // plans so far that only refined the result; see maxRefinements
 	made        time.Time
 }
 

@@ -46,7 +46,7 @@ func (l *Loop) gather(lead *leadership) *batch {
 	env := l.env()
 	env.Absent = l.absent(draft.Image())
 	if j := l.queue.popPostponed(); j != nil {
-		l.decide(lead, b, draft, env, j) // an empty entry has room for it
+		l.decide(lead, b, draft, env, j) // always fits, because the batch is empty
 	}
 	for c := range controller.Classes {
 		l.metrics.queueDepth.WithLabelValues(c.String()).Set(float64(l.queue.depth(c)))

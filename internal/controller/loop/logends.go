@@ -18,7 +18,8 @@ const (
 	logEndsTimeout = time.Second
 	// logEndsRetry is the interval between requests to replicas that have not reported.
 	logEndsRetry = 250 * time.Millisecond
-	// lateResponseWait is the time that a replica gets to respond if it returns near or after the end of an inquiry.
+	// lateResponseWait is the time that a replica gets to respond if it returns near or after the end of an
+	// inquiry.
 	lateResponseWait = 2 * logEndsTimeout
 	// logEndsApply is the polling interval while an entry that an inquiry depends on is not applied yet.
 	logEndsApply = 5 * time.Millisecond

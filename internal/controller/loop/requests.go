@@ -38,7 +38,8 @@ func (l *Loop) Decide(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 	}
 }
 
-// Confirm returns the term when it is certain that this node was still the leader after the call. It writes nothing.
+// Confirm returns the term when it is certain that this node was still the leader after the call. It writes
+// nothing.
 func (l *Loop) Confirm(ctx context.Context) (term uint64, err error) {
 	return l.request(ctx, func(done chan error) { l.readers = append(l.readers, done) })
 }
@@ -86,7 +87,7 @@ func (l *Loop) ProcessEnded(node int32, incarnation [16]byte) { l.sessions.gone(
 // Progress describes a broker's copy of the metadata log, according to its heartbeats.
 type Progress struct {
 	Index          uint64 // index of the broker's image
-	HeardMillis    int64  // wall clock of the last heartbeat
+	HeardMillis    int64  // wall-clock time of the last heartbeat
 	CaughtUpMillis int64  // when it last had every entry that this node had
 }
 
@@ -102,8 +103,8 @@ func (l *Loop) Progress(node int32) (Progress, bool) {
 	return Progress{sess.index, sess.heardMillis, sess.caughtUpMillis}, true
 }
 
-// Healthy returns the active brokers that send heartbeats, and had all of the metadata log at most maxLag ago. There
-// are none unless this node is the active controller.
+// Healthy returns the active brokers that send heartbeats, and had all of the metadata log at most maxLag ago.
+// There are none unless this node is the active controller.
 func (l *Loop) Healthy(maxLag time.Duration) (nodes []int32) {
 	s := l.sessions
 	s.mu.Lock()

@@ -25,7 +25,8 @@ const (
 	settleFor = 5 * time.Minute
 )
 
-// flushHistory is the slowest flush that a broker has reported in each of the last seconds. The zero value is empty.
+// flushHistory is the slowest flush that a broker has reported in each of the last seconds. The zero value is
+// empty.
 type flushHistory [flushMemory]struct {
 	began   time.Time // start of this second
 	slowest time.Duration

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// A disk above highShare is relieved until it is at fillShare, and balancing fills no disk beyond fillShare. The gap
-// keeps a growing disk from triggering a move for every few bytes. In a cluster that is nearly full as a whole, both
-// shares follow the average, so that the fullest disks are still relieved.
+// A disk above highShare is relieved until it is at fillShare, and balancing fills no disk beyond fillShare. The
+// gap keeps a growing disk from triggering a move for every few bytes. In a cluster that is nearly full as a
+// whole, both shares follow the average, so that the fullest disks are still relieved.
 const (
 	fillShare, fillAboveAverage = 0.75, 0.025
 	highShare, highAboveAverage = 0.85, 0.05

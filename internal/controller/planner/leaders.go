@@ -2,8 +2,8 @@ package planner
 
 import "math"
 
-// leaderGap returns how many more partitions of a topic one node leads than another that receives replicas. A gap of
-// 1 may be reported in place of 0.
+// leaderGap returns how many more partitions of a topic one node leads than another that receives replicas. A
+// gap of 1 may be reported in place of 0.
 func (s *state) leaderGap(t *topic) int32 {
 	most := t.mostLeaders()
 	if most < 2 { // a shortcut for most topics of a large cluster
@@ -50,8 +50,8 @@ func (s *state) evenLeaders(topics []*topic) bool {
 	})
 }
 
-// handOver shifts leaderships from the most loaded nodes to nodes with a load at least two lower. Two such nodes may
-// share no partition, so a leadership can travel along a chain of nodes, each of which passes one on.
+// handOver shifts leaderships from the most loaded nodes to nodes with a load at least two lower. Two such nodes
+// may share no partition, so a leadership can travel along a chain of nodes, each of which passes one on.
 func (s *state) handOver(topics []*topic, load func(node int32) int, allowed func(p *partition, to int32) bool) (changed bool) {
 	g := s.leaderGraph(topics, allowed)
 	stuck := make([]bool, len(s.nodes))
@@ -72,8 +72,8 @@ func (s *state) handOver(topics []*topic, load func(node int32) int, allowed fun
 // leaderGraph has an edge from each node to the followers of the partitions that it leads.
 type leaderGraph struct {
 	next [][]int32 // the nodes to which a node has an edge
-	// edges has the partitions of each edge at from*len(next)+to. Entries that have become invalid are dropped when a
-	// search finds them. An edge is listed in next if its slice is not nil.
+	// edges has the partitions of each edge at from*len(next)+to. Entries that have become invalid are dropped
+	// when a search finds them. An edge is listed in next if its slice is not nil.
 	edges   [][]*partition
 	allowed func(p *partition, to int32) bool
 }
@@ -136,8 +136,8 @@ func (g *leaderGraph) usable(from, to int32) *partition {
 	return nil
 }
 
-// search returns a shortest chain from a most loaded node to one whose load is at least two lower. If there is none,
-// no node that it has reached has one either, and it marks them all as stuck.
+// search returns a shortest chain from a most loaded node to one whose load is at least two lower. If there is
+// none, no node that it has reached has one either, and it marks them all as stuck.
 func (g *leaderGraph) search(start int32, load func(int32) int, stuck []bool) (chain []link) {
 	via := make([]*partition, len(g.next))
 	reached := []int32{start}

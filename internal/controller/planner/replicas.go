@@ -12,8 +12,9 @@ const (
 
 // evenReplicas moves replicas from the nodes with the most to the nodes with the fewest.
 //
-// If the racks differ in size, a topic with a replica in every rack loads the nodes of small racks more. Making up
-// for that would pile the remaining topics into the large racks, so a move between racks never makes a topic less even.
+// If the racks differ in size, a topic with a replica in every rack loads the nodes of small racks more. Making
+// up for that would pile the remaining topics into the large racks, so a move between racks never makes a topic
+// less even.
 func (s *state) evenReplicas() bool {
 	var enters func(node int32, rack int) bool
 	return s.level(func(n int32) int { return s.nodes[n].replicas }, func(from, to int32) bool {
@@ -52,7 +53,7 @@ func (s *state) level(load func(node int32) int, shift func(from, to int32) bool
 			destinations = append(destinations, i)
 		}
 	}
-	untried := make([][]int32, len(s.nodes)) // the sources, by destination
+	untried := make([][]int32, len(s.nodes)) // by destination, the sources that have not failed yet
 	byLoad := func(a, b int32) int { return loads[a] - loads[b] }
 	for len(destinations) > 0 {
 		to := slices.MinFunc(destinations, byLoad)
@@ -125,9 +126,9 @@ func tolerated(t *topic) int32 {
 	return 1
 }
 
-// spreadTopic moves replicas of a topic to the nodes that lead too few of its partitions. If a move would unbalance the
-// totals of the two nodes, a replica of another topic moves the other way. noPartner has the pairs of nodes for which
-// there is no such replica.
+// spreadTopic moves replicas of a topic to the nodes that lead too few of its partitions. If a move would
+// unbalance the totals of the two nodes, a replica of another topic moves the other way. noPartner has the pairs
+// of nodes for which there is no such replica.
 func (s *state) spreadTopic(t *topic, noPartner map[[2]int32]bool) bool {
 	held := map[int32][]*partition{}
 	for i := range t.partitions {
