@@ -132,7 +132,7 @@ func (n *node) restartKafka(ctx context.Context) (start, error) {
 }
 
 func (n *node) importAndUndo(ctx context.Context) (start, error) {
-	s, err := n.measure(ctx, n.Command(n.bin, "--config", n.PropertiesFile(), "-o", "kafka.import=true", "-o", "admin.Addr="+n.SpareAddr))
+	s, err := n.measure(ctx, n.Command(n.bin, "--config", n.PropertiesFile(), "-o", "kafka.import=true", "-o", "admin.addr="+n.SpareAddr))
 	if out, undoErr := exec.CommandContext(ctx, n.bin, "kafka", "undo", "--accept", "--config", n.PropertiesFile()).CombinedOutput(); undoErr != nil {
 		err = errors.Join(err, fmt.Errorf("undo: %w\n%s", undoErr, out))
 	}

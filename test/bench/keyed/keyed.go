@@ -62,13 +62,17 @@ func (b *bench) run(ctx context.Context, run *rig.Run) error {
 	if err != nil {
 		return err
 	}
+	b.reportRatios()
+	return nil
+}
+
+func (b *bench) reportRatios() {
 	for _, r := range b.ratios {
 		b.Report.Ratio(r.what, r.Ratio)
 	}
 	for _, r := range b.againstBaseline {
-		b.Report.AgainstBaseline(r.what, r.Ratio)
+		b.Report.AgainstBaseline(r.what+": "+r.Unit, r.Ratio)
 	}
-	return nil
 }
 
 func (b *bench) measureAll(ctx context.Context) error {

@@ -58,7 +58,7 @@ func (c *comparison) report(ctx context.Context, r *rig.Run) error {
 	for i, f := range c.figures {
 		ratio := rig.Ratio{Of: values[0][i], To: values[1][i], Unit: f.name, Direction: f.direction}
 		if r.Baseline != nil {
-			r.Report.AgainstBaseline(c.what, ratio)
+			r.Report.AgainstBaseline(c.what+": "+f.name, ratio)
 			continue
 		}
 		medians := make([]string, 3) // kfake's cell is empty unless it ran
