@@ -80,7 +80,7 @@ func startServices(t *testing.T, from release) *serviceUpgrade {
 		registry.Hosts = append(registry.Hosts, name)
 	}
 	args := slices.Concat(storeFlags(u.store), u.source.flags, []string{
-		"-o", "backup.enable=true", "-o", "backup.interval.ms=10000",
+		"-o", "backup.enable=true", "-o", "backup.interval.ms=2000", // it also limits the pause after a failed attempt
 		"-o", "offsets.topic.num.partitions=3", "-o", "transaction.state.log.num.partitions=3",
 	})
 	u.run(proctest.Config{Nodes: len(places), Places: places, Args: args}, 3)

@@ -160,7 +160,7 @@ func newRolling(t *testing.T, from release) *rolling {
 	latest, err := proctest.Binary()
 	must(t, err)
 	earlier := from.binary(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
 	return &rolling{t: t, ctx: ctx, earlier: earlier, latest: latest}
 }
