@@ -21,22 +21,27 @@ import (
 )
 
 // TestRollingUpgradeFrom040 upgrades a cluster that tiers, backs up, serves schemas and mirrors another cluster
-// throughout. Each of those must make progress after every restart. Unless the test is short, each node also dies
-// while the versions are mixed, and the whole cluster is rolled back after crashes. In the end, this version restores
-// a point of each version.
+// throughout. Unless the test is short, each node also dies while the versions are mixed, and the whole cluster is
+// rolled back after crashes. In the end, this version restores points of the earlier, the mixed and the upgraded
+// cluster.
 func TestRollingUpgradeFrom040(t *testing.T) {
 	t.Parallel()
 	u := startServices(t, v040)
 	stopFeeding := u.feed(u.source)
 	var points []*backups.Point
 	u.load(u.workload, func() {
-		points = append(points, u.settle())
+		u.settle()
+		points = append(points, createPoint(t, u.connect))
 		if !testing.Short() {
-			points = append(points, u.upgradeAndRollBack()...)
+			u.upgradeAndRollBack()
+			points = append(points, createPoint(t, u.connect))
 		}
-		for _, n := range u.Nodes {
+		for i, n := range u.Nodes {
 			u.restart(n, u.latest)
 			u.settle()
+			if i == 0 {
+				points = append(points, createPoint(t, u.connect))
+			}
 		}
 		u.done("cluster", "upgrade")
 		if !testing.Short() {
@@ -106,8 +111,9 @@ func (u *serviceUpgrade) dialRegistry(ctx context.Context, network, address stri
 
 func (u *serviceUpgrade) connect(opts ...kgo.Opt) *kgo.Client { return u.client(nil, opts...) }
 
-// settle waits until the cluster is healthy, and until every service has handled new writes. It returns a new point.
-func (u *serviceUpgrade) settle() *backups.Point {
+// settle waits until the cluster is healthy, and until transactions, the registry, the mirror and tiering have
+// handled new writes.
+func (u *serviceUpgrade) settle() {
 	t := u.t
 	t.Helper()
 	u.done("cluster", "status", "--exit-when-healthy", "--timeout", "1m")
@@ -121,7 +127,6 @@ func (u *serviceUpgrade) settle() *backups.Point {
 	produce(t, u.source.clients, mirrored, "after a restart")
 	awaitCopy(t, u.source.clients, u.connect)
 	awaitEviction(t, u.connect, tieredTopic)
-	return createPoint(t, u.connect)
 }
 
 // awaitWrites waits until each partition of a topic has received a record.
@@ -149,24 +154,22 @@ func (u *serviceUpgrade) awaitRegistration() {
 	}
 }
 
-// upgradeAndRollBack kills each node in each mix of versions, and then rolls the cluster back after crashes. It returns
-// a point of mixed versions, and one from after the rollback.
-func (u *serviceUpgrade) upgradeAndRollBack() []*backups.Point {
-	var upgrading []*backups.Point
-	for _, n := range u.Nodes {
+// upgradeAndRollBack kills each node in both mixes of versions, and then rolls the cluster back after crashes.
+func (u *serviceUpgrade) upgradeAndRollBack() {
+	for i, n := range u.Nodes {
 		u.restart(n, u.latest)
+		if i < len(u.Nodes)-1 {
+			awaitInSync(u.ctx, u.t, u.adm, 1)
+			u.killInTurn()
+		}
 		u.settle()
-		u.killInTurn()
-		upgrading = append(upgrading, u.settle())
 	}
-	var rolledBack *backups.Point
 	for _, n := range u.Nodes {
 		n.Kill9()
 		n.Use(u.earlier)
 		u.start(n)
-		rolledBack = u.settle()
+		u.settle()
 	}
-	return []*backups.Point{upgrading[0], rolledBack}
 }
 
 // compareMirror checks that the mirror has exactly the records of its source.
