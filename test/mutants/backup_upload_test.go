@@ -34,7 +34,7 @@ var backupUploadMutants = []mutant{
 	{
 		Name:  "backup-sweeps-tiered-objects",
 		Bug:   "the sweeper deletes tiered objects that a point refers to",
-		Tests: tests{"test/fake/backup": "TestPointsKeepDeletedTopicsUntilTheyExpire"},
+		Tests: tests{"test/fake/objectstore": "TestPointsKeepDeletedTopicsUntilTheyExpire"},
 		Edits: []edit{{
 			File: "internal/backup/sweep.go",
 			Old:  `r.tiered[key]; !used`,

@@ -4,7 +4,7 @@ var clusterRestoreMutants = []mutant{
 	{
 		Name:  "restore-keeps-ongoing-transaction",
 		Bug:   "a transaction that was ongoing at the restore point stays open, and can commit without its later records",
-		Tests: tests{"test/fake/backup": "TestRestoreAfterTheLossOfAllDisks"},
+		Tests: tests{"test/fake/objectstore": "TestRestoreAfterTheLossOfAllDisks"},
 		Edits: []edit{{
 			File: "internal/coordinator/txn/machine.go",
 			Old:  `case e.md.State == Ongoing && e.restored:`,
@@ -14,7 +14,7 @@ var clusterRestoreMutants = []mutant{
 	{
 		Name:  "restore-ends-new-transactions",
 		Bug:   "a restored cluster takes its own members and transactions for the source's when a coordinator loads",
-		Tests: tests{"test/fake/backup": "TestOnlyTheSourcesMembersAndTransactionsEnd"},
+		Tests: tests{"test/fake/objectstore": "TestOnlyTheSourcesMembersAndTransactionsEnd"},
 		Edits: []edit{{
 			File: "internal/coordinator/binding/log.go",
 			Old:  `if restored := min(l.restoredEnd, end); start < restored {`,
@@ -24,7 +24,7 @@ var clusterRestoreMutants = []mutant{
 	{
 		Name:  "restore-keeps-members",
 		Bug:   "a restored group keeps the members that it had in the source",
-		Tests: tests{"test/fake/backup": "TestRestoreAfterTheLossOfAllDisks"},
+		Tests: tests{"test/fake/objectstore": "TestRestoreAfterTheLossOfAllDisks"},
 		Edits: []edit{{
 			File: "internal/coordinator/group/machine.go",
 			Old:  `g.restored = r.Restored`,
@@ -34,7 +34,7 @@ var clusterRestoreMutants = []mutant{
 	{
 		Name:  "restore-trusts-wrong-source",
 		Bug:   "a node with the wrong restore.from finds no tiered objects, and drops the history",
-		Tests: tests{"test/fake/backup": "TestANodeWithoutTheSourceReportsIt"},
+		Tests: tests{"test/fake/objectstore": "TestANodeWithoutTheSourceReportsIt"},
 		Edits: []edit{{
 			File: "internal/backup/source/source.go",
 			Old:  `return true, s.Check()`,

@@ -4,7 +4,7 @@ var kafkaExportMutants = []mutant{
 	{
 		Name:  "kafka-export-stale-snapshot",
 		Bug:   "a node accepts a snapshot that is older than its metadata",
-		Tests: tests{"internal/kafkadata/export": "TestAStaleSnapshotIsRejectedAndReplaced"},
+		Tests: tests{"test/fake/migration": "TestAStaleSnapshotIsRejectedAndReplaced"},
 		Edits: []edit{{
 			File: "internal/kafkadata/export/node.go",
 			Old:  `case !s.Source.Covers(own):`,
@@ -14,7 +14,7 @@ var kafkaExportMutants = []mutant{
 	{
 		Name:  "kafka-export-unguarded",
 		Bug:   "Chronik can start on a partly exported directory",
-		Tests: tests{"internal/kafkadata/export": "TestPowerCutAtEveryStep"},
+		Tests: tests{"test/fake/migration": "TestPowerCutAtEveryStep"},
 		Edits: []edit{{
 			File: "internal/kafkadata/export/convert.go",
 			Old:  `return datadir.MarkExporting(`,

@@ -4,7 +4,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-commits-lost-records",
 		Bug:   "an imported transaction commits although a partition has lost its records",
-		Tests: tests{"test/fake/kafkaimport": "TestTransactions"},
+		Tests: tests{"test/fake/migration": "TestTransactions"},
 		Edits: []edit{{
 			File: "internal/coordinator/txn/imports.go",
 			Old:  `ok && r.Commit &&`,
@@ -14,7 +14,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-skips-missing-marker",
 		Bug:   "records whose marker Kafka skipped get the next transaction's outcome",
-		Tests: tests{"test/fake/kafkaimport": "TestTransactions"},
+		Tests: tests{"test/fake/migration": "TestTransactions"},
 		Edits: []edit{{
 			File: "internal/coordinator/txn/imports.go",
 			Old:  `case before != nil &&`,
@@ -24,7 +24,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-converts-newer-broker",
 		Bug:   "a broker with newer metadata than the controllers converts its directory",
-		Tests: tests{"test/fake/kafkaimport": "TestBrokerWithNewerMetadata"},
+		Tests: tests{"test/fake/migration": "TestBrokerWithNewerMetadata"},
 		Edits: []edit{{
 			File: "internal/cluster/kafka_import.go",
 			Old:  `if !o.joins() {`,
@@ -34,7 +34,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-prefers-longest-log",
 		Bug:   "an import takes the longest of Kafka's metadata logs, whatever its epoch",
-		Tests: tests{"test/fake/kafkaimport": "TestDynamicQuorum"},
+		Tests: tests{"test/fake/migration": "TestDynamicQuorum"},
 		Edits: []edit{{
 			File: "internal/metadata/origin.go",
 			Old:  `return cmp.Or(cmp.Compare(a.GetEpoch()`,
@@ -44,7 +44,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-trusts-crashed-broker",
 		Bug:   "a Kafka broker that crashed stays in the ISR after an import",
-		Tests: tests{"test/fake/kafkaimport": "TestCrashedBrokersDoNotLead"},
+		Tests: tests{"test/fake/migration": "TestCrashedBrokersDoNotLead"},
 		Edits: []edit{{
 			File: "internal/controller/kafka_import.go",
 			Old:  `return data.GetClean() &&`,
@@ -54,7 +54,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-creates-missing-log",
 		Bug:   "an import replaces a missing log with an empty one",
-		Tests: tests{"test/fake/kafkaimport": "TestMissingOnlyReplicaIsLost"},
+		Tests: tests{"test/fake/migration": "TestMissingOnlyReplicaIsLost"},
 		Edits: []edit{{
 			File: "internal/kafkadata/translate/topics.go",
 			Old:  `p.Directories[i] = metadata.ImportedDirectory`,
@@ -64,7 +64,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-reuses-producer-ids",
 		Bug:   "an imported cluster allocates Kafka's producer ids again",
-		Tests: tests{"test/fake/kafkaimport": "TestLostController"},
+		Tests: tests{"test/fake/migration": "TestLostController"},
 		Edits: []edit{{
 			File: "internal/kafkadata/translate/metadata.go",
 			Old:  `t.producerIDs()`,
@@ -74,7 +74,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-drops-broker-defaults",
 		Bug:   "an import drops the dynamic default that prevents retention",
-		Tests: tests{"test/fake/kafkaimport": "TestLostController"},
+		Tests: tests{"test/fake/migration": "TestLostController"},
 		Edits: []edit{{
 			File: "internal/kafkadata/translate/metadata.go",
 			Old:  `t.resources()`,
@@ -84,7 +84,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "seed-not-resumed",
 		Bug:   "a new controller serves the part of the initial metadata that its predecessor has loaded",
-		Tests: tests{"test/fake/kafkaimport": "TestLargeImportResumes"},
+		Tests: tests{"test/fake/migration": "TestLargeImportResumes"},
 		Edits: []edit{{
 			File: "internal/controller/loop/seed.go",
 			Old:  `if img.Seeding().Remaining == 0 {`,

@@ -4,7 +4,7 @@ var replayMutants = []mutant{
 	{
 		Name:  "replay-aborted-records",
 		Bug:   "a replay commits the records of aborted transactions",
-		Tests: tests{"internal/ops/replay": "TestOnlyCommittedRecordsAreReplayed"},
+		Tests: tests{"test/fake/sim": "TestOnlyCommittedRecordsAreReplayed"},
 		Edits: []edit{{
 			File: "internal/ops/replay/replay.go",
 			Old:  `r.Outcome != messages.Committed:`,
@@ -14,7 +14,7 @@ var replayMutants = []mutant{
 	{
 		Name:  "replay-skips-failed-records",
 		Bug:   "a resumed replay skips the records that were not written",
-		Tests: tests{"internal/ops/replay": "TestNoRecordOvertakesARejectedOne"},
+		Tests: tests{"test/fake/sim": "TestNoRecordOvertakesARejectedOne"},
 		Edits: []edit{{
 			File: "internal/ops/replay/replay.go",
 			Old:  `p.failure != nil {`,

@@ -24,7 +24,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-uploads-open-transaction",
 		Bug:   "records of an open transaction are uploaded without their outcome",
-		Tests: tests{"internal/tier": "TestUploadsWaitForTransactionsAndKeepTheirOutcome"},
+		Tests: tests{"test/fake/objectstore": "TestUploadsWaitForTransactionsAndKeepTheirOutcome"},
 		Edits: []edit{{
 			File: "internal/tier/retention.go",
 			Old:  `s.End <= v.lastStable`,
@@ -34,7 +34,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-sweeps-pending-upload",
 		Bug:   "the sweeper deletes objects that can still be committed",
-		Tests: tests{"internal/tier": "TestSweepsKeepWhatCanStillBeCommitted"},
+		Tests: tests{"test/fake/objectstore": "TestSweepsKeepWhatCanStillBeCommitted"},
 		Edits: []edit{{
 			File: "internal/tier/sweep.go",
 			Old:  `name.Epoch < p.LeaderEpoch`,
@@ -44,7 +44,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-sweeps-once",
 		Bug:   "a single sweep deletes an object",
-		Tests: tests{"internal/tier": "TestPauseDisableEnableAndDelete"},
+		Tests: tests{"test/fake/objectstore": "TestPauseDisableEnableAndDelete"},
 		Edits: []edit{{
 			File: "internal/tier/sweep.go",
 			Old:  `; s.garbage[key]`,
@@ -54,7 +54,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-ignores-owner-token",
 		Bug:   "a reverted cluster uploads and deletes",
-		Tests: tests{"internal/tier": "TestARevertedClusterResumesAfterAdoption"},
+		Tests: tests{"test/fake/objectstore": "TestARevertedClusterResumesAfterAdoption"},
 		Edits: []edit{{
 			File: "internal/tier/owner.go",
 			Old:  `case sequence == 0`,
@@ -64,7 +64,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-ignores-dispute",
 		Bug:   "a copy with the same addresses sweeps the original's objects",
-		Tests: tests{"internal/tier": "TestACopyWithTheSameAddressesCannotDamageTheOriginal"},
+		Tests: tests{"test/fake/objectstore": "TestACopyWithTheSameAddressesCannotDamageTheOriginal"},
 		Edits: []edit{{
 			File: "internal/tier/sweep.go",
 			Old:  `!m.disputed.Load()`,
@@ -74,7 +74,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-adopts-conflict",
 		Bug:   "an adoption silently discards the shorter of two conflicting histories",
-		Tests: tests{"internal/tier": "TestARevertedClusterResumesAfterAdoption"},
+		Tests: tests{"test/fake/objectstore": "TestARevertedClusterResumesAfterAdoption"},
 		Edits: []edit{{
 			File: "internal/tier/resume.go",
 			Old:  `!bytes.Equal(ours, theirs)`,
@@ -84,7 +84,7 @@ var tierUploadMutants = []mutant{
 	{
 		Name:  "tier-ignores-owner-addresses",
 		Bug:   "an unforked copy takes over the object store",
-		Tests: tests{"internal/tier": "TestAnUnforkedCopyNeitherUploadsNorDeletes"},
+		Tests: tests{"test/fake/objectstore": "TestAnUnforkedCopyNeitherUploadsNorDeletes"},
 		Edits: []edit{{
 			File: "internal/tier/owner.go",
 			Old:  `!slices.Contains(stored.Addresses, clientAddress(self))`,

@@ -4,7 +4,7 @@ var topicRestoreMutants = []mutant{
 	{
 		Name:  "restore-keeps-producer-state",
 		Bug:   "a restored topic drops the batch of a new producer as a retry, because a restored batch has the same producer id",
-		Tests: tests{"test/fake/backup": "TestRestoredBatchesLeaveNoProducerState"},
+		Tests: tests{"test/fake/objectstore": "TestRestoredBatchesLeaveNoProducerState"},
 		Edits: []edit{{
 			File: "internal/storage/barrier.go",
 			Old:  `b.Offset > 0 {`,
@@ -24,7 +24,7 @@ var topicRestoreMutants = []mutant{
 	{
 		Name:  "restore-aborts-prepared-transaction",
 		Bug:   "a topic restore aborts a transaction whose commit was decided before the point",
-		Tests: tests{"test/fake/backup": "TestOpenTransactionsGetTheirOutcome"},
+		Tests: tests{"test/fake/objectstore": "TestOpenTransactionsGetTheirOutcome"},
 		Edits: []edit{{
 			File: "internal/backup/restore/outcomes.go",
 			Old:  `case !decided:`,
@@ -34,7 +34,7 @@ var topicRestoreMutants = []mutant{
 	{
 		Name:  "restore-opens-before-replication",
 		Bug:   "a restored partition opens before its ISR has flushed the records",
-		Tests: tests{"test/fake/backup": "TestAPartitionOpensAfterItsISRHasTheRecords"},
+		Tests: tests{"test/fake/objectstore": "TestAPartitionOpensAfterItsISRHasTheRecords"},
 		Edits: []edit{{
 			File: "internal/replica/copy.go",
 			Old:  `return f.synced < end`,
@@ -44,7 +44,7 @@ var topicRestoreMutants = []mutant{
 	{
 		Name:  "restore-opens-partitions-early",
 		Bug:   "a partition of a topic restore accepts records while restore points still omit the topic",
-		Tests: tests{"test/fake/backup": "TestThePartitionsOfATopicOpenTogether"},
+		Tests: tests{"test/fake/objectstore": "TestThePartitionsOfATopicOpenTogether"},
 		Edits: []edit{{
 			File: "internal/controller/restore.go",
 			Old:  `if last || t.Restore.WholeCluster {`,
@@ -54,7 +54,7 @@ var topicRestoreMutants = []mutant{
 	{
 		Name:  "restore-does-not-pause-retention",
 		Bug:   "retention deletes the records of an old backup as soon as they are restored",
-		Tests: tests{"test/fake/backup": "TestNothingExpiresRightAfterARestore"},
+		Tests: tests{"test/fake/objectstore": "TestNothingExpiresRightAfterARestore"},
 		Edits: []edit{{
 			File: "internal/storage/retention.go",
 			Old:  `if now < o.RetainUntil && !o.Tiered {`,
@@ -64,7 +64,7 @@ var topicRestoreMutants = []mutant{
 	{
 		Name:  "restore-does-not-pause-offset-expiry",
 		Bug:   "the committed offsets of an old backup expire before their consumers return",
-		Tests: tests{"test/fake/backup": "TestNothingExpiresRightAfterARestore"},
+		Tests: tests{"test/fake/objectstore": "TestNothingExpiresRightAfterARestore"},
 		Edits: []edit{{
 			File: "internal/coordinator/group/offsets.go",
 			Old:  `if m.o.PausedUntil != nil &&`,

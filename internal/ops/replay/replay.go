@@ -17,7 +17,8 @@ import (
 
 // A replay holds one fetch and one chunk in memory. A chunk ends at either limit.
 const (
-	chunkRecords = 2000 // scanned
+	// ChunkRecords counts the scanned records, including those that do not match.
+	ChunkRecords = 2000
 	chunkBytes   = 256 << 10
 )
 
@@ -125,7 +126,7 @@ func (p *pass) visit(ctx context.Context, r messages.Record) error {
 		p.scanned.Copied++
 	}
 	// The first record goes alone: until the producer knows the topic, it may divide a chunk into several batches.
-	if p.size >= chunkBytes || p.scanned.Records-p.done.Records >= chunkRecords || !p.started && len(p.chunk) > 0 {
+	if p.size >= chunkBytes || p.scanned.Records-p.done.Records >= ChunkRecords || !p.started && len(p.chunk) > 0 {
 		return p.flush(r.Offset + 1)
 	}
 	return nil

@@ -46,7 +46,7 @@ type writer struct {
 func newWriter(like *kgo.Client, timeout time.Duration) (writer, error) {
 	producer, err := kgo.NewClient(append(slices.Clone(like.Opts()),
 		kgo.WithContext(context.Background()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(),
-		kgo.ProducerBatchMaxBytes(maxBatchBytes), kgo.MaxBufferedRecords(2*chunkRecords),
+		kgo.ProducerBatchMaxBytes(maxBatchBytes), kgo.MaxBufferedRecords(2*ChunkRecords),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
 	)...)
 	return writer{producer, timeout}, err

@@ -33,7 +33,7 @@ var outside = []struct {
 	{"google.golang.org/protobuf/", []string{"proto/", "internal/controller", "internal/mirror/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/mirror/", "internal/wire", "internal/listener", "internal/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/mirror/", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/mirror/", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/", "internal/config/properties"}},
 	{"github.com/jhump/", []string{"internal/schema/protobuf"}},

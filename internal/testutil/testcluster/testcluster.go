@@ -79,6 +79,10 @@ type Options struct {
 	Rand *rand.Rand
 	// Logger gets the nodes' lines; nil keeps the last ones for a failed test.
 	Logger *slog.Logger
+	// Timeout is the fake time after which the context of a Fixture expires; 0 stands for ten minutes.
+	Timeout time.Duration
+	// ClientOptions apply to every client of a Fixture.
+	ClientOptions []kgo.Opt
 }
 
 // Cluster is a set of nodes in one bubble.

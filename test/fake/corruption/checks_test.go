@@ -120,13 +120,13 @@ func (t *trial) replicasEqual() error {
 func (t *trial) health(n *testcluster.Node) error {
 	client := http.Client{Transport: &http.Transport{DialContext: t.cluster.Net.Host("client").DialContext, DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + n.Name + ":9644/healthz?format=json")
-	t.must(err)
+	testcluster.Must(t, err)
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusOK {
 		return nil
 	}
 	var report admin.Report
-	t.must(json.NewDecoder(resp.Body).Decode(&report))
+	testcluster.Must(t, json.NewDecoder(resp.Body).Decode(&report))
 	var failed []string
 	for _, check := range report.Checks {
 		if !check.OK {
@@ -155,36 +155,36 @@ func (t *trial) checkKept(intact map[string]bool) {
 
 // acceptLoss does what "repair-log --accept" does. The reassignment must then finish with all intact records.
 func (t *trial) acceptLoss(intact map[string]bool) {
-	t.must(t.victim.Stop())
-	t.must(storage.ReplayWAL(t.victim.Files(), testcluster.DataDir))
+	testcluster.Must(t, t.victim.Stop())
+	testcluster.Must(t, storage.ReplayWAL(t.victim.Files(), testcluster.DataDir))
 	found, err := storage.FindDamage(t.victim.Files(), testcluster.DataDir, orders.String(), prices.String())
-	t.must(err)
+	testcluster.Must(t, err)
 	for _, damage := range found {
-		t.must(damage.Repair(t.victim.Files(), testcluster.DataDir))
+		testcluster.Must(t, damage.Repair(t.victim.Files(), testcluster.DataDir))
 	}
 	for p, records := range t.want {
 		t.want[p] = slices.DeleteFunc(records, func(r *kgo.Record) bool { return !intact[string(r.Value)] })
 	}
-	t.must(t.start())
-	t.must(t.move(t.row.role.after))
+	testcluster.Must(t, t.start())
+	testcluster.Must(t, t.move(t.row.role.after))
 	t.client.Close() // its sequence numbers may be ahead of the log
 	t.client = t.producer()
 	t.admin = kadm.NewClient(t.client)
 	t.abortHanging()
-	t.must(t.verify())
+	testcluster.Must(t, t.verify())
 }
 
 // abortHanging does what "txn abort" does, for a transaction whose marker was among the lost offsets.
 func (t *trial) abortHanging() {
 	set := kadm.TopicsSet{orders.topic: {orders.index: {}}}
 	described, err := t.admin.DescribeProducers(t.ctx(), set)
-	t.must(err)
+	testcluster.Must(t, err)
 	for _, p := range described.SortedProducers() {
 		if p.CurrentTxnStartOffset >= 0 {
 			_, err := t.admin.WriteTxnMarkers(t.ctx(), kadm.TxnMarkers{
 				ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set,
 			})
-			t.must(err)
+			testcluster.Must(t, err)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (t *trial) files(n *testcluster.Node, dir string) (names []string) {
 
 func (t *trial) matches(pattern, name string) bool {
 	ok, err := path.Match(pattern, name)
-	t.must(err)
+	testcluster.Must(t, err)
 	return ok
 }
 
@@ -48,10 +48,10 @@ func (t *trial) target() string {
 
 func (t *trial) read(name string) []byte {
 	content, err := vfs.ReadFile(t.victim.Files(), name)
-	t.must(err)
+	testcluster.Must(t, err)
 	return content
 }
 
 func (t *trial) write(name string, content []byte) {
-	t.must(vfs.ReplaceFileDurable(t.victim.Files(), name, content))
+	testcluster.Must(t, vfs.ReplaceFileDurable(t.victim.Files(), name, content))
 }

@@ -8,12 +8,9 @@ import (
 	"path"
 	"slices"
 	"testing"
-	"testing/synctest"
 
-	"go.uber.org/goleak"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // stop is how the cluster stops before the fault.
 type stop string
@@ -59,7 +56,7 @@ func (k kind) faults() []fault {
 		return fault{name, func(t *trial) { t.write(t.target(), change(t.read(t.target()))) }}
 	}
 	faults := []fault{
-		{"deleted", func(t *trial) { t.must(t.victim.Files().Remove(t.target())) }},
+		{"deleted", func(t *trial) { testcluster.Must(t, t.victim.Files().Remove(t.target())) }},
 		edit("emptied", func([]byte) []byte { return nil }),
 		edit("sector-zeroed", func(p []byte) []byte { // the first sector of the middle block
 			block := p[used(p)/2/4096*4096:]
@@ -126,9 +123,7 @@ var sample = []string{
 }
 
 func TestSweep(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
+	testcluster.SkipShort(t)
 	rows := allRows()
 	if os.Getenv("TEST_SWEEP") == "" {
 		if rows = slices.DeleteFunc(rows, func(r row) bool { return !slices.Contains(sample, r.String()) }); len(rows) != len(sample) {
@@ -136,10 +131,7 @@ func TestSweep(t *testing.T) {
 		}
 	}
 	for _, r := range rows {
-		t.Run(r.String(), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, r.run)
-		})
+		t.Run(r.String(), func(t *testing.T) { testcluster.Run(t, r.run) })
 	}
 }
 

@@ -69,13 +69,6 @@ func (t *trial) close() {
 	t.cluster.Close()
 }
 
-func (t *trial) must(err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // ctx returns a context for one step.
 func (t *trial) ctx() context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -102,7 +95,7 @@ func (t *trial) stopCluster() {
 	if t.row.stop == powerLoss {
 		t.cluster.PowerLoss()
 	} else {
-		t.must(t.cluster.Stop())
+		testcluster.Must(t, t.cluster.Stop())
 	}
 }
 
@@ -153,48 +146,48 @@ func (t *trial) produce(rounds int, to ...partition) error {
 // fill gives the victim a file of every kind. The logs start on another node, so that the victim inherits leader
 // epochs and a purge offset.
 func (t *trial) fill() {
-	t.must(t.start())
+	testcluster.Must(t, t.start())
 	_, err := t.admin.CreateTopic(t.ctx(), 2, 1, nil, orders.topic)
-	t.must(err)
+	testcluster.Must(t, err)
 	_, err = t.admin.CreateTopic(t.ctx(), 1, 1, map[string]*string{
 		"cleanup.policy": new("compact"), "delete.retention.ms": new("0"), "min.cleanable.dirty.ratio": new("0.01"),
 	}, prices.topic)
-	t.must(err)
-	t.must(t.move([]int32{2}))
+	testcluster.Must(t, err)
+	testcluster.Must(t, t.move([]int32{2}))
 
-	t.must(t.produce(3, prices))
+	testcluster.Must(t, t.produce(3, prices))
 	deleted, tombstone := t.record(prices), t.record(prices)
 	tombstone.Key, tombstone.Value = deleted.Key, nil
-	t.must(t.send(t.client, deleted, tombstone))
-	t.must(t.produce(1, prices))
-	t.must(t.produce(18, orders))
-	t.must(t.produce(1, prices))
+	testcluster.Must(t, t.send(t.client, deleted, tombstone))
+	testcluster.Must(t, t.produce(1, prices))
+	testcluster.Must(t, t.produce(18, orders))
+	testcluster.Must(t, t.produce(1, prices))
 	t.abortTransaction()
 	time.Sleep(2 * time.Second) // one pass of the cleaner dates the tombstone, and the next purges it
 	t.written += 12
-	t.must(t.produce(1, prices))
-	t.must(eventually(func() error {
+	testcluster.Must(t, t.produce(1, prices))
+	testcluster.Must(t, eventually(func() error {
 		if t.cluster.Node(2).Node().Replicas().Directory().Log(prices.topic, prices.index).PurgeOffset() <= tombstone.Offset {
 			return errors.New("the tombstone is not purged")
 		}
 		return nil
 	}))
 
-	t.must(t.move([]int32{t.victim.ID})) // starts a leader epoch, whatever the role
-	t.must(t.move(t.row.role.before))
-	t.must(t.lead(t.row.role.before))
-	t.must(t.produce(2, orders, neighbor))
+	testcluster.Must(t, t.move([]int32{t.victim.ID})) // starts a leader epoch, whatever the role
+	testcluster.Must(t, t.move(t.row.role.before))
+	testcluster.Must(t, t.lead(t.row.role.before))
+	testcluster.Must(t, t.produce(2, orders, neighbor))
 	time.Sleep(5 * time.Second) // the longest interval in which a node writes a file
 	t.written += 12             // new segments, whose later records are durable only in the WAL
-	t.must(t.produce(6, orders, neighbor))
+	testcluster.Must(t, t.produce(6, orders, neighbor))
 }
 
 func (t *trial) abortTransaction() {
 	client := t.producer(kgo.TransactionalID("aborted"))
 	defer client.Close()
-	t.must(client.BeginTransaction())
-	t.must(t.send(client, t.record(orders)))
-	t.must(client.EndTransaction(t.ctx(), kgo.TryAbort))
+	testcluster.Must(t, client.BeginTransaction())
+	testcluster.Must(t, t.send(client, t.record(orders)))
+	testcluster.Must(t, client.EndTransaction(t.ctx(), kgo.TryAbort))
 }
 
 // move reassigns all partitions, and waits until the new replicas are in sync.

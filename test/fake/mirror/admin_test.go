@@ -30,7 +30,7 @@ func wantText(t *testing.T, got any, pattern string) {
 }
 
 func TestCreateChecksEveryNode(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
 		m := &clusterv1.Mirror{Name: "other", Topics: []string{".*"}}
 		write := func(node int32, address string) {
@@ -44,41 +44,41 @@ func TestCreateChecksEveryNode(t *testing.T) {
 		wantText(t, dst.tryCreate(m), "node 3 cannot read .*check that the source is running")
 		write(3, dst.Node(1).Addr())
 		wantText(t, dst.tryCreate(m), `is cluster \S+ on node \d, but cluster \S+ on node \d`)
-		_, err := mirrors.Create(dst.ctx, dst.kafka, &adminv1.CreateMirrorRequest{Mirror: everything()})
+		_, err := mirrors.Create(dst.Ctx, dst.Kafka, &adminv1.CreateMirrorRequest{Mirror: everything()})
 		wantText(t, err, "before an import.*--producers-restarted")
 		if n := len(dst.describeAll()); n != 0 {
 			t.Fatalf("%d mirrors exist", n)
 		}
 
-		must(t, dst.Node(3).Stop())
-		created, err := mirrors.Create(dst.ctx, dst.newClient(), &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: true})
-		must(t, err)
+		testcluster.Must(t, dst.Node(3).Stop())
+		created, err := mirrors.Create(dst.Ctx, dst.NewClient(), &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: true})
+		testcluster.Must(t, err)
 		wantText(t, created.GetUncheckedNodes(), `^\[3\]$`)
 	})
 }
 
 func TestLagAndHealthWhileTheSourceIsDown(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("orders", 1)
-		open := src.newClient(kgo.TransactionalID("till"))
-		must(t, open.BeginTransaction())
-		src.produceWith(open, "orders", 0, "a")
+		src.CreateTopic("orders", 1, -1)
+		open := src.NewClient(kgo.TransactionalID("till"))
+		testcluster.Must(t, open.BeginTransaction())
+		src.ProduceWith(open, "orders", 0, "a")
 		dst.mirrorAll()
 		awaitCopied(src, dst, "orders")
 		time.Sleep(2 * time.Second)
 		src.Node(1).Kill()
 		time.Sleep(70 * time.Second)
 
-		s, err := health.CheckOver(dst.ctx, dst.Net.Host("client"), dst.kafka, dst.kafka.SeedBrokers(), 2*time.Second)
-		must(t, err)
+		s, err := health.CheckOver(dst.Ctx, dst.Net.Host("client"), dst.Kafka, dst.Kafka.SeedBrokers(), 2*time.Second)
+		testcluster.Must(t, err)
 		wantText(t, s.Problems, `1 partition of mirror dr cannot be copied .*orders-0 \(lag 0 records, 1m1\ds\)`)
 		wantText(t, s.Mirrors, `lag in records: 0, in time: 1m1\ds`)
 		if s.TolerateRemote(); !s.Healthy {
 			t.Errorf("a rolling restart is blocked by %q", s.Problems)
 		}
 		families, err := dst.Node(1).Series().Gather()
-		must(t, err)
+		testcluster.Must(t, err)
 		values := map[string]float64{}
 		for _, f := range families {
 			values[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue()
@@ -95,85 +95,85 @@ func TestLagAndHealthWhileTheSourceIsDown(t *testing.T) {
 }
 
 func (c *cluster) reverse(accept bool) (*adminv1.ReverseMirrorResponse, error) {
-	return mirrors.Reverse(c.ctx, c.kafka, &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Accept: accept})
+	return mirrors.Reverse(c.Ctx, c.Kafka, &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Accept: accept})
 }
 
 func TestReverseOnlyFromTheLatestCutover(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
-		from.createTopic("orders", 1)
-		from.produce("orders", 0, "first")
+		from.CreateTopic("orders", 1, -1)
+		from.Produce("orders", 0, "first")
 		to.mirrorAll()
 		_, err := to.reverse(true)
 		wantText(t, err, "no topic that was mirrored from this cluster")
 		for round := range int64(3) {
 			awaitCopied(from, to, "orders")
 			plan, err := from.reverse(true)
-			must(t, err)
+			testcluster.Must(t, err)
 			wantText(t, plan.GetSkipped(), "orders:the other cluster has not cut it over")
 
 			to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 			to.awaitWritable("orders")
-			to.produce("orders", 0, "kept")
-			from.produce("orders", 0, "lost", "gone")
+			to.Produce("orders", 0, "kept")
+			from.Produce("orders", 0, "lost", "gone")
 			if round > 0 {
 				plan, err = to.reverse(true)
-				must(t, err)
+				testcluster.Must(t, err)
 				wantText(t, plan.GetSkipped(), "orders:its latest cutover was to this cluster")
 			}
 
 			plan, err = from.reverse(false)
-			must(t, err)
-			discards, err := mirrors.Discards(from.ctx, from.admin, plan.GetTopics())
-			must(t, err)
+			testcluster.Must(t, err)
+			discards, err := mirrors.Discards(from.Ctx, from.Admin, plan.GetTopics())
+			testcluster.Must(t, err)
 			want := []mirrors.Discard{{Topic: "orders", Cut: round + 1, End: round + 3, Offsets: 2}}
-			if !slices.Equal(discards, want) || from.image().TopicByName("orders").ReadOnly() {
+			if !slices.Equal(discards, want) || from.Image().TopicByName("orders").ReadOnly() {
 				t.Fatalf("round %d: the preview has %+v, want %+v and no change", round, discards, want)
 			}
 			_, err = from.reverse(true)
-			must(t, err)
+			testcluster.Must(t, err)
 			from, to = to, from
 		}
 		awaitCopied(from, to, "orders")
 
 		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		to.awaitWritable("orders")
-		_, err = from.admin.DeleteTopic(from.ctx, "orders")
-		must(t, err)
-		from.createTopic("orders", 1)
+		_, err = from.Admin.DeleteTopic(from.Ctx, "orders")
+		testcluster.Must(t, err)
+		from.CreateTopic("orders", 1, -1)
 		plan, err := from.reverse(true)
-		must(t, err)
+		testcluster.Must(t, err)
 		wantText(t, plan.GetSkipped(), "orders:it was recreated here")
 	})
 }
 
 func (c *cluster) verify() *verify.Report {
-	c.t.Helper()
+	c.T.Helper()
 	o := verify.Options{AllTopics: true, Timeout: 10 * time.Second, Progress: func(*verify.Report) {}}
-	r, err := verify.Run(c.ctx, c.kafka, mirrors.Of(c.describe()), o)
-	must(c.t, err)
+	r, err := verify.Run(c.Ctx, c.Kafka, mirrors.Of(c.describe()), o)
+	c.Must(err)
 	return r
 }
 
 func TestVerifyAcceptsCompactionOnOneSide(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("state", 1, "cleanup.policy=compact", "min.compaction.lag.ms=86400000")
-		aborted := src.newClient(kgo.TransactionalID("till"))
-		src.produce("state", 0, "a", "b", "a", "c")
-		must(t, aborted.BeginTransaction())
-		src.produceWith(aborted, "state", 0, "b")
-		must(t, aborted.EndTransaction(src.ctx, kgo.TryAbort))
-		src.produce("state", 0, "d")
+		src.CreateTopic("state", 1, -1, "cleanup.policy=compact", "min.compaction.lag.ms=86400000")
+		aborted := src.NewClient(kgo.TransactionalID("till"))
+		src.Produce("state", 0, "a", "b", "a", "c")
+		testcluster.Must(t, aborted.BeginTransaction())
+		src.ProduceWith(aborted, "state", 0, "b")
+		testcluster.Must(t, aborted.EndTransaction(src.Ctx, kgo.TryAbort))
+		src.Produce("state", 0, "d")
 		dst.mirrorAll()
 		awaitCopied(src, dst, "state")
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		dst.awaitWritable("state")
 
 		eager := []kadm.AlterConfig{{Name: "min.compaction.lag.ms", Value: new("0")}, {Name: "max.compaction.lag.ms", Value: new("1000")}}
-		_, err := dst.admin.AlterTopicConfigs(dst.ctx, eager, "state")
-		must(t, err)
-		dst.produce("state", 0, "c")
+		_, err := dst.Admin.AlterTopicConfigs(dst.Ctx, eager, "state")
+		testcluster.Must(t, err)
+		dst.Produce("state", 0, "c")
 		wait.For(t, "the compaction of the copy", func() error {
 			time.Sleep(5 * time.Second)
 			l, err := readLog(dst.Node(1), "state", 0)
@@ -189,15 +189,15 @@ func TestVerifyAcceptsCompactionOnOneSide(t *testing.T) {
 }
 
 func TestVerifyFindsDifferences(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
 		commit := func(offset int64) {
 			var offsets kadm.Offsets
 			offsets.AddOffset("orders", 0, offset, -1)
-			must(t, src.admin.CommitAllOffsets(src.ctx, "billing", offsets))
+			testcluster.Must(t, src.Admin.CommitAllOffsets(src.Ctx, "billing", offsets))
 		}
-		src.createTopic("orders", 1)
-		src.produce("orders", 0, "a", "b", "c")
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a", "b", "c")
 		commit(2)
 		dst.mirrorAll()
 		awaitCopied(src, dst, "orders")
@@ -210,13 +210,13 @@ func TestVerifyFindsDifferences(t *testing.T) {
 
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
 		time.Sleep(time.Second)
-		src.produce("orders", 0, "d")
+		src.Produce("orders", 0, "d")
 		commit(1)
-		_, err := src.admin.AlterTopicConfigs(src.ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
-		must(t, err)
-		_, err = src.admin.UpdatePartitions(src.ctx, 2, "orders")
-		must(t, err)
-		src.createTopic("later", 1)
+		_, err := src.Admin.AlterTopicConfigs(src.Ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
+		testcluster.Must(t, err)
+		_, err = src.Admin.UpdatePartitions(src.Ctx, 2, "orders")
+		testcluster.Must(t, err)
+		src.CreateTopic("later", 1, -1)
 		r := dst.verify()
 		wantText(t, r.Notes, `^\[orders-0: the copy is 1 offset behind\]$`)
 		wantText(t, r.Differences, strings.Join([]string{
@@ -230,44 +230,44 @@ func TestVerifyFindsDifferences(t *testing.T) {
 
 // Otherwise the topic would discard its records, and then stop because the source lacks a partition.
 func TestReverseNeedsEveryPartitionOnTheOtherCluster(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
-		from.createTopic("orders", 1)
+		from.CreateTopic("orders", 1, -1)
 		to.mirrorAll()
 		awaitCopied(from, to, "orders")
 		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		to.awaitWritable("orders")
-		_, err := from.admin.UpdatePartitions(from.ctx, 2, "orders")
-		must(t, err)
+		_, err := from.Admin.UpdatePartitions(from.Ctx, 2, "orders")
+		testcluster.Must(t, err)
 		plan, err := from.reverse(true)
-		must(t, err)
+		testcluster.Must(t, err)
 		wantText(t, plan.GetSkipped(), "orders:it has 2 partitions here, but 1 on the other cluster")
 
-		_, err = to.admin.UpdatePartitions(to.ctx, 2, "orders")
-		must(t, err)
-		to.produceWith(to.newClient(), "orders", 1, "new")
+		_, err = to.Admin.UpdatePartitions(to.Ctx, 2, "orders")
+		testcluster.Must(t, err)
+		to.ProduceWith(to.NewClient(), "orders", 1, "new")
 		_, err = from.reverse(true)
-		must(t, err)
+		testcluster.Must(t, err)
 		awaitCopied(to, from, "orders")
 	})
 }
 
 // Otherwise the local log would keep values whose tombstones the other cluster has purged.
 func TestReverseOfATopicThatIsCompactedSinceTheCutover(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
-		from.createTopic("orders", 1)
+		from.CreateTopic("orders", 1, -1)
 		to.mirrorAll()
 		awaitCopied(from, to, "orders")
 		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		to.awaitWritable("orders")
 		compactAndReverse := func(c *cluster) error {
-			_, err := c.admin.AlterTopicConfigs(c.ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "orders")
-			must(t, err)
+			_, err := c.Admin.AlterTopicConfigs(c.Ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "orders")
+			testcluster.Must(t, err)
 			_, err = from.reverse(true)
 			return err
 		}
 		wantText(t, compactAndReverse(to), "orders is compacted only on the other cluster")
-		must(t, compactAndReverse(from))
+		testcluster.Must(t, compactAndReverse(from))
 	})
 }

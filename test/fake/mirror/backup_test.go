@@ -26,33 +26,33 @@ func withStore(store objectstore.Store) testcluster.Options {
 }
 
 func TestCopiesOfAMirroringCluster(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		store := storetest.NewMem()
 		src, dst := startPair(t, testcluster.Options{}, withStore(store))
-		src.createTopic("orders", 1)
-		src.produce("orders", 0, "first")
-		open := src.newClient(kgo.TransactionalID("open"), kgo.TransactionTimeout(15*time.Minute))
-		must(t, open.BeginTransaction())
-		src.produceWith(open, "orders", 0, "open")
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "first")
+		open := src.NewClient(kgo.TransactionalID("open"), kgo.TransactionTimeout(15*time.Minute))
+		testcluster.Must(t, open.BeginTransaction())
+		src.ProduceWith(open, "orders", 0, "open")
 		dst.mirrorAll()
 		awaitCopied(src, dst, "orders")
 		dst.backUp()
 
 		dst.restoreTopic("orders", "ordinary")
-		dst.produce("ordinary", 0, "own")
+		dst.Produce("ordinary", 0, "own")
 		dst.wantCommittedKeys("ordinary", "first", "own")
 
-		must(t, dst.Stop())
+		testcluster.Must(t, dst.Stop())
 		dst.Nodes[0].Fork(metadata.FormatID(metadata.ID{1, 2, 3}))
-		dst.startAll()
-		if m := dst.image().Mirror(mirrorName); !m.GetPaused() {
+		dst.StartAll()
+		if m := dst.Image().Mirror(mirrorName); !m.GetPaused() {
 			t.Errorf("the fork has the mirror %v", m)
 		}
 		dst.Kill()
 
 		restored := restoreCluster(src, store)
-		must(t, open.EndTransaction(src.ctx, kgo.TryCommit))
-		src.produce("orders", 0, "last")
+		testcluster.Must(t, open.EndTransaction(src.Ctx, kgo.TryCommit))
+		src.Produce("orders", 0, "last")
 		awaitCopied(src, restored, "orders")
 		restored.wantCommittedKeys("orders", "first", "open", "last")
 	})
@@ -61,35 +61,35 @@ func TestCopiesOfAMirroringCluster(t *testing.T) {
 // The former source has the records that it had backed up, at the same offsets and epochs, but not the tombstone that
 // has deleted one of them since.
 func TestBackupsAfterAFailback(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, withStore(storetest.NewMem()), testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
-		src.createTopic("orders", 1)
-		src.createTopic("prices", 1, "cleanup.policy=compact", "segment.ms=500", "delete.retention.ms=1000", "min.cleanable.dirty.ratio=0")
-		src.produce("orders", 0, "first")
-		src.produce("prices", 0, "kept", "deleted", "last")
+		src.CreateTopic("orders", 1, -1)
+		src.CreateTopic("prices", 1, -1, "cleanup.policy=compact", "segment.ms=500", "delete.retention.ms=1000", "min.cleanable.dirty.ratio=0")
+		src.Produce("orders", 0, "first")
+		src.Produce("prices", 0, "kept", "deleted", "last")
 		dst.mirrorAll()
 		awaitCopied(src, dst, "orders", "prices")
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		dst.awaitWritable("orders", "prices")
-		src.produce("orders", 0, "discarded")
+		src.Produce("orders", 0, "discarded")
 		src.backUp()
 
-		dst.produce("orders", 0, "second", "third")
-		must(t, dst.kafka.ProduceSync(dst.ctx, &kgo.Record{Topic: "prices", Key: []byte("deleted")}).FirstErr())
+		dst.Produce("orders", 0, "second", "third")
+		testcluster.Must(t, dst.Kafka.ProduceSync(dst.Ctx, &kgo.Record{Topic: "prices", Key: []byte("deleted")}).FirstErr())
 		wait.For(t, "the purge of the tombstone", func() error {
 			time.Sleep(time.Second)
-			dst.produce("prices", 0, "filler")
+			dst.Produce("prices", 0, "filler")
 			if keys := dst.committedKeys("prices"); slices.Contains(keys, "deleted") {
 				return fmt.Errorf("the keys are %q", keys)
 			}
 			return nil
 		})
-		_, err := envelope.Call(src.ctx, src.kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
+		_, err := envelope.Call(src.Ctx, src.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
 			ReverseMirror: &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Accept: true},
 		}})
-		must(t, err)
+		testcluster.Must(t, err)
 		awaitCopied(dst, src, "orders")
-		src.awaitImage("the truncation", func(img *metadata.Image) bool {
+		src.AwaitImage("the truncation", func(img *metadata.Image) bool {
 			return img.TopicByName("prices").Partitions[0].Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
 		})
 		wait.For(t, "the copy of the compacted topic", func() error {
@@ -110,9 +110,9 @@ func TestBackupsAfterAFailback(t *testing.T) {
 }
 
 func (c *cluster) backUp() {
-	c.t.Helper()
-	wait.For(c.t, "a restore point", func() error {
-		_, err := envelope.Call(c.ctx, c.kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
+	c.T.Helper()
+	wait.For(c.T, "a restore point", func() error {
+		_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
 			CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
 		}})
 		return err
@@ -120,12 +120,12 @@ func (c *cluster) backUp() {
 }
 
 func (c *cluster) restoreTopic(topic, as string) {
-	c.t.Helper()
-	_, err := envelope.Call(c.ctx, c.kafka, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
+	c.T.Helper()
+	_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
 		RestoreTopic: &adminv1.RestoreTopicRequest{Topic: topic, NewName: as},
 	}})
-	must(c.t, err)
-	c.awaitImage("the restore of "+topic, func(img *metadata.Image) bool {
+	c.Must(err)
+	c.AwaitImage("the restore of "+topic, func(img *metadata.Image) bool {
 		t := img.TopicByName(as)
 		return t != nil && !t.Restore.Active()
 	})
@@ -133,31 +133,31 @@ func (c *cluster) restoreTopic(topic, as string) {
 
 // restoreCluster starts a cluster from the latest point in a store. Its source is src.
 func restoreCluster(src *cluster, store objectstore.Store) *cluster {
-	c := newCluster(src.t, testcluster.Options{
+	c := newCluster(src.T, testcluster.Options{
 		Prefix: "restored", Beside: src.Cluster, Source: store, Properties: map[string]string{"restore.from": storeURL},
 	})
 	c.setSource(mirrorName, src)
-	c.startAll()
+	c.StartAll()
 	return c
 }
 
 // committedKeys reads the first partition of a topic, once it has no open transaction.
 func (c *cluster) committedKeys(topic string) (keys []string) {
-	c.t.Helper()
+	c.T.Helper()
 	var end int64
-	wait.For(c.t, "the end of the transactions in "+topic, func() error {
-		ends, endErr := c.admin.ListEndOffsets(c.ctx, topic)
-		stable, err := c.admin.ListCommittedOffsets(c.ctx, topic)
+	wait.For(c.T, "the end of the transactions in "+topic, func() error {
+		ends, endErr := c.Admin.ListEndOffsets(c.Ctx, topic)
+		stable, err := c.Admin.ListCommittedOffsets(c.Ctx, topic)
 		if end = ends[topic][0].Offset; stable[topic][0].Offset != end {
 			return fmt.Errorf("it is stable up to offset %d of %d", stable[topic][0].Offset, end)
 		}
 		return cmp.Or(endErr, err, ends.Error(), stable.Error())
 	})
-	k := c.newClient(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	k := c.NewClient(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	defer k.Close()
 	for next := int64(0); next < end; {
-		fetches := k.PollFetches(c.ctx)
-		must(c.t, fetches.Err())
+		fetches := k.PollFetches(c.Ctx)
+		c.Must(fetches.Err())
 		for r := range fetches.RecordsAll() {
 			if next = r.Offset + 1; !r.Attrs.IsControl() {
 				keys = append(keys, string(r.Key))
@@ -168,8 +168,8 @@ func (c *cluster) committedKeys(topic string) (keys []string) {
 }
 
 func (c *cluster) wantCommittedKeys(topic string, want ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	if got := c.committedKeys(topic); !slices.Equal(got, want) {
-		c.t.Errorf("%s has the keys %q, want %q", topic, got, want)
+		c.T.Errorf("%s has the keys %q, want %q", topic, got, want)
 	}
 }

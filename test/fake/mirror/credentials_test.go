@@ -69,15 +69,15 @@ func startSecured(t *testing.T) *secured {
 	}}, testcluster.Options{Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	testcluster.Must(t, err)
 	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "1", Use: "sig", Algorithm: "ES256"}}})
-	must(t, err)
+	testcluster.Must(t, err)
 	token := jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{
 		"iss": "issuer", "aud": "source", "sub": "mirror", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),
 	})
 	token.Header["kid"] = "1"
 	s.token, err = token.SignedString(key)
-	must(t, err)
+	testcluster.Must(t, err)
 
 	server, client := s.ca.Server("src1"), s.ca.Client("mirror")
 	s.src.writeFile("/tls/keys.json", keys)
@@ -88,8 +88,8 @@ func startSecured(t *testing.T) *secured {
 	s.dst.writeFile("/tls/client.crt", client.Cert)
 	s.dst.writeFile("/tls/client.key", client.Key)
 	s.dst.writeFile("/tls/token", []byte(s.token+"\r\n"))
-	s.src.startAll()
-	s.dst.startAll()
+	s.src.StartAll()
+	s.dst.StartAll()
 	return s
 }
 
@@ -120,7 +120,7 @@ func asNotepadUnicode(text string) string {
 }
 
 func TestSecuredSources(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		s := startSecured(t)
 		scram := javaSASL("SCRAM-SHA-256", jaas.Scram, sourcePassword)
 		for name, properties := range map[string]string{
@@ -135,8 +135,8 @@ func TestSecuredSources(t *testing.T) {
 			"utf-8-bom":         "\ufeff" + strings.ReplaceAll(scram, "\n", "\r\n"),
 			"latin-1":           strings.ReplaceAll(scram, "é", "\xe9"),
 		} {
-			s.src.createTopic(name, 1)
-			s.src.produce(name, 0, "a")
+			s.src.CreateTopic(name, 1, -1)
+			s.src.Produce(name, 0, "a")
 			if err := s.create(name, properties); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
@@ -147,7 +147,7 @@ func TestSecuredSources(t *testing.T) {
 }
 
 func TestSourceMistakesAreExplained(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		s := startSecured(t)
 		stranger := certstest.New(t, "other").Client("mirror")
 		s.dst.writeFile("/tls/stranger.pem", stranger.Key, stranger.Cert)
@@ -181,7 +181,7 @@ func TestSourceMistakesAreExplained(t *testing.T) {
 		if err := fmt.Sprint(s.dst.tryCreate(m)); !strings.Contains(err, "/etc/chronik/mirrors/absent.properties does not exist") {
 			t.Errorf("without a file: %s", err)
 		}
-		if len(s.dst.image().Mirrors()) > 0 {
+		if len(s.dst.Image().Mirrors()) > 0 {
 			t.Error("a mirror was created")
 		}
 		s.expectNoSecret(t)
@@ -189,15 +189,15 @@ func TestSourceMistakesAreExplained(t *testing.T) {
 }
 
 func TestSourceFilesAreReloaded(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		s := startSecured(t)
-		s.src.createTopic(mirrorName, 1)
-		must(t, s.create(mirrorName, librdkafkaSCRAM+sourcePassword))
+		s.src.CreateTopic(mirrorName, 1, -1)
+		testcluster.Must(t, s.create(mirrorName, librdkafkaSCRAM+sourcePassword))
 		// A restart of the source ends the sessions that were authenticated earlier.
 		restart := func(value string) {
-			must(t, s.src.Stop())
-			s.src.startAll()
-			s.src.produce(mirrorName, 0, value)
+			testcluster.Must(t, s.src.Stop())
+			s.src.StartAll()
+			s.src.Produce(mirrorName, 0, value)
 		}
 		awaitError := func(want string) {
 			wait.For(t, "an error with "+want, func() error {
@@ -215,9 +215,9 @@ func TestSourceFilesAreReloaded(t *testing.T) {
 		awaitCopied(s.src, s.dst, mirrorName)
 
 		const rotated = secretWord + "-rotated"
-		altered, err := s.src.admin.AlterUserSCRAMs(s.src.ctx, nil, []kadm.UpsertSCRAM{{User: "mirror", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: rotated}})
-		must(t, err)
-		must(t, altered.Error())
+		altered, err := s.src.Admin.AlterUserSCRAMs(s.src.Ctx, nil, []kadm.UpsertSCRAM{{User: "mirror", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: rotated}})
+		testcluster.Must(t, err)
+		testcluster.Must(t, altered.Error())
 		restart("after a new password")
 		awaitError("check the credentials")
 		s.setFile(mirrorName, librdkafkaSCRAM+rotated)
@@ -235,9 +235,9 @@ func TestSourceFilesAreReloaded(t *testing.T) {
 }
 
 func (s *secured) awaitReloadWarning(present bool) {
-	s.dst.t.Helper()
-	wait.For(s.dst.t, "the node's problems", func() error {
-		resp, err := envelope.Call(s.dst.ctx, s.dst.kafka, &adminv1.Request{Operation: &adminv1.Request_ListProblems{
+	s.dst.T.Helper()
+	wait.For(s.dst.T, "the node's problems", func() error {
+		resp, err := envelope.Call(s.dst.Ctx, s.dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ListProblems{
 			ListProblems: &adminv1.ListProblemsRequest{},
 		}})
 		if err != nil || strings.Contains(resp.String(), "cannot reload the source of mirror") != present {
@@ -251,17 +251,17 @@ func (s *secured) awaitReloadWarning(present bool) {
 func (s *secured) expectNoSecret(t *testing.T) {
 	t.Helper()
 	n := s.dst.Nodes[0]
-	configs, err := s.dst.admin.DescribeBrokerConfigs(s.dst.ctx, n.ID)
-	must(t, err)
+	configs, err := s.dst.Admin.DescribeBrokerConfigs(s.dst.Ctx, n.ID)
+	testcluster.Must(t, err)
 	shownConfigs, err := json.Marshal(configs)
-	must(t, err)
+	testcluster.Must(t, err)
 	metrics, err := n.Series().Gather()
-	must(t, err)
+	testcluster.Must(t, err)
 	places := map[string]string{
 		"the log": s.log.String(), "the configuration": string(shownConfigs), "the metrics": fmt.Sprint(metrics),
-		"the descriptions": fmt.Sprint(s.dst.describeAll()), "the metadata": fmt.Sprint(s.dst.image().Mirrors()),
+		"the descriptions": fmt.Sprint(s.dst.describeAll()), "the metadata": fmt.Sprint(s.dst.Image().Mirrors()),
 	}
-	must(t, readTree(n.Snapshot(), "/data", places))
+	testcluster.Must(t, readTree(n.Snapshot(), "/data", places))
 	for place, content := range places {
 		for _, secret := range []string{secretWord, s.token, "PRIVATE KEY"} {
 			if strings.Contains(content, secret) {

@@ -20,7 +20,7 @@ import (
 
 // Kafka sends both responses in normal operation. An error would also suspend the copying of group offsets.
 func TestThrottledResponsesAndOutdatedWatermarksAreNoErrors(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		log := src.create("t", batch(0, 5, "a"))
 		dst.mirrorAll()
@@ -43,7 +43,7 @@ func TestThrottledResponsesAndOutdatedWatermarksAreNoErrors(t *testing.T) {
 }
 
 func TestFetchesGrowForOneBusyPartition(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		for _, idle := range []string{"a", "b", "c"} {
 			src.create(idle, batch(0, 5, "x"))
@@ -67,7 +67,7 @@ func TestFetchesGrowForOneBusyPartition(t *testing.T) {
 }
 
 func TestALargeBatchCrossesASlowLink(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		log := src.create("t", batch(0, 5, strings.Repeat("x", 200_000)))
 		src.edit(func() { src.slow = true })
@@ -80,17 +80,17 @@ func TestALargeBatchCrossesASlowLink(t *testing.T) {
 
 // The log of a mirroring leader has only the source's leader epochs, and none if it is empty.
 func TestClientsSeeTheSourcesEpochs(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		log := src.create("t", batch(0, 5, "a", "b"))
 		src.create("empty").start = 70
 		dst.mirrorAll()
 		dst.awaitLog("t", 0, log.batches...)
 		dst.awaitLog("empty", 70)
-		if ends, err := dst.admin.ListEndOffsets(dst.ctx, "t"); err != nil || ends["t"][0].LeaderEpoch != 5 {
+		if ends, err := dst.Admin.ListEndOffsets(dst.Ctx, "t"); err != nil || ends["t"][0].LeaderEpoch != 5 {
 			t.Errorf("the latest offset must not have a later epoch than the next records: %v, %v", ends, err)
 		}
-		ends, err := dst.admin.OffsetForLeaderEpoch(dst.ctx, kadm.OffsetForLeaderEpochRequest{"empty": {0: 5}})
+		ends, err := dst.Admin.OffsetForLeaderEpoch(dst.Ctx, kadm.OffsetForLeaderEpochRequest{"empty": {0: 5}})
 		if end := ends["empty"][0]; err != nil || end.Err != nil || end.LeaderEpoch != 5 || end.EndOffset != 70 {
 			t.Errorf("a consumer at the log end cannot validate its position: %+v, %v", end, err)
 		}
@@ -99,17 +99,17 @@ func TestClientsSeeTheSourcesEpochs(t *testing.T) {
 
 // Each truncation rewrites the recovery points of all logs.
 func TestLogsAreMovedAndTruncatedTogether(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		const partitions = 30
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("t", partitions)
+		src.CreateTopic("t", partitions, -1)
 		var starts kadm.Offsets
 		for i := range int32(partitions) {
-			src.produce("t", i, "deleted")
+			src.Produce("t", i, "deleted")
 			starts.AddOffset("t", i, 1, -1)
 		}
-		_, err := src.admin.DeleteRecords(src.ctx, starts)
-		must(t, err)
+		_, err := src.Admin.DeleteRecords(src.Ctx, starts)
+		testcluster.Must(t, err)
 		countRewrites := func(what string, c *cluster, do func()) {
 			rewrites := c.Nodes[0].Disk().Inject(vfs.Rule{Ops: vfs.OpRename, Path: "recovery-point*"})
 			if do(); rewrites.Fired() == 0 || rewrites.Fired() >= partitions {
@@ -124,7 +124,7 @@ func TestLogsAreMovedAndTruncatedTogether(t *testing.T) {
 		dst.awaitWritable("t")
 		countRewrites("the failback", src, func() {
 			_, err = src.reverse(true)
-			must(t, err)
+			testcluster.Must(t, err)
 			time.Sleep(time.Second)
 			awaitCopied(dst, src, "t")
 		})
@@ -132,7 +132,7 @@ func TestLogsAreMovedAndTruncatedTogether(t *testing.T) {
 }
 
 func TestFetchesReserveMemory(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		src.create("t", batch(0, 5, "a"))
 		awaitReservation := func(want bool) {
@@ -156,7 +156,7 @@ func TestFetchesReserveMemory(t *testing.T) {
 
 // A ZooKeeper cluster with an old inter.broker.protocol.version has no topic IDs, whatever its version of Fetch.
 func TestASourceWithoutTopicIDs(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		logs := map[string]*scriptedLog{}
 		for _, topic := range []string{"kept", "recreated"} {

@@ -3,7 +3,6 @@ package mirror_test
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,12 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -24,35 +18,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// bubble runs a test in fake time.
-func bubble(t *testing.T, test func(*testing.T)) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
-	t.Parallel()
-	synctest.Test(t, test)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // mirrorName is the name of the mirror in both directions.
 const mirrorName = "dr"
 
-// cluster is a set of nodes with clients. It ends with the test.
-type cluster struct {
-	*testcluster.Cluster
-	t     *testing.T
-	ctx   context.Context
-	kafka *kgo.Client // it honors Record.Partition
-	admin *kadm.Client
-}
+// cluster adds the operations of mirroring to a fixture.
+type cluster struct{ *testcluster.Fixture }
 
 // startPair starts two clusters on one network, with the hosts src1, src2, ... and dst1, dst2, ... Each has the
 // properties file to mirror the other. Zero options stand for one node.
@@ -60,8 +30,8 @@ func startPair(t *testing.T, source, destination testcluster.Options) (src, dst 
 	t.Helper()
 	src, dst = newPair(t, source, destination)
 	dst.Start()
-	src.startAll()
-	dst.startAll()
+	src.StartAll()
+	dst.StartAll()
 	return src, dst
 }
 
@@ -83,23 +53,8 @@ func newCluster(t *testing.T, o testcluster.Options) *cluster {
 		"group.initial.rebalance.delay.ms": "0",
 	}
 	maps.Copy(properties, o.Properties)
-	o.Nodes, o.Properties, o.Rand = max(o.Nodes, 1), properties, cmp.Or(o.Rand, rand.New(rand.NewPCG(1, 2)))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-	c := &cluster{Cluster: testcluster.New(t, o), t: t, ctx: ctx}
-	t.Cleanup(c.Close)
-	t.Cleanup(cancel)
-	return c
-}
-
-// startAll starts the nodes that are not running, and waits until all are ready.
-func (c *cluster) startAll() {
-	c.t.Helper()
-	c.Start()
-	must(c.t, c.AwaitReady(c.ctx))
-	if c.kafka == nil {
-		c.kafka = c.newClient()
-		c.admin = kadm.NewClient(c.kafka)
-	}
+	o.Properties, o.Rand, o.Timeout = properties, cmp.Or(o.Rand, rand.New(rand.NewPCG(1, 2))), time.Hour
+	return &cluster{testcluster.NewFixture(t, o)}
 }
 
 // setSource writes a mirror's properties file on every node: the source's addresses, and then lines.
@@ -112,58 +67,6 @@ func (c *cluster) setSource(mirror string, src *cluster, lines ...string) {
 func (c *cluster) writeFile(name string, content ...[]byte) {
 	for _, n := range c.Nodes {
 		n.WriteFile(name, slices.Concat(content...))
-	}
-}
-
-// newClient returns a client that is closed with the cluster at the latest.
-func (c *cluster) newClient(opts ...kgo.Opt) *kgo.Client {
-	k := c.Client("client", append([]kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)}, opts...)...)
-	c.t.Cleanup(k.Close)
-	return k
-}
-
-// image returns the metadata of the first node that is ready.
-func (c *cluster) image() *metadata.Image {
-	for _, n := range c.Nodes {
-		if n.Ready() {
-			return n.Node().Image()
-		}
-	}
-	return metadata.Empty()
-}
-
-func (c *cluster) awaitImage(what string, ok func(*metadata.Image) bool) {
-	c.t.Helper()
-	wait.For(c.t, what, func() error {
-		if !ok(c.image()) {
-			return errors.New("the metadata does not show it")
-		}
-		return nil
-	})
-}
-
-// createTopic creates a topic with the default replication factor. Each setting has the form NAME=VALUE.
-func (c *cluster) createTopic(name string, partitions int32, settings ...string) {
-	c.t.Helper()
-	configs := map[string]*string{}
-	for _, s := range settings {
-		name, value, _ := strings.Cut(s, "=")
-		configs[name] = &value
-	}
-	_, err := c.admin.CreateTopic(c.ctx, partitions, -1, configs, name)
-	must(c.t, err)
-}
-
-// produce writes records whose keys and values are the given texts, each in its own batch.
-func (c *cluster) produce(topic string, partition int32, values ...string) {
-	c.t.Helper()
-	c.produceWith(c.kafka, topic, partition, values...)
-}
-
-func (c *cluster) produceWith(k *kgo.Client, topic string, partition int32, values ...string) {
-	c.t.Helper()
-	for _, v := range values {
-		must(c.t, k.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Partition: partition, Key: []byte(v), Value: []byte(v)}).FirstErr())
 	}
 }
 
@@ -209,7 +112,7 @@ func readLog(n *testcluster.Node, topic string, partition int32) (l replicaLog, 
 // differences compares every running replica of a topic with the source's leader: the log start, the high watermark
 // and the bytes of each batch.
 func differences(src, dst *cluster, topic string) error {
-	original, copied := src.image().TopicByName(topic), dst.image().TopicByName(topic)
+	original, copied := src.Image().TopicByName(topic), dst.Image().TopicByName(topic)
 	if original == nil || copied == nil || len(original.Partitions) != len(copied.Partitions) {
 		return errors.New("the topic or a partition is missing")
 	}
@@ -248,8 +151,8 @@ func (l replicaLog) differs(want replicaLog) error {
 
 // awaitCopied waits until the topics have no differences.
 func awaitCopied(src, dst *cluster, topics ...string) {
-	src.t.Helper()
+	src.T.Helper()
 	for _, topic := range topics {
-		wait.For(src.t, "a copy of "+topic, func() error { return differences(src, dst, topic) })
+		wait.For(src.T, "a copy of "+topic, func() error { return differences(src, dst, topic) })
 	}
 }

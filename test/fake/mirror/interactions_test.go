@@ -23,17 +23,17 @@ import (
 
 // The other cluster does not know these groups, so the mirror never overwrites their offsets.
 func TestFailbackRewindsGroupsBeyondTheCut(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
-		a.createTopic("t", 1)
-		a.produce("t", 0, "shared", "shared")
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared", "shared")
 		b.mirrorAll()
 		awaitCopied(a, b, "t")
 		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		b.awaitWritable("t")
-		a.produce("t", 0, "discarded", "discarded")
-		b.produce("t", 0, "new", "newer", "newest")
-		a.createTopic("local", 1)
+		a.Produce("t", 0, "discarded", "discarded")
+		b.Produce("t", 0, "new", "newer", "newest")
+		a.CreateTopic("local", 1, -1)
 		groups := []struct {
 			id, topic     string
 			before, after int64
@@ -41,15 +41,15 @@ func TestFailbackRewindsGroupsBeyondTheCut(t *testing.T) {
 		for _, g := range groups {
 			offsets := kadm.Offsets{}
 			offsets.Add(kadm.Offset{Topic: g.topic, At: g.before, LeaderEpoch: -1, Metadata: "kept"})
-			must(t, a.admin.CommitAllOffsets(a.ctx, g.id, offsets))
+			testcluster.Must(t, a.Admin.CommitAllOffsets(a.Ctx, g.id, offsets))
 		}
 
 		_, err := a.reverse(true)
-		must(t, err)
+		testcluster.Must(t, err)
 		awaitCopied(b, a, "t")
 		for _, g := range groups {
-			offsets, err := a.admin.FetchOffsets(a.ctx, g.id)
-			must(t, err)
+			offsets, err := a.Admin.FetchOffsets(a.Ctx, g.id)
+			testcluster.Must(t, err)
 			if o := offsets[g.topic][0]; o.At != g.after || o.Metadata != "kept" {
 				t.Errorf("group %s is at %+v, want offset %d", g.id, o.Offset, g.after)
 			}
@@ -58,16 +58,16 @@ func TestFailbackRewindsGroupsBeyondTheCut(t *testing.T) {
 }
 
 func TestExpiredRecordsCountAsLag(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("t", 1)
-		src.produce("t", 0, "copied")
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "copied")
 		dst.mirrorAll()
 		awaitCopied(src, dst, "t")
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
 		time.Sleep(time.Second)
-		src.produce("t", 0, strings.Fields("a b c")...)
-		must(t, src.deleteBefore("t", 4))
+		src.Produce("t", 0, strings.Fields("a b c")...)
+		testcluster.Must(t, src.deleteBefore("t", 4))
 		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		dst.awaitState("t", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
@@ -77,15 +77,15 @@ func TestExpiredRecordsCountAsLag(t *testing.T) {
 }
 
 func TestDeletingRecordsAtTheSourceFreesAFullDisk(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := newPair(t, testcluster.Options{}, testcluster.Options{})
 		dst.Node(1).Files().(*vfs.Mem).SetCapacity(8<<20, 0)
-		src.startAll()
-		dst.startAll()
-		src.createTopic("t", 1, "segment.bytes=1048576")
-		plain := src.newClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		src.StartAll()
+		dst.StartAll()
+		src.CreateTopic("t", 1, -1, "segment.bytes=1048576")
+		plain := src.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		write := func(n int) {
-			src.produceWith(plain, "t", 0, slices.Repeat([]string{strings.Repeat("x", 300<<10)}, n)...)
+			src.ProduceWith(plain, "t", 0, slices.Repeat([]string{strings.Repeat("x", 300<<10)}, n)...)
 		}
 		write(9)
 		dst.mirrorAll()
@@ -98,16 +98,16 @@ func TestDeletingRecordsAtTheSourceFreesAFullDisk(t *testing.T) {
 			return nil
 		})
 
-		must(t, src.deleteBefore("t", 9))
+		testcluster.Must(t, src.deleteBefore("t", 9))
 		awaitCopied(src, dst, "t")
 	})
 }
 
 func TestACheckReadsTheCurrentFile(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		_, err := mirrors.Create(dst.ctx, dst.kafka, &adminv1.CreateMirrorRequest{Mirror: everything(), ValidateOnly: true})
-		must(t, err)
+		_, err := mirrors.Create(dst.Ctx, dst.Kafka, &adminv1.CreateMirrorRequest{Mirror: everything(), ValidateOnly: true})
+		testcluster.Must(t, err)
 		dst.setSource(mirrorName, src, "security.protocol=TLS1")
 		time.Sleep(2 * time.Second)
 		wantText(t, dst.tryCreate(everything()), "unknown protocol")
@@ -124,18 +124,18 @@ func (c *metadataCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, 
 
 // Each response lists all partitions, so a request for each would make a verification quadratic.
 func TestReadsOfATopicShareItsMetadata(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		c := newCluster(t, testcluster.Options{})
-		c.startAll()
+		c.StartAll()
 		const partitions = 10
-		c.createTopic("t", partitions)
+		c.CreateTopic("t", partitions, -1)
 		var requests metadataCounter
 		var fetcher mirrors.Fetcher
-		client := c.newClient(kgo.WithHooks(&requests))
+		client := c.NewClient(kgo.WithHooks(&requests))
 		for p := range int32(partitions) {
-			c.produce("t", p, "x")
-			_, err := fetcher.Fetch(c.ctx, client, mirrors.Log{ClusterID: c.image().ClusterID(), Topic: "t", Partition: p}, 0, false)
-			must(t, err)
+			c.Produce("t", p, "x")
+			_, err := fetcher.Fetch(c.Ctx, client, mirrors.Log{ClusterID: c.Image().ClusterID(), Topic: "t", Partition: p}, 0, false)
+			testcluster.Must(t, err)
 		}
 		if n := requests.Load(); n >= partitions {
 			t.Errorf("%d Metadata requests for %d partitions", n, partitions)
@@ -144,15 +144,15 @@ func TestReadsOfATopicShareItsMetadata(t *testing.T) {
 }
 
 func TestAPromotionNamesTheTopicsThatItOmits(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("t", 1)
-		src.createTopic("conflict", 1)
-		dst.createTopic("conflict", 1)
+		src.CreateTopic("t", 1, -1)
+		src.CreateTopic("conflict", 1, -1)
+		dst.CreateTopic("conflict", 1, -1)
 		dst.mirrorAll()
 		awaitCopied(src, dst, "t")
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
-		src.createTopic("new", 1)
+		src.CreateTopic("new", 1, -1)
 		wait.For(t, "both notes", func() error {
 			if len(mirrors.Of(dst.describe()).Unmirrored()) != 2 {
 				return errors.New("a note is missing")
@@ -162,10 +162,10 @@ func TestAPromotionNamesTheTopicsThatItOmits(t *testing.T) {
 
 		// The remedy that "mirror promote" prints.
 		dst.awaitWritable("t")
-		must(t, mirrors.Delete(dst.ctx, dst.kafka, mirrorName))
+		testcluster.Must(t, mirrors.Delete(dst.Ctx, dst.Kafka, mirrorName))
 		dst.mirrorAll()
 		awaitCopied(src, dst, "new")
-		if dst.image().TopicByName("t").ReadOnly() {
+		if dst.Image().TopicByName("t").ReadOnly() {
 			t.Error("the promoted topic is read-only again")
 		}
 	})

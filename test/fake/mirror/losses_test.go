@@ -11,19 +11,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // awaitLog waits until every replica of a topic's first partition has committed exactly these batches.
 func (c *cluster) awaitLog(topic string, start int64, batches ...record.Batch) {
-	c.t.Helper()
+	c.T.Helper()
 	want := replicaLog{start: start, highWatermark: start, batches: batches}
 	if len(batches) > 0 {
 		want.highWatermark = batches[len(batches)-1].LastOffset() + 1
 	}
 	for _, n := range c.Nodes {
-		wait.For(c.t, "the log of "+topic+" on "+n.Name, func() error {
+		wait.For(c.T, "the log of "+topic+" on "+n.Name, func() error {
 			got, err := readLog(n, topic, 0)
 			if err != nil {
 				return err
@@ -34,7 +35,7 @@ func (c *cluster) awaitLog(topic string, start int64, batches ...record.Batch) {
 }
 
 func TestALossAtTheSourceStopsTheTopic(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 12)
 		copied := []record.Batch{batch(0, 5, "a"), batch(1, 5, "b", "c")}
 		regrow := func(l *scriptedLog, epoch int32, batches ...record.Batch) {
@@ -95,7 +96,7 @@ func TestALossAtTheSourceStopsTheTopic(t *testing.T) {
 				dst.awaitLog(topic, 0, copied...)
 			}
 		}
-		if ends, err := dst.admin.ListEndOffsets(dst.ctx, "deleted"); err != nil || ends["deleted"][0].Offset != 3 {
+		if ends, err := dst.Admin.ListEndOffsets(dst.Ctx, "deleted"); err != nil || ends["deleted"][0].Offset != 3 {
 			t.Errorf("a stopped topic is not readable: %v, %v", ends, err)
 		}
 
@@ -113,7 +114,7 @@ func TestALossAtTheSourceStopsTheTopic(t *testing.T) {
 }
 
 func TestACompactedTopicStopsIfItMayLackATombstone(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		logs := map[string]*scriptedLog{}
 		for topic, retention := range map[string]time.Duration{"short": time.Minute, "gapless": time.Minute, "long": time.Hour} {
@@ -126,14 +127,14 @@ func TestACompactedTopicStopsIfItMayLackATombstone(t *testing.T) {
 		copied := slices.Clone(logs["short"].batches)
 		dst.awaitLog("short", 0, copied...)
 
-		must(t, dst.Stop())
+		testcluster.Must(t, dst.Stop())
 		time.Sleep(2 * time.Minute)
 		src.edit(func() {
 			for topic, offset := range map[string]int64{"short": 9, "gapless": 5, "long": 9} {
 				logs[topic].batches = append(logs[topic].batches, batch(offset, 5, "c"))
 			}
 		})
-		dst.startAll()
+		dst.StartAll()
 		dst.awaitLog("gapless", 0, logs["gapless"].batches...)
 		dst.awaitLog("long", 0, logs["long"].batches...)
 		if reason := dst.awaitState("short", clusterv1.MirrorState_MIRROR_STATE_STOPPED); !strings.Contains(reason, "delete.retention.ms") {
@@ -144,7 +145,7 @@ func TestACompactedTopicStopsIfItMayLackATombstone(t *testing.T) {
 }
 
 func TestCorruptResponsesAreReportedAndRepeated(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)
 		log := src.create("t", batch(0, 5, "a"))
 		dst.mirrorAll()
@@ -178,7 +179,7 @@ func TestCorruptResponsesAreReportedAndRepeated(t *testing.T) {
 }
 
 func TestUnusualLogsAreMirrored(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 3, 13)
 		const far = 1 << 40
 		inside := src.create("inside", batch(far, 5, "a", "b", "c"), batch(far+3, 5, "d"))
@@ -206,7 +207,7 @@ func TestUnusualLogsAreMirrored(t *testing.T) {
 		want = append(want, batch(4, 7000, "e"))
 		src.restart(func() { epochs.epoch, epochs.batches = 7000, append(epochs.batches, want[4]) })
 		dst.awaitLog("epochs", 0, want...)
-		if epoch := dst.image().TopicByName("epochs").Partitions[0].LeaderEpoch; epoch <= 7000 {
+		if epoch := dst.Image().TopicByName("epochs").Partitions[0].LeaderEpoch; epoch <= 7000 {
 			t.Errorf("the partition has leader epoch %d, and a batch of epoch 7000", epoch)
 		}
 

@@ -31,8 +31,8 @@ func (c *cluster) syncNotes() string {
 }
 
 func (c *cluster) awaitSyncNote(want string, present bool) {
-	c.t.Helper()
-	wait.For(c.t, fmt.Sprintf("the note %q to be present: %t", want, present), func() error {
+	c.T.Helper()
+	wait.For(c.T, fmt.Sprintf("the note %q to be present: %t", want, present), func() error {
 		if notes := c.syncNotes(); strings.Contains(notes, want) != present {
 			return errors.New(notes)
 		}
@@ -41,15 +41,15 @@ func (c *cluster) awaitSyncNote(want string, present bool) {
 }
 
 func (c *cluster) commitOffset(group, topic string, offset int64) {
-	c.t.Helper()
-	must(c.t, c.admin.CommitAllOffsets(c.ctx, group, kadm.Offsets{topic: {0: {Topic: topic, At: offset, Metadata: "note"}}}))
+	c.T.Helper()
+	c.Must(c.Admin.CommitAllOffsets(c.Ctx, group, kadm.Offsets{topic: {0: {Topic: topic, At: offset, Metadata: "note"}}}))
 }
 
 func (c *cluster) awaitOffset(group, topic string, want int64) kadm.Offset {
-	c.t.Helper()
+	c.T.Helper()
 	var got kadm.OffsetResponse
-	wait.For(c.t, fmt.Sprintf("offset %d of %s", want, group), func() error {
-		offsets, err := c.admin.FetchOffsets(c.ctx, group)
+	wait.For(c.T, fmt.Sprintf("offset %d of %s", want, group), func() error {
+		offsets, err := c.Admin.FetchOffsets(c.Ctx, group)
 		if err != nil {
 			return err
 		}
@@ -67,54 +67,54 @@ func (c *cluster) awaitOffset(group, topic string, want int64) kadm.Offset {
 
 // joinGroup returns a member that has consumed a record, and commits nothing.
 func (c *cluster) joinGroup(group, topic string, opts ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	k := c.newClient(append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())...)
-	must(c.t, k.PollRecords(c.ctx, 1).Err())
+	c.T.Helper()
+	k := c.NewClient(append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())...)
+	c.Must(k.PollRecords(c.Ctx, 1).Err())
 	return k
 }
 
 func TestTopicsAndConfigurationsFollowTheSource(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{Properties: map[string]string{
 			"log.retention.ms": "-1", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 		}}, testcluster.Options{})
-		src.createTopic("orders", 1, "segment.ms=60000", "write.caching=true", "min.insync.replicas=1")
-		src.createTopic("taken", 1)
-		src.createTopic("_schemas", 1)
+		src.CreateTopic("orders", 1, -1, "segment.ms=60000", "write.caching=true", "min.insync.replicas=1")
+		src.CreateTopic("taken", 1, -1)
+		src.CreateTopic("_schemas", 1, -1)
 		src.commitOffset("g", "orders", 0)
-		_, err := src.admin.AlterUserSCRAMs(src.ctx, nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
-		must(t, err)
-		_, err = src.admin.AlterClientQuotas(src.ctx, []kadm.AlterClientQuotaEntry{{
+		_, err := src.Admin.AlterUserSCRAMs(src.Ctx, nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+		testcluster.Must(t, err)
+		_, err = src.Admin.AlterClientQuotas(src.Ctx, []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("ann")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
 		}})
-		must(t, err)
-		_, err = src.admin.CreateACLs(src.ctx, kadm.NewACLs().Allow("User:ann").AllowHosts("*").Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
-		must(t, err)
-		dst.createTopic("taken", 1)
+		testcluster.Must(t, err)
+		_, err = src.Admin.CreateACLs(src.Ctx, kadm.NewACLs().Allow("User:ann").AllowHosts("*").Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
+		testcluster.Must(t, err)
+		dst.CreateTopic("taken", 1, -1)
 		dst.mirrorAll()
 		dst.awaitSyncNote("CONFLICT taken", true)
 		dst.awaitSyncNote(`MISSING_USER : user "ann" has no SCRAM-SHA-256 password`, true)
 		dst.awaitState("_schemas", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
-		got := dst.image().TopicByName("orders").Configs
+		got := dst.Image().TopicByName("orders").Configs
 		if got["retention.ms"] != "-1" || got["segment.ms"] != "60000" || got["write.caching"]+got["min.insync.replicas"] != "" {
 			t.Errorf("the copy has %v", got)
 		}
 
-		if img := dst.image(); img.ACLs().Len()+len(img.ClientQuotas()) > 0 {
+		if img := dst.Image(); img.ACLs().Len()+len(img.ClientQuotas()) > 0 {
 			t.Error("ACLs or quotas were copied without the options")
 		}
 		m := everything()
 		m.Acls, m.Quotas = true, true
-		must(t, mirrors.Alter(dst.ctx, dst.kafka, m))
-		dst.awaitImage("the ACL and the quota", func(img *metadata.Image) bool { return img.ACLs().Len() == 1 && len(img.ClientQuotas()) == 1 })
+		testcluster.Must(t, mirrors.Alter(dst.Ctx, dst.Kafka, m))
+		dst.AwaitImage("the ACL and the quota", func(img *metadata.Image) bool { return img.ACLs().Len() == 1 && len(img.ClientQuotas()) == 1 })
 		dst.awaitSyncNote("this cluster has no authorizer", true)
 
-		src.createTopic("later", 1)
-		_, err = src.admin.UpdatePartitions(src.ctx, 3, "orders")
-		must(t, err)
-		_, err = src.admin.AlterTopicConfigs(src.ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "segment.ms"}, {Name: "retention.ms", Value: new("5000")}}, "orders")
-		must(t, err)
-		dst.awaitImage("the source's changes", func(img *metadata.Image) bool {
+		src.CreateTopic("later", 1, -1)
+		_, err = src.Admin.UpdatePartitions(src.Ctx, 3, "orders")
+		testcluster.Must(t, err)
+		_, err = src.Admin.AlterTopicConfigs(src.Ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "segment.ms"}, {Name: "retention.ms", Value: new("5000")}}, "orders")
+		testcluster.Must(t, err)
+		dst.AwaitImage("the source's changes", func(img *metadata.Image) bool {
 			t := img.TopicByName("orders")
 			return img.TopicByName("later") != nil && len(t.Partitions) == 3 && t.Configs["retention.ms"] == "5000" && t.Configs["segment.ms"] == ""
 		})
@@ -122,16 +122,16 @@ func TestTopicsAndConfigurationsFollowTheSource(t *testing.T) {
 }
 
 func TestGroupOffsetsFollowTheSourceUntilTheCutover(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Properties: map[string]string{
 			"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "10000",
 		}})
-		src.createTopic("orders", 1)
-		src.produce("orders", 0, "a", "b", "c")
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a", "b", "c")
 		src.commitOffset("g", "orders", 4)
 		dst.mirrorAll()
 		dst.awaitOffset("g", "orders", 3)
-		src.produce("orders", 0, "d", "e")
+		src.Produce("orders", 0, "d", "e")
 		if got := dst.awaitOffset("g", "orders", 4); got.Metadata != "note" || got.LeaderEpoch != 0 {
 			t.Errorf("the copy is %+v", got)
 		}
@@ -155,23 +155,23 @@ func TestGroupOffsetsFollowTheSourceUntilTheCutover(t *testing.T) {
 }
 
 func TestShareGroupsGetTheirStartOffsets(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("jobs", 1)
-		src.produce("jobs", 0, "a", "b", "c")
+		src.CreateTopic("jobs", 1, -1)
+		src.Produce("jobs", 0, "a", "b", "c")
 		dst.mirrorAll()
 		for _, start := range []int64{2, 1} {
 			wait.For(t, "the reset of the share group", func() error {
 				resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 					{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: start}}},
-				}}).RequestWith(src.ctx, src.kafka)
+				}}).RequestWith(src.Ctx, src.Kafka)
 				if err != nil {
 					return err
 				}
 				return kerr.ErrorForCode(resp.ErrorCode)
 			})
 			wait.For(t, "the start offset", func() error {
-				resp, err := (&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}).RequestWith(dst.ctx, dst.kafka)
+				resp, err := (&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}).RequestWith(dst.Ctx, dst.Kafka)
 				if err != nil || len(resp.Groups[0].Topics) == 0 || resp.Groups[0].Topics[0].Partitions[0].StartOffset != start {
 					return fmt.Errorf("%+v, %v", resp, err)
 				}
@@ -180,24 +180,24 @@ func TestShareGroupsGetTheirStartOffsets(t *testing.T) {
 		}
 		stateEnd := func() int64 {
 			l, err := readLog(dst.Nodes[0], metadata.ShareGroupStateTopic, 0)
-			must(t, err)
+			testcluster.Must(t, err)
 			return l.highWatermark
 		}
 		before := stateEnd()
 		if time.Sleep(11 * time.Second); stateEnd() != before {
 			t.Error("an unchanged start offset was written again")
 		}
-		worker := dst.newClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
-		if records := worker.PollRecords(dst.ctx, 1).Records(); len(records) != 1 || records[0].Offset != 1 {
+		worker := dst.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		if records := worker.PollRecords(dst.Ctx, 1).Records(); len(records) != 1 || records[0].Offset != 1 {
 			t.Errorf("the first records are %v", records)
 		}
 	})
 }
 
 func TestMembersOfTheSourceRejoin(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("orders", 1)
+		src.CreateTopic("orders", 1, -1)
 		src.commitOffset("copied", "orders", 0)
 		beats := func(group string) []kmsg.Request {
 			return []kmsg.Request{
@@ -209,7 +209,7 @@ func TestMembersOfTheSourceRejoin(t *testing.T) {
 		expect := func(want error, requests ...kmsg.Request) {
 			t.Helper()
 			for _, req := range requests {
-				resp, err := dst.kafka.Broker(1).Request(dst.ctx, req)
+				resp, err := dst.Kafka.Broker(1).Request(dst.Ctx, req)
 				switch resp := resp.(type) {
 				case *kmsg.ConsumerGroupHeartbeatResponse:
 					err = kerr.ErrorForCode(resp.ErrorCode)
@@ -235,17 +235,17 @@ func TestMembersOfTheSourceRejoin(t *testing.T) {
 }
 
 func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
 		for _, topic := range []string{"classic", "modern", "shared", "streamed", "idle"} {
-			src.createTopic(topic, 1)
-			src.produce(topic, 0, "a", "b")
+			src.CreateTopic(topic, 1, -1)
+			src.Produce(topic, 0, "a", "b")
 		}
 		src.commitOffset("old", "idle", 1) // the group has moved on to another topic
 		members := []*kgo.Client{
 			src.joinGroup("old", "classic"),
 			src.joinGroup("new", "modern", kgo.ServerSideBalancer()),
-			src.newClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("shared")),
+			src.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("shared")),
 		}
 		src.awaitOffset("app", "streamed", -1) // loads the coordinator
 		joined, err := (&kmsg.StreamsGroupHeartbeatRequest{
@@ -254,9 +254,9 @@ func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
 			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{"streamed"}},
 			}},
-		}).RequestWith(src.ctx, src.kafka.Broker(1))
-		must(t, err)
-		must(t, kerr.ErrorForCode(joined.ErrorCode))
+		}).RequestWith(src.Ctx, src.Kafka.Broker(1))
+		testcluster.Must(t, err)
+		testcluster.Must(t, kerr.ErrorForCode(joined.ErrorCode))
 		dst.mirrorAll()
 		awaitCopied(src, dst, "classic", "modern", "shared", "streamed", "idle")
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
@@ -279,13 +279,13 @@ func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
 		dst.awaitWritable("classic")
 		dst.awaitOffset("old", "classic", 2)
 
-		src.produce("idle", 0, "late")
+		src.Produce("idle", 0, "late")
 		dst.awaitSyncNote("LATE_WRITES idle: the source's end offsets have risen by 1", true)
 
 		// After a failback, the source gains this cluster's own records.
-		_, err = mirrors.Reverse(src.ctx, src.kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Topics: []string{"idle"}, Accept: true})
-		must(t, err)
-		dst.produce("idle", 0, "c", "d")
+		_, err = mirrors.Reverse(src.Ctx, src.Kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Topics: []string{"idle"}, Accept: true})
+		testcluster.Must(t, err)
+		dst.Produce("idle", 0, "c", "d")
 		awaitCopied(dst, src, "idle")
 		time.Sleep(6 * time.Second) // a whole pass
 		dst.awaitSyncNote("LATE_WRITES", false)
@@ -293,26 +293,26 @@ func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
 }
 
 func TestPromotionSurvivesTheLossOfNodes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := newPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{Nodes: 4, Founders: 3})
 		for id := range int32(3) {
 			dst.Node(id + 1).Properties = map[string]string{"process.roles": "controller"}
 		}
 		dst.Node(4).Properties = map[string]string{"process.roles": "broker"}
 		dst.Start()
-		src.startAll()
-		dst.startAll()
-		src.createTopic("orders", 1)
-		src.produce("orders", 0, "a", "b")
+		src.StartAll()
+		dst.StartAll()
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a", "b")
 		src.commitOffset("g", "orders", 1)
 		dst.mirrorAll()
 		dst.awaitOffset("g", "orders", 1)
 
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 		src.commitOffset("g", "orders", 2)
-		controller, _ := dst.image().Controller()
+		controller, _ := dst.Image().Controller()
 		dst.Node(controller).Kill()
-		src.Node(src.image().TopicByName(metadata.OffsetsTopic).Partitions[coordinator.PartitionFor("g", 2)].Leader).Kill()
+		src.Node(src.Image().TopicByName(metadata.OffsetsTopic).Partitions[coordinator.PartitionFor("g", 2)].Leader).Kill()
 		dst.awaitWritable("orders")
 		dst.awaitOffset("g", "orders", 2)
 	})

@@ -16,7 +16,7 @@ func everything() *clusterv1.Mirror {
 
 // tryCreate requests a mirror, as "mirror create" does.
 func (c *cluster) tryCreate(m *clusterv1.Mirror) error {
-	_, err := envelope.Call(c.ctx, c.kafka, &adminv1.Request{Operation: &adminv1.Request_CreateMirror{
+	_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateMirror{
 		CreateMirror: &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: true},
 	}})
 	return err
@@ -24,38 +24,38 @@ func (c *cluster) tryCreate(m *clusterv1.Mirror) error {
 
 // mirrorAll mirrors all topics and groups.
 func (c *cluster) mirrorAll() {
-	c.t.Helper()
-	must(c.t, c.tryCreate(everything()))
+	c.T.Helper()
+	c.Must(c.tryCreate(everything()))
 }
 
 // change pauses, resumes, promotes or fails over some topics, or the whole mirror. It does not wait for a cutover.
 func (c *cluster) change(action clusterv1.ChangeMirror_Action, topics ...string) {
-	c.t.Helper()
-	_, err := envelope.Call(c.ctx, c.kafka, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
+	c.T.Helper()
+	_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
 		ChangeMirror: &adminv1.ChangeMirrorRequest{Mirror: mirrorName, Action: action, Topics: topics},
 	}})
-	must(c.t, err)
+	c.Must(err)
 }
 
 // describe returns the description of the only mirror.
 func (c *cluster) describe() *adminv1.MirrorDescription {
-	c.t.Helper()
+	c.T.Helper()
 	return c.describeAll()[0]
 }
 
 func (c *cluster) describeAll() []*adminv1.MirrorDescription {
-	c.t.Helper()
-	resp, err := envelope.Call(c.ctx, c.kafka, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
+	c.T.Helper()
+	resp, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
 		DescribeMirrors: &adminv1.DescribeMirrorsRequest{},
 	}})
-	must(c.t, err)
+	c.Must(err)
 	return resp.GetDescribeMirrors().GetMirrors()
 }
 
 // awaitState waits until a topic is in a state, and returns its reason.
 func (c *cluster) awaitState(topic string, state clusterv1.MirrorState) (reason string) {
-	c.t.Helper()
-	c.awaitImage(fmt.Sprintf("%s of %s", state, topic), func(img *metadata.Image) bool {
+	c.T.Helper()
+	c.AwaitImage(fmt.Sprintf("%s of %s", state, topic), func(img *metadata.Image) bool {
 		t := img.TopicByName(topic)
 		if t == nil {
 			return false
@@ -68,9 +68,9 @@ func (c *cluster) awaitState(topic string, state clusterv1.MirrorState) (reason 
 
 // awaitWritable waits for the end of a cutover.
 func (c *cluster) awaitWritable(topics ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, topic := range topics {
-		c.awaitImage("the cutover of "+topic, func(img *metadata.Image) bool {
+		c.AwaitImage("the cutover of "+topic, func(img *metadata.Image) bool {
 			t := img.TopicByName(topic)
 			return t != nil && !t.ReadOnly()
 		})

@@ -8,13 +8,13 @@ import (
 
 // The other tests rely on the comparison to fail.
 func TestUnrelatedLogsDiffer(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.createTopic("t", 1)
-		dst.createTopic("t", 1)
+		src.CreateTopic("t", 1, -1)
+		dst.CreateTopic("t", 1, -1)
 		awaitCopied(src, dst, "t")
-		src.produce("t", 0, "a")
-		dst.produce("t", 0, "b")
+		src.Produce("t", 0, "a")
+		dst.Produce("t", 0, "b")
 		if differences(src, dst, "t") == nil {
 			t.Error("different records compare as equal")
 		}

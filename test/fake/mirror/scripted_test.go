@@ -45,8 +45,8 @@ type scriptedLog struct {
 func startScripted(t *testing.T, nodes int, fetchVersion int16) (*scripted, *cluster) {
 	s := &scripted{fetchVersion: fetchVersion, cluster: "scripted", topics: map[string]*scriptedLog{}}
 	dst := newCluster(t, testcluster.Options{Prefix: "dst", Nodes: nodes})
-	listener, err := dst.Net.Host("src").Listen(dst.ctx, "tcp", ":9092")
-	must(t, err)
+	listener, err := dst.Net.Host("src").Listen(dst.Ctx, "tcp", ":9092")
+	testcluster.Must(t, err)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -64,7 +64,7 @@ func startScripted(t *testing.T, nodes int, fetchVersion int16) (*scripted, *clu
 		wg.Wait()
 	})
 	dst.writeFile("/etc/chronik/mirrors/"+mirrorName+".properties", []byte("bootstrap.servers=src:9092"))
-	dst.startAll()
+	dst.StartAll()
 	return s, dst
 }
 

@@ -14,34 +14,34 @@ import (
 
 // The mirror gets the permissions of the manual one by one. Each missing one holds back its part, with a reason.
 func TestEachPermissionOnTheSource(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{Properties: map[string]string{
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 		}}, testcluster.Options{})
 		allow := func(host string, on *kadm.ACLBuilder, operation kadm.ACLOperation) {
-			_, err := src.admin.CreateACLs(src.ctx, on.Allow("User:ANONYMOUS").AllowHosts(host).ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
-			must(t, err)
+			_, err := src.Admin.CreateACLs(src.Ctx, on.Allow("User:ANONYMOUS").AllowHosts(host).ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
+			testcluster.Must(t, err)
 		}
 		allow(src.Net.Host("client").IP().String(), kadm.NewACLs().Topics("*").Groups("*").Clusters(), kadm.OpAll)
-		src.createTopic("t", 1)
-		src.produce("t", 0, "a")
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a")
 		src.commitOffset("g", "t", 1)
-		_, err := src.admin.AlterClientQuotas(src.ctx, []kadm.AlterClientQuotaEntry{{
+		_, err := src.Admin.AlterClientQuotas(src.Ctx, []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("ann")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
 		}})
-		must(t, err)
+		testcluster.Must(t, err)
 
 		allow("*", kadm.NewACLs().Topics("t"), kadm.OpDescribe)
 		m := everything()
 		m.Acls, m.Quotas = true, true
-		must(t, dst.tryCreate(m))
+		testcluster.Must(t, dst.tryCreate(m))
 		dst.awaitSyncNote("grant DESCRIBE_CONFIGS on the topic", true)
-		if dst.image().TopicByName("t") != nil {
+		if dst.Image().TopicByName("t") != nil {
 			t.Fatal("the topic was created without its configuration")
 		}
 
 		allow("*", kadm.NewACLs().Topics("t"), kadm.OpDescribeConfigs)
-		dst.awaitImage("the topic", func(img *metadata.Image) bool { return img.TopicByName("t") != nil })
+		dst.AwaitImage("the topic", func(img *metadata.Image) bool { return img.TopicByName("t") != nil })
 		wait.For(t, "an error that names READ", func() error {
 			if got := dst.describe().GetTopics()[0].GetPartitions()[0].GetStatus().GetError(); !strings.Contains(got, "READ") {
 				return fmt.Errorf("the error is %q", got)
@@ -53,13 +53,13 @@ func TestEachPermissionOnTheSource(t *testing.T) {
 
 		dst.awaitSyncNote("grant DESCRIBE_CONFIGS on the cluster", true)
 		allow("*", kadm.NewACLs().Clusters(), kadm.OpDescribeConfigs)
-		dst.awaitImage("the quota", func(img *metadata.Image) bool { return len(img.ClientQuotas()) == 1 })
-		offsets, _ := dst.admin.FetchOffsets(dst.ctx, "g")
-		if len(offsets) > 0 || dst.image().ACLs().Len() > 0 {
+		dst.AwaitImage("the quota", func(img *metadata.Image) bool { return len(img.ClientQuotas()) == 1 })
+		offsets, _ := dst.Admin.FetchOffsets(dst.Ctx, "g")
+		if len(offsets) > 0 || dst.Image().ACLs().Len() > 0 {
 			t.Fatal("offsets or ACLs were copied without their permissions")
 		}
 		allow("*", kadm.NewACLs().Clusters(), kadm.OpDescribe)
-		dst.awaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() > 0 })
+		dst.AwaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() > 0 })
 		dst.awaitSyncNote("DESCRIBE on the group", true)
 		allow("*", kadm.NewACLs().Groups("g"), kadm.OpDescribe)
 		dst.awaitOffset("g", "t", 1)

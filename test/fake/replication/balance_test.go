@@ -1,15 +1,12 @@
 package replication
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -23,51 +20,32 @@ import (
 )
 
 // balancedCluster is a cluster that starts with three nodes and grows.
-type balancedCluster struct {
-	*testcluster.Cluster
-	t     *testing.T
-	ctx   context.Context
-	k     *kgo.Client
-	admin *kadm.Client
-}
+type balancedCluster struct{ *testcluster.Fixture }
 
 func withBalancer(t *testing.T, o testcluster.Options, test func(c *balancedCluster)) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
-		defer cancel()
-		o.Founders, o.Rand = 3, rand.New(rand.NewPCG(1, 1))
-		c := &balancedCluster{Cluster: testcluster.New(t, o), t: t, ctx: ctx}
-		defer c.Close()
-		c.start(1, 2, 3)
-		c.k = c.Client("client", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()))
-		defer c.k.Close()
-		c.admin = kadm.NewClient(c.k)
+	testcluster.Run(t, func(t *testing.T) {
+		o.Founders, o.Timeout = 3, 20*time.Minute
+		o.ClientOptions = []kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression())}
+		c := &balancedCluster{testcluster.NewFixture(t, o)}
+		c.StartNodes(c.Nodes[:3]...)
 		test(c)
 	})
 }
 
 var manualBalance = map[string]string{"cluster.balance.auto": "false"}
 
-func (c *balancedCluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 func (c *balancedCluster) await(what string, done func() bool) {
-	c.t.Helper()
+	c.T.Helper()
 	for end := time.Now().Add(3 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
-			status, err := operator.Status(c.ctx, c.k)
-			c.t.Fatalf("timed out waiting for %s: %v, %v", what, status, err)
+			status, err := operator.Status(c.Ctx, c.Kafka)
+			c.T.Fatalf("timed out waiting for %s: %v, %v", what, status, err)
 		}
 	}
 }
 
 func (c *balancedCluster) start(ids ...int32) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, id := range ids {
 		c.Nodes[id-1].Start()
 	}
@@ -79,62 +57,51 @@ func (c *balancedCluster) start(ids ...int32) {
 // kill kills a node and waits until it is fenced.
 func (c *balancedCluster) kill(id int32) {
 	c.Nodes[id-1].Kill()
-	c.await("the node to be fenced", func() bool { return c.image().Broker(id).Fenced })
-}
-
-// image returns the newest metadata of any node.
-func (c *balancedCluster) image() (newest *metadata.Image) {
-	for _, n := range c.Nodes {
-		if p := n.Node(); p != nil && (newest == nil || p.Image().Index() > newest.Index()) {
-			newest = p.Image()
-		}
-	}
-	return newest
+	c.await("the node to be fenced", func() bool { return c.Image().Broker(id).Fenced })
 }
 
 func (c *balancedCluster) status() (s *clusterv1.BalanceStatus) {
-	c.t.Helper()
+	c.T.Helper()
 	c.await("the status", func() bool {
 		var err error
-		s, err = operator.Status(c.ctx, c.k)
+		s, err = operator.Status(c.Ctx, c.Kafka)
 		return err == nil
 	})
 	return s
 }
 
 func (c *balancedCluster) idle() {
-	c.t.Helper()
+	c.T.Helper()
 	c.await("the balancer", func() bool { return operator.Idle(c.status()) })
 }
 
 func (c *balancedCluster) waitsFor(reason string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.await("the reason "+reason, func() bool { return strings.Contains(strings.Join(c.status().GetAll().GetWaiting(), "\n"), reason) })
 }
 
 // create creates a topic with kib KiB in each partition.
 func (c *balancedCluster) create(topic string, partitions int32, factor int16, kib int) {
-	c.t.Helper()
-	_, err := c.admin.CreateTopic(c.ctx, partitions, factor, nil, topic)
-	c.must(err)
+	c.T.Helper()
+	c.CreateTopic(topic, partitions, factor)
 	var records []*kgo.Record
 	for p := range partitions {
 		for left := kib; left > 0; left -= 512 {
 			records = append(records, &kgo.Record{Topic: topic, Partition: p, Value: make([]byte, min(left, 512)<<10)})
 		}
 	}
-	c.must(c.k.ProduceSync(c.ctx, records...).FirstErr())
+	c.Must(c.Kafka.ProduceSync(c.Ctx, records...).FirstErr())
 }
 
 func (c *balancedCluster) set(state metadata.NodeState, nodes ...int32) {
-	c.t.Helper()
-	c.must(operator.SetState(c.ctx, c.k, state, nodes...))
+	c.T.Helper()
+	c.Must(operator.SetState(c.Ctx, c.Kafka, state, nodes...))
 }
 
 func (c *balancedCluster) rebalance(unpin ...string) *clusterv1.BalancePlan {
-	c.t.Helper()
-	plan, err := operator.Rebalance(c.ctx, c.k, unpin...)
-	c.must(err)
+	c.T.Helper()
+	plan, err := operator.Rebalance(c.Ctx, c.Kafka, unpin...)
+	c.Must(err)
 	c.idle()
 	return plan
 }
@@ -142,51 +109,51 @@ func (c *balancedCluster) rebalance(unpin ...string) *clusterv1.BalancePlan {
 func (c *balancedCluster) assign(topic string, partition int32, replicas ...int32) error {
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign(topic, partition, replicas)
-	results, err := c.admin.AlterPartitionAssignments(c.ctx, req)
+	results, err := c.Admin.AlterPartitionAssignments(c.Ctx, req)
 	return errors.Join(err, results.Error())
 }
 
 func (c *balancedCluster) replicas(node int32) int {
-	return c.image().BrokerPartitionCount(node, metadata.RoleReplica)
+	return c.Image().BrokerPartitionCount(node, metadata.RoleReplica)
 }
 
 func (c *balancedCluster) wantReplicas(want ...int) {
-	c.t.Helper()
+	c.T.Helper()
 	var got []int
 	for id := range int32(len(want)) {
 		got = append(got, c.replicas(id+1))
 	}
 	if !slices.Equal(got, want) {
-		c.t.Errorf("the nodes have %v replicas, want %v", got, want)
+		c.T.Errorf("the nodes have %v replicas, want %v", got, want)
 	}
 }
 
 // wantEvenLeaders checks the actual leaders of a topic.
 func (c *balancedCluster) wantEvenLeaders(topic string, nodes int) {
-	c.t.Helper()
+	c.T.Helper()
 	leads := map[int32]int{}
-	for _, p := range c.image().TopicByName(topic).Partitions {
+	for _, p := range c.Image().TopicByName(topic).Partitions {
 		leads[p.Leader]++
 	}
 	if counts := slices.Collect(maps.Values(leads)); len(counts) != nodes || slices.Max(counts)-slices.Min(counts) > 1 {
-		c.t.Errorf("the leaders of %s are %v, want them even over %d nodes", topic, leads, nodes)
+		c.T.Errorf("the leaders of %s are %v, want them even over %d nodes", topic, leads, nodes)
 	}
 }
 
 func (c *balancedCluster) controller() *testcluster.Node {
-	id, _ := c.image().Controller()
+	id, _ := c.Image().Controller()
 	return c.Nodes[id-1]
 }
 
 func (c *balancedCluster) gauge(name string) float64 {
 	families, err := c.controller().Series().Gather()
-	c.must(err)
+	c.Must(err)
 	for _, f := range families {
 		if f.GetName() == name {
 			return f.GetMetric()[0].GetGauge().GetValue()
 		}
 	}
-	c.t.Fatalf("there is no metric %s", name)
+	c.T.Fatalf("there is no metric %s", name)
 	return 0
 }
 
@@ -203,7 +170,7 @@ func TestDrainedNodesStayEmpty(t *testing.T) {
 		c.start(1, 2, 3, 4, 5)
 		c.create("later", 10, 3, 0)
 		if err := c.assign("later", 0, 1, 2, 4); !errors.Is(err, kerr.InvalidReplicaAssignment) {
-			c.t.Errorf("a move to a drained node: %v", err)
+			c.T.Errorf("a move to a drained node: %v", err)
 		}
 		c.rebalance()
 		c.wantReplicas(20, 20, 20, 0, 0)
@@ -224,7 +191,7 @@ func TestANewNodeTakesItsShare(t *testing.T) {
 		c.idle()
 		c.wantReplicas(15, 15, 15, 15)
 		if plan := c.rebalance(); plan.GetPartitions() > 0 {
-			c.t.Errorf("a second rebalance moves %v", plan.GetMoves())
+			c.T.Errorf("a second rebalance moves %v", plan.GetMoves())
 		}
 		c.wantEvenLeaders("orders", 4)
 		c.wantEvenLeaders("views", 4)
@@ -237,19 +204,19 @@ func TestTheBalancerKeepsAnOperatorsWork(t *testing.T) {
 		c.start(4)
 		time.Sleep(20 * time.Second)
 		c.wantReplicas(2, 2, 2, 0)
-		for _, p := range c.image().TopicByName("orders").Partitions {
+		for _, p := range c.Image().TopicByName("orders").Partitions {
 			if p.Leader == 3 {
-				c.must(c.assign("orders", p.Index, 1))
+				c.Must(c.assign("orders", p.Index, 1))
 			}
 		}
 		c.await("the moves", func() bool { return c.replicas(3) == 0 })
 		if notes := strings.Join(c.rebalance().GetNotes(), "\n"); !strings.Contains(notes, "node 3 is emptied") || !strings.Contains(notes, "--unpin") {
-			c.t.Errorf("the plan has the notes %q", notes)
+			c.T.Errorf("the plan has the notes %q", notes)
 		}
 		c.wantReplicas(2, 2, 0, 2) // node 1 has kept the two that were moved by hand
-		for _, p := range c.image().TopicByName("orders").Partitions {
+		for _, p := range c.Image().TopicByName("orders").Partitions {
 			if p.Pinned != (p.Leader == 1) {
-				c.t.Errorf("partition %d is on %v, pinned: %v", p.Index, p.Replicas, p.Pinned)
+				c.T.Errorf("partition %d is on %v, pinned: %v", p.Index, p.Replicas, p.Pinned)
 			}
 		}
 		c.set(metadata.NodeDraining, 1) // a drain needs them
@@ -258,9 +225,9 @@ func TestTheBalancerKeepsAnOperatorsWork(t *testing.T) {
 		c.set(metadata.NodeActive, 3)
 		c.rebalance("*")
 		c.wantReplicas(0, 2, 2, 2)
-		for _, p := range c.image().TopicByName("orders").Partitions {
+		for _, p := range c.Image().TopicByName("orders").Partitions {
 			if p.Pinned {
-				c.t.Errorf("partition %d is still pinned", p.Index)
+				c.T.Errorf("partition %d is still pinned", p.Index)
 			}
 		}
 	})
@@ -275,15 +242,15 @@ func TestRemoveALiveControllerAndADeadVoter(t *testing.T) {
 		c.idle()
 		<-live.Ended()
 		if err := live.Err(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("node %d was removed", live.ID)) {
-			c.t.Errorf("the removed node exited with %v", err)
+			c.T.Errorf("the removed node exited with %v", err)
 		}
 		live.Kill()
 		dead := live.ID%3 + 1
 		c.kill(dead)
 		c.set(metadata.NodeDecommissioning, dead)
 		c.idle()
-		if img := c.image(); len(img.Brokers()) != 3 || len(img.RemovedNodes()) != 2 {
-			c.t.Fatalf("%d brokers are left, and %v are removed", len(img.Brokers()), img.RemovedNodes())
+		if img := c.Image(); len(img.Brokers()) != 3 || len(img.RemovedNodes()) != 2 {
+			c.T.Fatalf("%d brokers are left, and %v are removed", len(img.Brokers()), img.RemovedNodes())
 		}
 		c.wantEvenLeaders("orders", 3)
 		c.kill(c.controller().ID) // the three that are left all vote
@@ -293,12 +260,12 @@ func TestRemoveALiveControllerAndADeadVoter(t *testing.T) {
 		<-c.Nodes[dead-1].Ended()
 		c.Nodes[dead-1].Kill()
 		c.Nodes[dead-1].LoseDisk()
-		for _, b := range c.image().Brokers() {
+		for _, b := range c.Image().Brokers() {
 			c.Nodes[b.ID-1].Start()
 		}
 		c.start(dead)
-		if state := c.image().NodeState(dead); state != metadata.NodeActive {
-			c.t.Errorf("the node that has joined again is %s", state)
+		if state := c.Image().NodeState(dead); state != metadata.NodeActive {
+			c.T.Errorf("the node that has joined again is %s", state)
 		}
 	})
 }
@@ -312,12 +279,12 @@ func TestUncordonCancelsADrain(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		s := c.status()
 		if w := s.GetDrains(); w.GetInProgress() != 1 || w.GetBytes() < 5<<20 || w.GetBytes() > 10<<20 || s.GetCopyRate() != 1<<20 {
-			c.t.Errorf("after 5 s at 1 MiB/s, the status of a copy of 12 MiB is %v", s)
+			c.T.Errorf("after 5 s at 1 MiB/s, the status of a copy of 12 MiB is %v", s)
 		}
 		c.set(metadata.NodeActive, 3)
 		time.Sleep(20 * time.Second)
-		if p := c.image().TopicByName("orders").Partitions[0]; !slices.Equal(slices.Sorted(slices.Values(p.Replicas)), []int32{1, 2, 3}) || p.Pinned || p.Balancing {
-			c.t.Errorf("the partition is %+v", p)
+		if p := c.Image().TopicByName("orders").Partitions[0]; !slices.Equal(slices.Sorted(slices.Values(p.Replicas)), []int32{1, 2, 3}) || p.Pinned || p.Balancing {
+			c.T.Errorf("the partition is %+v", p)
 		}
 	})
 }
@@ -326,17 +293,17 @@ func TestImpossibleDrainsAreRejected(t *testing.T) {
 	o := testcluster.Options{Nodes: 5, Racks: []string{"a", "b", "c", "a", "b"}, Capacity: 40 << 20, Properties: manualBalance}
 	withBalancer(t, o, func(c *balancedCluster) {
 		rejected := func(state metadata.NodeState, nodes []int32, want ...string) {
-			c.t.Helper()
-			before := c.image()
-			err := operator.SetState(c.ctx, c.k, state, nodes...)
+			c.T.Helper()
+			before := c.Image()
+			err := operator.SetState(c.Ctx, c.Kafka, state, nodes...)
 			for _, text := range want {
 				if err == nil || !strings.Contains(err.Error(), text) {
-					c.t.Errorf("%s %v: %v, want %q", state, nodes, err, text)
+					c.T.Errorf("%s %v: %v, want %q", state, nodes, err, text)
 				}
 			}
 			for _, id := range nodes {
-				if now := c.image().NodeState(id); now != before.NodeState(id) {
-					c.t.Errorf("%s %v: node %d has become %s", state, nodes, id, now)
+				if now := c.Image().NodeState(id); now != before.NodeState(id) {
+					c.T.Errorf("%s %v: node %d has become %s", state, nodes, id, now)
 				}
 			}
 		}
@@ -386,20 +353,20 @@ func TestRackSpreadComesBeforeLiveness(t *testing.T) {
 		c.wantReplicas(3, 6, 6, 3)
 		c.start(3)
 		if n := c.gauge(atRisk); n != 0 {
-			c.t.Errorf("%v partitions are at risk", n)
+			c.T.Errorf("%v partitions are at risk", n)
 		}
 		c.set(metadata.NodeCordoned, 3)
 		c.create("crowded", 2, 3, 1)
 		if n := c.gauge(atRisk); n != 0 {
-			c.t.Errorf("%v partitions are reported although the racks allow nothing better", n)
+			c.T.Errorf("%v partitions are reported although the racks allow nothing better", n)
 		}
 		c.set(metadata.NodeActive, 3)
 		if n := c.gauge(atRisk); n != 2 {
-			c.t.Errorf("%v partitions are at risk, want 2", n)
+			c.T.Errorf("%v partitions are at risk, want 2", n)
 		}
 		c.rebalance()
 		if n := c.gauge(atRisk); n != 0 {
-			c.t.Errorf("%v partitions are at risk after a rebalance", n)
+			c.T.Errorf("%v partitions are at risk after a rebalance", n)
 		}
 	})
 }
@@ -407,18 +374,18 @@ func TestRackSpreadComesBeforeLiveness(t *testing.T) {
 func TestCordonedLogDirs(t *testing.T) {
 	withBalancer(t, testcluster.Options{Nodes: 3}, func(c *balancedCluster) {
 		alter := func(op kadm.IncrementalOp) {
-			results, err := c.admin.AlterBrokerConfigs(c.ctx, []kadm.AlterConfig{{Op: op, Name: "cordoned.log.dirs", Value: new("*")}}, 3)
-			c.must(err)
-			c.must(results[0].Err)
+			results, err := c.Admin.AlterBrokerConfigs(c.Ctx, []kadm.AlterConfig{{Op: op, Name: "cordoned.log.dirs", Value: new("*")}}, 3)
+			c.Must(err)
+			c.Must(results[0].Err)
 		}
 		alter(kadm.SetConfig)
 		c.create("orders", 4, 1, 0)
 		c.wantReplicas(2, 2, 0)
-		if result, _ := c.admin.CreateTopic(c.ctx, 1, -1, nil, "default"); !strings.Contains(result.ErrMessage, "nodes [3] are cordoned") {
-			c.t.Errorf("a topic with three replicas: %+v", result)
+		if result, _ := c.Admin.CreateTopic(c.Ctx, 1, -1, nil, "default"); !strings.Contains(result.ErrMessage, "nodes [3] are cordoned") {
+			c.T.Errorf("a topic with three replicas: %+v", result)
 		}
-		if err := operator.SetState(c.ctx, c.k, metadata.NodeActive, 3); err == nil || !strings.Contains(err.Error(), "unset that property") {
-			c.t.Errorf("uncordon: %v", err)
+		if err := operator.SetState(c.Ctx, c.Kafka, metadata.NodeActive, 3); err == nil || !strings.Contains(err.Error(), "unset that property") {
+			c.T.Errorf("uncordon: %v", err)
 		}
 		alter(kadm.DeleteConfig)
 		c.create("later", 3, 1, 0)

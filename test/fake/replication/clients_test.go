@@ -2,12 +2,10 @@ package replication
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,88 +19,56 @@ import (
 )
 
 // clientCluster is a cluster of three nodes with a client.
-type clientCluster struct {
-	*testcluster.Cluster
-	t     *testing.T
-	ctx   context.Context
-	kafka *kgo.Client
-	admin *kadm.Client
-}
+type clientCluster struct{ *testcluster.Fixture }
 
 // onThreeNodes runs a test in a bubble.
 func onThreeNodes(t *testing.T, o testcluster.Options, test func(t *testing.T, c *clientCluster)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
-		o.Nodes, o.Rand, o.Flush, o.RaftWrite = 3, rand.New(rand.NewPCG(1, 1)), time.Millisecond, time.Millisecond
-		c := &clientCluster{Cluster: testcluster.New(t, o), t: t, ctx: ctx}
-		defer c.Close()
-		c.Start()
-		if err := c.AwaitReady(ctx); err != nil {
-			t.Fatal(err)
-		}
-		c.kafka = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		defer c.kafka.Close()
-		c.admin = kadm.NewClient(c.kafka)
-		test(t, c)
+	testcluster.Run(t, func(t *testing.T) {
+		o.Nodes, o.Flush, o.RaftWrite = 3, time.Millisecond, time.Millisecond
+		test(t, &clientCluster{testcluster.StartFixture(t, o)})
 	})
-}
-
-func (c *clientCluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// topic creates a topic with one partition and three replicas.
-func (c *clientCluster) topic(name string) {
-	c.t.Helper()
-	_, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, name)
-	c.must(err)
 }
 
 // write writes records with the numbers from first on.
 func (c *clientCluster) write(topic string, first, n int) {
-	c.t.Helper()
+	c.T.Helper()
 	for i := range n {
-		c.must(c.kafka.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Value: []byte(strconv.Itoa(first + i))}).FirstErr())
+		c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: topic, Value: []byte(strconv.Itoa(first + i))}).FirstErr())
 	}
 }
 
 // partition returns partition 0 of a topic as all live nodes see it.
 func (c *clientCluster) partition(topic string) kadm.PartitionDetail {
-	c.t.Helper()
-	topics, err := c.admin.ListTopics(c.ctx, topic)
-	c.must(err)
+	c.T.Helper()
+	topics, err := c.Admin.ListTopics(c.Ctx, topic)
+	c.Must(err)
 	return topics[topic].Partitions[0]
 }
 
 func (c *clientCluster) id(topic string) [16]byte {
-	c.t.Helper()
-	topics, err := c.admin.ListTopics(c.ctx, topic)
-	c.must(err)
+	c.T.Helper()
+	topics, err := c.Admin.ListTopics(c.Ctx, topic)
+	c.Must(err)
 	return topics[topic].ID
 }
 
 // ask sends a request to one node, and does not try again.
 func ask[R kmsg.Response](c *clientCluster, node int32, req kmsg.Request) R {
-	c.t.Helper()
+	c.T.Helper()
 	for {
-		resp, err := c.kafka.Broker(int(node)).Request(c.ctx, req)
+		resp, err := c.Kafka.Broker(int(node)).Request(c.Ctx, req)
 		if err == nil {
 			return resp.(R)
 		}
-		if c.ctx.Err() != nil {
-			c.t.Fatalf("node %d: %v", node, err)
+		if c.Ctx.Err() != nil {
+			c.T.Fatalf("node %d: %v", node, err)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
 func (c *clientCluster) latest(node int32, topic string) (int64, int16) {
-	c.t.Helper()
+	c.T.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()
 	rt, rp := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 	rp.Timestamp = -1
@@ -115,7 +81,7 @@ func (c *clientCluster) latest(node int32, topic string) (int64, int16) {
 // The latest offset never falls, and a consumer that has read everything finds that nothing was truncated.
 func TestClientsAfterAnElection(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		c.write("t", 0, 10)
 		before := c.partition("t")
 		for _, from := range c.Nodes { // the next leader's high watermark stands still for a while
@@ -163,10 +129,10 @@ func TestClientsAfterAnElection(t *testing.T) {
 // Below the min ISR a group goes on reading, and only its commits are refused. Clients see which replicas are eligible to lead.
 func TestGroupBelowTheMinISR(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		compact, three := "compact", "3"
-		_, err := c.admin.CreateTopic(c.ctx, 1, 3, map[string]*string{"cleanup.policy": &compact, "min.insync.replicas": &three}, group.Topic)
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, 3, map[string]*string{"cleanup.policy": &compact, "min.insync.replicas": &three}, group.Topic)
+		c.Must(err)
 		c.write("t", 0, 10)
 		member := c.Client("member", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -174,11 +140,11 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 		next := 0
 		read := func(n int) {
 			t.Helper()
-			ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+			ctx, cancel := context.WithTimeout(c.Ctx, time.Minute)
 			defer cancel()
 			for next < n {
 				fetches := member.PollFetches(ctx)
-				c.must(fetches.Err())
+				c.Must(fetches.Err())
 				fetches.EachRecord(func(r *kgo.Record) {
 					if string(r.Value) != strconv.Itoa(next) {
 						t.Errorf("record %s was read, and %d was to come", r.Value, next)
@@ -188,7 +154,7 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 			}
 		}
 		read(10)
-		c.must(member.CommitUncommittedOffsets(c.ctx))
+		c.Must(member.CommitUncommittedOffsets(c.Ctx))
 		time.Sleep(10 * time.Millisecond) // the followers learn that the commit is below the high watermark
 		id, dead := c.id("t"), c.partition(group.Topic).Leader
 		c.Nodes[dead-1].Kill()
@@ -209,8 +175,8 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond)
 		}
-		offsets, err := c.admin.FetchOffsets(c.ctx, "g")
-		c.must(err)
+		offsets, err := c.Admin.FetchOffsets(c.Ctx, "g")
+		c.Must(err)
 		if o, _ := offsets.Lookup("t", 0); o.At != 10 || o.Err != nil {
 			t.Errorf("the committed offset is %+v", o)
 		}
@@ -233,27 +199,27 @@ func TestGroupBelowTheMinISR(t *testing.T) {
 		}
 
 		c.Nodes[dead-1].Start()
-		c.must(c.AwaitReady(c.ctx))
+		c.Must(c.AwaitReady(c.Ctx))
 		for began := time.Now(); commit(1) != 0; time.Sleep(10 * time.Millisecond) {
 			if time.Since(began) > time.Minute {
 				t.Fatal("a minute after the node is back, commits are refused")
 			}
 		}
-		c.must(member.CommitUncommittedOffsets(c.ctx))
+		c.Must(member.CommitUncommittedOffsets(c.Ctx))
 	})
 }
 
 // Two of three nodes are down, so that nothing can be committed. Groups are read nevertheless, and their members stay when the nodes return.
 func TestGroupWithoutAMajority(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		c.write("t", 0, 10)
 		member := c.Client("member", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		defer member.Close()
-		fetches := member.PollFetches(c.ctx)
-		c.must(fetches.Err())
-		c.must(member.CommitUncommittedOffsets(c.ctx))
+		fetches := member.PollFetches(c.Ctx)
+		c.Must(fetches.Err())
+		c.Must(member.CommitUncommittedOffsets(c.Ctx))
 		id, generation := member.GroupMetadata()
 		topic := c.id("t")
 		found := kmsg.NewPtrFindCoordinatorRequest()
@@ -287,8 +253,8 @@ func TestGroupWithoutAMajority(t *testing.T) {
 				n.Start()
 			}
 		}
-		c.must(c.AwaitReady(c.ctx))
-		c.must(member.CommitUncommittedOffsets(c.ctx))
+		c.Must(c.AwaitReady(c.Ctx))
+		c.Must(member.CommitUncommittedOffsets(c.Ctx))
 		if _, now := member.GroupMetadata(); now != generation {
 			t.Errorf("the group has rebalanced: generation %d after %d", now, generation)
 		}
@@ -297,7 +263,7 @@ func TestGroupWithoutAMajority(t *testing.T) {
 
 // leaderOtherThan waits until another node leads partition 0 of a topic.
 func (c *clientCluster) leaderOtherThan(node int32, topic string) int32 {
-	c.t.Helper()
+	c.T.Helper()
 	for {
 		if p := c.partition(topic); p.Leader >= 0 && p.Leader != node {
 			return p.Leader
@@ -330,7 +296,7 @@ func (r *readers) take() map[int32]int {
 func TestConsumersReadInTheirRack(t *testing.T) {
 	o := testcluster.Options{Racks: []string{"a", "b", "c"}, Properties: map[string]string{"replica.selector.class": config.RackAwareSelector}}
 	onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		leader := c.partition("t").Leader
 		near := leader%3 + 1
 		counts := &readers{by: map[int32]int{}}
@@ -342,8 +308,8 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 			t.Helper()
 			c.write("t", next, n)
 			for end := next + n; next < end; {
-				fetches := k.PollFetches(c.ctx)
-				c.must(fetches.Err())
+				fetches := k.PollFetches(c.Ctx)
+				c.Must(fetches.Err())
 				fetches.EachRecord(func(r *kgo.Record) {
 					if string(r.Value) != strconv.Itoa(next) {
 						t.Errorf("record %s was read, and %d was to come", r.Value, next)

@@ -31,12 +31,12 @@ const corruptRecords = 35
 func withCorruption(t *testing.T, test func(t *testing.T, c *corruptCluster)) {
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, cc *clientCluster) {
 		c := &corruptCluster{clientCluster: cc}
-		_, err := c.admin.CreateTopic(c.ctx, 1, 3, map[string]*string{"segment.bytes": kadm.StringPtr("1048576")}, "t")
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, 3, map[string]*string{"segment.bytes": kadm.StringPtr("1048576")}, "t")
+		c.Must(err)
 		k := c.Client("producer", kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer k.Close()
 		for i := range corruptRecords {
-			c.must(k.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte{byte(i)}, 100_000)}).FirstErr())
+			c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte{byte(i)}, 100_000)}).FirstErr())
 		}
 		c.want = c.content(c.Nodes[0])
 		test(t, c)
@@ -48,16 +48,16 @@ func segmentOf(offset int64) string { return fmt.Sprintf("/data/t-0/%020d.log", 
 // flip changes one bit of the batch at an offset.
 func (c *corruptCluster) flip(n *testcluster.Node, offset, at int64) {
 	f, err := n.Files().OpenReadWrite(segmentOf(offset))
-	c.must(err)
+	c.Must(err)
 	size := int64(record.Batch(c.want).Length())
 	_, err = f.WriteAt([]byte{c.want[offset*size+at] ^ 1}, offset%10*size+at)
-	c.must(errors.Join(err, f.Datasync(), f.Close()))
+	c.Must(errors.Join(err, f.Datasync(), f.Close()))
 }
 
 func (c *corruptCluster) truncate(n *testcluster.Node, offset, size int64) {
 	f, err := n.Files().OpenReadWrite(segmentOf(offset))
-	c.must(err)
-	c.must(errors.Join(f.Truncate(size), f.Close()))
+	c.Must(err)
+	c.Must(errors.Join(f.Truncate(size), f.Close()))
 }
 
 func (c *corruptCluster) content(n *testcluster.Node) (all []byte) {
@@ -77,25 +77,25 @@ func (c *corruptCluster) restartAll(change func()) {
 	_ = c.Stop() // the last nodes have no quorum
 	change()
 	c.Start()
-	c.must(c.AwaitReady(c.ctx))
+	c.Must(c.AwaitReady(c.Ctx))
 }
 
 // consume checks the offset and value of every record from an offset on, except for the lost ones.
 func (c *corruptCluster) consume(from int64, lost ...int64) {
-	c.t.Helper()
+	c.T.Helper()
 	k := c.Client("consumer", kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(from)}}))
 	defer k.Close()
-	ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(c.Ctx, time.Minute)
 	defer cancel()
 	for next := from; next < corruptRecords; {
 		fetches := k.PollFetches(ctx)
-		c.must(fetches.Err())
+		c.Must(fetches.Err())
 		for r := range fetches.RecordsAll() {
 			for slices.Contains(lost, next) {
 				next++
 			}
 			if r.Offset != next || next < corruptRecords && r.Value[0] != byte(next) {
-				c.t.Fatalf("received record %d at offset %d, want offset %d", r.Value[0], r.Offset, next)
+				c.T.Fatalf("received record %d at offset %d, want offset %d", r.Value[0], r.Offset, next)
 			}
 			next++
 		}
@@ -116,22 +116,9 @@ func (c *corruptCluster) readEverywhere() {
 
 func logOf(n *testcluster.Node) *storage.Log { return n.Node().Replicas().Directory().Log("t", 0) }
 
-func (c *clientCluster) total(metric string) (sum float64) {
-	for _, n := range c.Nodes {
-		families, err := n.Series().Gather()
-		c.must(err)
-		for _, f := range families {
-			if f.GetName() == metric {
-				sum += f.GetMetric()[0].GetCounter().GetValue()
-			}
-		}
-	}
-	return sum
-}
-
 func (c *corruptCluster) awaitRepair() {
-	c.t.Helper()
-	wait.For(c.t, "equal replicas", func() error {
+	c.T.Helper()
+	wait.For(c.T, "equal replicas", func() error {
 		c.readEverywhere()
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes {
@@ -156,10 +143,10 @@ func TestRepairCopiesOnlyTheCorruptBatches(t *testing.T) {
 		k := c.Client("impatient", kgo.RecordRetries(0))
 		defer k.Close()
 		for range 20 {
-			c.must(k.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
+			c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
 		}
 		c.awaitRepair()
-		if got, want := c.total("chronik_repair_received_bytes_total"), 3*len(c.want)/corruptRecords; int(got) != want {
+		if got, want := c.Counter("chronik_repair_received_bytes_total"), 3*len(c.want)/corruptRecords; int(got) != want {
 			t.Errorf("the repairs transferred %v bytes, want %d", got, want)
 		}
 		if after := c.partition("t"); after.LeaderEpoch != before.LeaderEpoch {
@@ -170,15 +157,15 @@ func TestRepairCopiesOnlyTheCorruptBatches(t *testing.T) {
 
 // No replica is intact, so copying a whole log would not help.
 func TestRepairAfterARestart(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	for name, corrupt := range map[string]func(c *corruptCluster, n *testcluster.Node, i int64){
 		"base offsets":     func(c *corruptCluster, n *testcluster.Node, i int64) { c.flip(n, 9+10*i, 6) },
 		"leader epochs":    func(c *corruptCluster, n *testcluster.Node, i int64) { c.flip(n, 10*i, 15) },
 		"active segments":  func(c *corruptCluster, n *testcluster.Node, i int64) { c.flip(n, 32+i, 9) },
-		"missing segments": func(c *corruptCluster, n *testcluster.Node, i int64) { c.must(n.Files().Remove(segmentOf(15 * i))) },
+		"missing segments": func(c *corruptCluster, n *testcluster.Node, i int64) { c.Must(n.Files().Remove(segmentOf(15 * i))) },
 		"truncated files":  func(c *corruptCluster, n *testcluster.Node, i int64) { c.truncate(n, 10+10*i, 250_000) },
 		"no log opens": func(c *corruptCluster, n *testcluster.Node, i int64) {
-			c.must(n.Files().Remove(segmentOf(i / 2 * 30)))
+			c.Must(n.Files().Remove(segmentOf(i / 2 * 30)))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -190,7 +177,7 @@ func TestRepairAfterARestart(t *testing.T) {
 				})
 				c.consume(0)
 				c.awaitRepair()
-				if n := c.total("chronik_replication_received_bytes_total"); n > 0 {
+				if n := c.Counter("chronik_replication_received_bytes_total"); n > 0 {
 					t.Errorf("%v bytes were copied again", n)
 				}
 				c.write("t", 0, 1)
@@ -200,7 +187,7 @@ func TestRepairAfterARestart(t *testing.T) {
 }
 
 func TestCopyFromACorruptLeader(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	for name, canRepair := range map[string]bool{"it repairs itself": true, "another replica helps": false} {
 		t.Run(name, func(t *testing.T) {
 			withCorruption(t, func(_ *testing.T, c *corruptCluster) {
@@ -213,7 +200,7 @@ func TestCopyFromACorruptLeader(t *testing.T) {
 				follower.Kill()
 				follower.LoseLog("t", 0)
 				follower.Start()
-				wait.For(c.t, "the copy", func() error {
+				wait.For(c.T, "the copy", func() error {
 					if time.Sleep(time.Second); !bytes.Equal(c.content(follower), c.want) {
 						return errors.New("it differs")
 					}
@@ -227,10 +214,10 @@ func TestCopyFromACorruptLeader(t *testing.T) {
 }
 
 func TestOnlyRecordsWithoutACopyAreLost(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	withCorruption(t, func(t *testing.T, c *corruptCluster) {
 		c.restartAll(func() {
-			c.must(c.Nodes[0].Files().Remove(segmentOf(10)))
+			c.Must(c.Nodes[0].Files().Remove(segmentOf(10)))
 			for i, n := range c.Nodes[1:] {
 				c.flip(n, int64(13+i), 200)
 				c.flip(n, int64(14+i), 200)
@@ -251,13 +238,13 @@ func TestOnlyRecordsWithoutACopyAreLost(t *testing.T) {
 
 		// The operator accepts the loss on one node, and the others follow.
 		n := c.Nodes[1]
-		c.must(n.Stop())
+		c.Must(n.Stop())
 		found, err := storage.FindDamage(n.Files(), "/data", "t-0")
-		c.must(err)
-		c.must(found[0].Repair(n.Files(), "/data"))
+		c.Must(err)
+		c.Must(found[0].Repair(n.Files(), "/data"))
 		c.want = c.content(n)
 		n.Start()
-		c.must(c.AwaitReady(c.ctx))
+		c.Must(c.AwaitReady(c.Ctx))
 		c.awaitRepair()
 		c.consume(0, 14)
 	})

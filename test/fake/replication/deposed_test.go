@@ -29,7 +29,7 @@ func (c *clientCluster) cutFromPeers(id int32) {
 // successor waits until another node knows that it leads a partition.
 func (c *clientCluster) successor(old int32, topic string, partition int32) int32 {
 	for ; ; time.Sleep(time.Millisecond) {
-		c.must(c.ctx.Err())
+		c.Must(c.Ctx.Err())
 		for _, n := range c.Nodes {
 			if n.ID != old && n.Node().Image().TopicByName(topic).Partitions[partition].Leader == n.ID {
 				return n.ID
@@ -39,9 +39,9 @@ func (c *clientCluster) successor(old int32, topic string, partition int32) int3
 }
 
 func (c *clientCluster) wantError(what string, got, want error) {
-	c.t.Helper()
+	c.T.Helper()
 	if !errors.Is(got, want) {
-		c.t.Errorf("%s: error %v, want %v", what, got, want)
+		c.T.Errorf("%s: error %v, want %v", what, got, want)
 	}
 }
 
@@ -55,9 +55,9 @@ func (c *offsetsCluster) commitAtSuccessor(id string, offset int64) {
 }
 
 func TestAnIsolatedCoordinatorReturnsNoState(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
-		c.must(c.commit("g", 10))
+		c.Must(c.commit("g", 10))
 		c.cutFromPeers(c.coordinator)
 		c.commitAtSuccessor("g", 20)
 		_, err := c.fetch("g")
@@ -74,7 +74,7 @@ func TestAnIsolatedCoordinatorReturnsNoState(t *testing.T) {
 
 // A planned election does not wait for the lease of the old coordinator, which here is slow to store the result.
 func TestACoordinatorThatMissesAnElectionReturnsNoState(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		controller, _ := c.Nodes[0].Node().Image().Controller()
 		old, third := controller%3+1, (controller+1)%3+1
@@ -84,13 +84,13 @@ func TestACoordinatorThatMissesAnElectionReturnsNoState(t *testing.T) {
 				Topic: group.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
 			}}
 			resp := ask[*kmsg.AlterPartitionAssignmentsResponse](c.clientCluster, controller, req)
-			c.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+			c.Must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 		}
 		prefer(old, controller, third)
 		ask[*kmsg.ElectLeadersResponse](c.clientCluster, controller, kmsg.NewPtrElectLeadersRequest())
 		time.Sleep(time.Second)
 		c.coordinator = old
-		c.must(c.commit("g", 10))
+		c.Must(c.commit("g", 10))
 
 		c.Node(old).OnRaftWrite(func() error { time.Sleep(250 * time.Millisecond); return nil })
 		moved := make(chan struct{})
@@ -107,21 +107,21 @@ func TestACoordinatorThatMissesAnElectionReturnsNoState(t *testing.T) {
 
 // In transaction version 1, the commit of the next transaction looks like a repetition to the old coordinator.
 func TestAnIsolatedCoordinatorAcknowledgesNoRepeatedCommit(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		p := c.producer(4)
 		defer p.client.Close()
-		c.must(p.send(1))
+		c.Must(p.send(1))
 		p.end(true)
 		topic := c.Nodes[0].Node().Image().TopicByName(metadata.TransactionStateTopic)
 		old := topic.Partitions[coordinator.PartitionFor("txn", int32(len(topic.Partitions)))].Leader
 		repeat := func() error {
 			req := &kmsg.EndTxnRequest{TransactionalID: "txn", ProducerID: p.id, ProducerEpoch: p.epoch, Commit: true}
-			resp, err := req.RequestWith(c.ctx, p.client.Broker(int(old)))
-			c.must(err)
+			resp, err := req.RequestWith(c.Ctx, p.client.Broker(int(old)))
+			c.Must(err)
 			return kerr.ErrorForCode(resp.ErrorCode)
 		}
-		c.must(repeat())
+		c.Must(repeat())
 		c.cutFromPeers(old)
 		c.wantError("EndTxn", repeat(), kerr.NotCoordinator)
 	})
@@ -129,20 +129,20 @@ func TestAnIsolatedCoordinatorAcknowledgesNoRepeatedCommit(t *testing.T) {
 
 // The deadline, in fake time, is far below the clients' request timeouts and metadata age.
 func TestClientsLeaveAnIsolatedLeader(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		leader := c.Node(c.partition("t").Leader)
 		k := c.Client("client", kgo.SeedBrokers(leader.Addr()))
 		defer k.Close()
 		reader := c.Client("consumer", kgo.SeedBrokers(leader.Addr()), kgo.ConsumeTopics("t"))
 		defer reader.Close()
 		roundTrip := func() {
-			ctx, cancel := context.WithTimeout(c.ctx, 2500*time.Millisecond)
+			ctx, cancel := context.WithTimeout(c.Ctx, 2500*time.Millisecond)
 			defer cancel()
-			c.must(k.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
-			c.must(reader.PollFetches(ctx).Err())
-			c.must(ctx.Err())
+			c.Must(k.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
+			c.Must(reader.PollFetches(ctx).Err())
+			c.Must(ctx.Err())
 		}
 		roundTrip()
 		c.cutFromPeers(leader.ID)
@@ -158,12 +158,12 @@ func TestClientsLeaveAnIsolatedLeader(t *testing.T) {
 		}
 		rescuer := c.Client("rescuer", kgo.SeedBrokers(leader.Addr()), kgo.ConsumeTopics("t"))
 		defer rescuer.Close()
-		c.must(rescuer.PollFetches(c.ctx).Err())
+		c.Must(rescuer.PollFetches(c.Ctx).Err())
 	})
 }
 
 func TestACoordinatorOverridesAnEpochFromAnAdminClient(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		p := c.producer(5)
 		defer p.client.Close()
@@ -172,8 +172,8 @@ func TestACoordinatorOverridesAnEpochFromAnAdminClient(t *testing.T) {
 			Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: group.Topic, Partitions: []int32{0}}},
 		}}}
 		resp := ask[*kmsg.WriteTxnMarkersResponse](c.clientCluster, c.coordinator, req)
-		c.must(kerr.ErrorForCode(resp.Markers[0].Topics[0].Partitions[0].ErrorCode))
-		c.must(p.send(7))
+		c.Must(kerr.ErrorForCode(resp.Markers[0].Topics[0].Partitions[0].ErrorCode))
+		c.Must(p.send(7))
 		p.end(true)
 		c.wantStable(7, nil)
 	})

@@ -31,8 +31,8 @@ func (c *cluster) writeOn() (stop func() (n int, longest time.Duration)) {
 				return
 			case <-time.After(5 * time.Millisecond):
 			}
-			if err := k.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Value: []byte(strconv.Itoa(n))}).FirstErr(); err != nil {
-				c.t.Errorf("record %d: %v", n, err)
+			if err := k.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Value: []byte(strconv.Itoa(n))}).FirstErr(); err != nil {
+				c.T.Errorf("record %d: %v", n, err)
 				return
 			}
 			n++
@@ -49,16 +49,16 @@ func (c *cluster) writeOn() (stop func() (n int, longest time.Duration)) {
 
 // whole demands that the partition has these records once and in order.
 func (c *cluster) whole(n int) {
-	c.t.Helper()
+	c.T.Helper()
 	for i, value := range c.read(0, n) {
 		if value != strconv.Itoa(i) {
-			c.t.Fatalf("record %d is %s", i, value)
+			c.T.Fatalf("record %d is %s", i, value)
 		}
 	}
 }
 
 func (c *cluster) leader() *testcluster.Node {
-	c.t.Helper()
+	c.T.Helper()
 	c.look()
 	return c.Nodes[c.topic.Partitions[0].Leader-1]
 }
@@ -78,7 +78,7 @@ func TestDiskErrorsAreFailovers(t *testing.T) {
 			t.Errorf("node %d still leads", first.ID)
 		}
 		c.awaitISR(0, 3)
-		c.must(second.Disk().RemoveAll("/data/orders-0"))
+		c.Must(second.Disk().RemoveAll("/data/orders-0"))
 		time.Sleep(3 * time.Second)
 		if c.leader() == second {
 			t.Errorf("node %d still leads", second.ID)
@@ -159,13 +159,13 @@ func TestAllDisksAreSlow(t *testing.T) {
 // flush seldom. The busy one is not better off for that.
 func TestAllDisksHangOnce(t *testing.T) {
 	threeNodes(t, nil, nil, func(t *testing.T, c *cluster) {
-		_, err := c.admin.CreateTopic(c.ctx, 1, 1, nil, "busy")
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, 1, nil, "busy")
+		c.Must(err)
 		k := c.Client("client", kgo.ProducerLinger(0))
 		defer k.Close()
 		write := func(topic string, n int) {
 			for range n {
-				c.must(k.ProduceSync(c.ctx, &kgo.Record{Topic: topic}).FirstErr())
+				c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: topic}).FirstErr())
 			}
 		}
 		write("orders", 1)
@@ -209,7 +209,7 @@ func TestAFollowerIsCutOffWhileAllDisksAreSlow(t *testing.T) {
 						return
 					default:
 					}
-					if err := k.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Partition: p, Value: []byte("x")}).FirstErr(); err != nil {
+					if err := k.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Partition: p, Value: []byte("x")}).FirstErr(); err != nil {
 						t.Errorf("partition %d, record %d: %v", p, n, err)
 					}
 				}
@@ -240,7 +240,7 @@ func TestNearlyFullDisks(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		c.look()
-		refused := c.produce(c.k, 0, time.Second, "refused", nil)
+		refused := c.produce(c.Kafka, 0, time.Second, "refused", nil)
 		c.expect("without space", refused, kerr.KafkaStorageError, -1)
 		if name := fmt.Sprintf("the disk of node %d is nearly full", c.topic.Partitions[0].Leader); refused.ErrorMessage == nil || !strings.Contains(*refused.ErrorMessage, name) {
 			t.Errorf("the client is told %v", refused.ErrorMessage)
@@ -250,6 +250,6 @@ func TestNearlyFullDisks(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		c.look()
-		c.expect("with space", c.produce(c.k, 0, time.Second, "a", nil), nil, int64(n))
+		c.expect("with space", c.produce(c.Kafka, 0, time.Second, "a", nil), nil, int64(n))
 	})
 }

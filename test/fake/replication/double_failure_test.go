@@ -20,7 +20,7 @@ func TestLosingBothReplicasNeedsAnUncleanElection(t *testing.T) {
 		second.Kill()
 		second.LoseLog(orders, 0) // its deletion may be pending
 		snapshot := second.Snapshot()
-		s.start(second)
+		s.StartNodes(second)
 		s.place(1, 2)
 		s.write(10)
 
@@ -32,22 +32,22 @@ func TestLosingBothReplicasNeedsAnUncleanElection(t *testing.T) {
 		s.await("node 2 is alone in the ISR", func(p kadm.PartitionDetail) bool { return slices.Equal(p.ISR, []int32{2}) })
 		second.Kill()
 		second.Restore(snapshot)
-		s.start(second)
+		s.StartNodes(second)
 		time.Sleep(5 * time.Second)
 		first.HealDisk()
 
 		time.Sleep(time.Minute)
 		p := first.Node().Image().TopicByName(orders).Partitions[0]
 		if p.Leader != 2 || !p.Recovering || !slices.Equal(p.ISR, []int32{2}) {
-			s.t.Fatalf("the partition does not wait for node 2's log: %+v", *p)
+			s.T.Fatalf("the partition does not wait for node 2's log: %+v", *p)
 		}
 
 		second.Kill()
 		s.await("no leader", func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
 		if err := s.elect(0); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
-		s.start(second)
+		s.StartNodes(second)
 		s.await("both replicas are in the ISR", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 2 })
 		s.write(1)
 	})

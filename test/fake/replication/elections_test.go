@@ -1,15 +1,14 @@
 package replication
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,90 +24,82 @@ const orders = "orders"
 
 // shop is a cluster of three nodes with a topic of three replicas, and a client that writes numbers to each of its partitions.
 type shop struct {
-	*testcluster.Cluster
-	t       *testing.T
-	ctx     context.Context
-	k       *kgo.Client
+	*testcluster.Fixture
 	written []int // by partition
+}
+
+// newShop returns a shop whose nodes are not running yet.
+func newShop(t *testing.T, o testcluster.Options, partitions int) *shop {
+	o.Flush, o.RaftWrite = time.Millisecond, time.Millisecond
+	properties := map[string]string{"offsets.topic.num.partitions": "2"}
+	maps.Copy(properties, o.Properties)
+	o.Properties = properties
+	return &shop{Fixture: testcluster.NewFixture(t, o), written: make([]int, partitions)}
+}
+
+// open starts the first nodes and creates the topic.
+func (s *shop) open(nodes []*testcluster.Node, configs map[string]*string) {
+	s.T.Helper()
+	s.StartNodes(nodes...)
+	_, err := s.Admin.CreateTopic(s.Ctx, int32(len(s.written)), -1, configs, orders)
+	s.Must(err)
 }
 
 // inShop runs f in a bubble.
 func inShop(t *testing.T, partitions int, configs map[string]*string, f func(s *shop)) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		defer cancel()
-		c := testcluster.New(t, testcluster.Options{
-			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 2)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
-			Properties: map[string]string{"offsets.topic.num.partitions": "2"},
-		})
-		defer c.Close()
-		s := &shop{Cluster: c, t: t, ctx: ctx, written: make([]int, partitions)}
-		s.start(c.Nodes...)
-		s.k = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		defer s.k.Close()
-		if _, err := kadm.NewClient(s.k).CreateTopic(ctx, int32(partitions), -1, configs, orders); err != nil {
-			t.Fatal(err)
-		}
+	testcluster.Run(t, func(t *testing.T) {
+		s := newShop(t, testcluster.Options{Nodes: 3, Rand: rand.New(rand.NewPCG(1, 2)), Timeout: 2 * time.Minute}, partitions)
+		s.open(s.Nodes, configs)
 		f(s)
 	})
 }
 
-func (s *shop) start(nodes ...*testcluster.Node) {
-	s.t.Helper()
-	for _, n := range nodes {
-		n.Start()
-	}
-	if err := s.AwaitReady(s.ctx); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
 // move asks for other replicas of the partitions from 0 on.
 func (s *shop) move(replicas ...[]int32) {
-	s.t.Helper()
+	s.T.Helper()
 	var req kadm.AlterPartitionAssignmentsReq
 	for p, list := range replicas {
 		req.Assign(orders, int32(p), list)
 	}
-	if answers, err := kadm.NewClient(s.k).AlterPartitionAssignments(s.ctx, req); err != nil || answers.Error() != nil {
-		s.t.Fatal(err, answers.Error())
+	if answers, err := s.Admin.AlterPartitionAssignments(s.Ctx, req); err != nil || answers.Error() != nil {
+		s.T.Fatal(err, answers.Error())
 	}
 }
 
 // elect has any replica of partition p lead that is alive.
 func (s *shop) elect(p int32) error {
-	s.t.Helper()
+	s.T.Helper()
 	var set kadm.TopicsSet
 	set.Add(orders, p)
-	answers, err := kadm.NewClient(s.k).ElectLeaders(s.ctx, kadm.ElectLiveReplica, set)
+	answers, err := s.Admin.ElectLeaders(s.Ctx, kadm.ElectLiveReplica, set)
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	return answers[orders][p].Err
 }
 
 // place moves the first partition to two nodes.
 func (s *shop) place(a, b int32) {
-	s.t.Helper()
+	s.T.Helper()
 	s.move([]int32{a, b})
 	s.await("two replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 2 && len(p.ISR) == 2 })
 }
 
 // write writes n numbers to each partition.
 func (s *shop) write(n int) {
-	s.t.Helper()
+	s.T.Helper()
 	for p := range s.written {
 		for range n {
 			r := &kgo.Record{Topic: orders, Partition: int32(p), Value: []byte(strconv.Itoa(s.written[p]))}
 			acked := make(chan error, 1)
-			s.k.Produce(s.ctx, r, func(_ *kgo.Record, err error) { acked <- err })
+			s.Kafka.Produce(s.Ctx, r, func(_ *kgo.Record, err error) { acked <- err })
 			select {
 			case err := <-acked:
 				if err != nil {
-					s.t.Fatalf("partition %d: %v", p, err)
+					s.T.Fatalf("partition %d: %v", p, err)
 				}
-			case <-s.ctx.Done(): // an idempotent record that may have arrived is not given up
-				s.t.Fatalf("partition %d takes no records", p)
+			case <-s.Ctx.Done(): // an idempotent record that may have arrived is not given up
+				s.T.Fatalf("partition %d takes no records", p)
 			}
 			s.written[p]++
 		}
@@ -117,18 +108,18 @@ func (s *shop) write(n int) {
 
 // checkAll fails if a number is missing, or not in its place.
 func (s *shop) checkAll() {
-	s.t.Helper()
+	s.T.Helper()
 	reader := s.Client("client", kgo.ConsumeTopics(orders), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer reader.Close()
 	read := make([]int, len(s.written))
 	for !slices.Equal(read, s.written) {
-		fetches := reader.PollFetches(s.ctx)
+		fetches := reader.PollFetches(s.Ctx)
 		if err := fetches.Err(); err != nil {
-			s.t.Fatalf("of %v read %v: %v", s.written, read, err)
+			s.T.Fatalf("of %v read %v: %v", s.written, read, err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if string(r.Value) != strconv.Itoa(read[r.Partition]) {
-				s.t.Fatalf("partition %d has %s in the place of %d", r.Partition, r.Value, read[r.Partition])
+				s.T.Fatalf("partition %d has %s in the place of %d", r.Partition, r.Value, read[r.Partition])
 			}
 			read[r.Partition]++
 		})
@@ -137,9 +128,9 @@ func (s *shop) checkAll() {
 
 // await waits until ok is true of all partitions.
 func (s *shop) await(what string, ok func(kadm.PartitionDetail) bool) {
-	s.t.Helper()
+	s.T.Helper()
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		topics, err := kadm.NewClient(s.k).ListTopics(s.ctx, orders)
+		topics, err := s.Admin.ListTopics(s.Ctx, orders)
 		if err == nil && len(topics[orders].Partitions) == len(s.written) {
 			wrong := 0
 			for _, p := range topics[orders].Partitions {
@@ -148,34 +139,18 @@ func (s *shop) await(what string, ok func(kadm.PartitionDetail) bool) {
 				}
 			}
 			if wrong == 0 {
-				s.t.Logf("%s after %v", what, time.Since(began))
+				s.T.Logf("%s after %v", what, time.Since(began))
 				return
 			}
 		}
 		if time.Since(began) > time.Minute {
-			s.t.Fatalf("not within a minute: %s: %v, %v", what, topics, err)
+			s.T.Fatalf("not within a minute: %s: %v, %v", what, topics, err)
 		}
 	}
 }
 
 // unclean returns how many unclean elections the running nodes have made.
-func (s *shop) unclean() (n float64) {
-	for _, node := range s.Nodes {
-		if !node.Running() {
-			continue
-		}
-		families, err := node.Series().Gather()
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		for _, f := range families {
-			if f.GetName() == "chronik_controller_unclean_elections_total" {
-				n += f.GetMetric()[0].GetCounter().GetValue()
-			}
-		}
-	}
-	return n
-}
+func (s *shop) unclean() float64 { return s.Counter("chronik_controller_unclean_elections_total") }
 
 // A node that was away leads its partitions again by itself.
 func TestPreferredLeadersReturn(t *testing.T) {
@@ -184,7 +159,7 @@ func TestPreferredLeadersReturn(t *testing.T) {
 		for _, n := range s.Nodes {
 			n.Kill()
 			s.write(1)
-			s.start(n)
+			s.StartNodes(n)
 			s.await(fmt.Sprintf("every partition is led by its first replica again, of node %d,", n.ID), preferred)
 		}
 		s.checkAll()
@@ -197,15 +172,17 @@ func TestTwoNodesServeAfterAPowerCut(t *testing.T) {
 	one := "1"
 	for _, configs := range []map[string]*string{nil, {"min.insync.replicas": &one}} {
 		for away := range 3 {
-			inShop(t, 3, configs, func(s *shop) {
-				s.write(20)
-				s.PowerLoss()
-				s.start(append(slices.Clone(s.Nodes[:away]), s.Nodes[away+1:]...)...)
-				s.write(1)
-				s.checkAll()
-				if n := s.unclean(); n != 0 {
-					s.t.Errorf("%v unclean elections", n)
-				}
+			t.Run(fmt.Sprintf("default-min-isr=%t,away=%d", configs == nil, away+1), func(t *testing.T) {
+				inShop(t, 3, configs, func(s *shop) {
+					s.write(20)
+					s.PowerLoss()
+					s.StartNodes(append(slices.Clone(s.Nodes[:away]), s.Nodes[away+1:]...)...)
+					s.write(1)
+					s.checkAll()
+					if n := s.unclean(); n != 0 {
+						s.T.Errorf("%v unclean elections", n)
+					}
+				})
 			})
 		}
 	}
@@ -220,23 +197,23 @@ func TestAStartOnAFullDiskIsNotedLater(t *testing.T) {
 		n.Kill()
 		n.Start()
 		full := n.Disk().Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "registration*", Err: syscall.ENOSPC})
-		s.start()
+		s.StartNodes()
 		if full.Fired() == 0 {
-			s.t.Fatal("nothing was refused for lack of space: the test shows nothing")
+			s.T.Fatal("nothing was refused for lack of space: the test shows nothing")
 		}
 		full.Heal()
 		time.Sleep(2 * time.Second)
 		s.await("all replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 		s.PowerLoss()
-		s.start(s.Nodes[0], n)
+		s.StartNodes(s.Nodes[0], n)
 		ready := time.Now()
 		s.write(1)
 		if waited := time.Since(ready); waited > 5*time.Second {
-			s.t.Errorf("written to after %v", waited)
+			s.T.Errorf("written to after %v", waited)
 		}
 		s.checkAll()
 		if n := s.unclean(); n != 0 {
-			s.t.Errorf("%v unclean elections", n)
+			s.T.Errorf("%v unclean elections", n)
 		}
 	})
 }
@@ -248,11 +225,11 @@ func TestLongestLogLeadsAfterAPowerCut(t *testing.T) {
 		s.write(20)
 		time.Sleep(time.Second) // it is on the disks by then
 		s.PowerLoss()
-		s.start(s.Nodes...)
+		s.StartNodes(s.Nodes...)
 		s.write(1)
 		s.checkAll()
 		if n := s.unclean(); n != 3 {
-			s.t.Errorf("%v unclean elections of 3 partitions", n)
+			s.T.Errorf("%v unclean elections of 3 partitions", n)
 		}
 	})
 }
@@ -262,7 +239,7 @@ func TestLongestLogLeadsAfterAPowerCut(t *testing.T) {
 func TestSnapshotOfADiskDoesNotLead(t *testing.T) {
 	stop := func(s *shop) {
 		if err := s.Stop(); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 	}
 	for _, tt := range []struct {
@@ -272,9 +249,9 @@ func TestSnapshotOfADiskDoesNotLead(t *testing.T) {
 	}{
 		{"the node was started again", func(s *shop) {
 			if err := s.Nodes[2].Stop(); err != nil {
-				s.t.Fatal(err)
+				s.T.Fatal(err)
 			}
-			s.start(s.Nodes[2])
+			s.StartNodes(s.Nodes[2])
 			s.await("all replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 			s.write(10)
 			s.Kill()
@@ -297,11 +274,11 @@ func TestSnapshotOfADiskDoesNotLead(t *testing.T) {
 						n.Start()
 					}
 				}
-				s.start()
+				s.StartNodes()
 				s.write(1)
 				s.checkAll()
 				if n := s.unclean(); n != 0 {
-					s.t.Errorf("%v unclean elections", n)
+					s.T.Errorf("%v unclean elections", n)
 				}
 			})
 		})
@@ -321,14 +298,14 @@ func TestInterruptedStopKeepsTheLogs(t *testing.T) {
 			}
 			then := n.Snapshot()
 			if err := <-stopped; err != nil {
-				s.t.Fatal(err)
+				s.T.Fatal(err)
 			}
 			n.Restore(then)
 		},
 		"its disk is full": func(s *shop, n *testcluster.Node) {
 			full := n.Disk().Inject(vfs.Rule{Ops: vfs.OpWrite | vfs.OpCreate | vfs.OpMkdir | vfs.OpPreallocate, Err: syscall.ENOSPC})
 			if err := n.Stop(); err == nil {
-				s.t.Error("nothing was written at the stop: the test shows nothing")
+				s.T.Error("nothing was written at the stop: the test shows nothing")
 			}
 			full.Heal()
 		},
@@ -341,11 +318,11 @@ func TestInterruptedStopKeepsTheLogs(t *testing.T) {
 				stop(s, n)
 				other.Kill()
 				other.LoseLog(orders, 0)
-				s.start(other, n)
+				s.StartNodes(other, n)
 				s.write(1)
 				s.checkAll()
 				if n := s.unclean(); n != 0 {
-					s.t.Errorf("%v unclean elections", n)
+					s.T.Errorf("%v unclean elections", n)
 				}
 			})
 		})
@@ -358,15 +335,15 @@ func TestTheOnlyOneToReturnLeadsLater(t *testing.T) {
 		s.place(1, 2)
 		s.write(10)
 		s.Kill()
-		s.start(s.Nodes[1:]...)
+		s.StartNodes(s.Nodes[1:]...)
 		returned := time.Now()
 		s.write(1)
 		if waited := time.Since(returned); waited < 25*time.Second || waited > 40*time.Second {
-			s.t.Errorf("it leads after %v", waited)
+			s.T.Errorf("it leads after %v", waited)
 		}
 		s.checkAll()
 		if n := s.unclean(); n != 1 {
-			s.t.Errorf("%v unclean elections of 1 partition", n)
+			s.T.Errorf("%v unclean elections of 1 partition", n)
 		}
 	})
 }
@@ -399,20 +376,20 @@ func TestTheLastCompleteLogIsGivenUp(t *testing.T) {
 		first.Disk().Inject(vfs.Rule{Ops: vfs.OpSync | vfs.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO})
 		once := s.Client("client", kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
 		defer once.Close()
-		if err := once.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte("not written")}).FirstErr(); err == nil {
-			s.t.Error("the log takes a record: the test shows nothing")
+		if err := once.ProduceSync(s.Ctx, &kgo.Record{Topic: orders, Value: []byte("not written")}).FirstErr(); err == nil {
+			s.T.Error("the log takes a record: the test shows nothing")
 		}
-		s.start(second)
+		s.StartNodes(second)
 		if err := s.elect(0); !errors.Is(err, kerr.ElectionNotNeeded) {
-			s.t.Errorf("an election beside the leader that lives: %v", err)
+			s.T.Errorf("an election beside the leader that lives: %v", err)
 		}
 		first.Kill()
 		s.await("nobody leads", func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
 		if err := s.elect(0); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 		s.write(10)
-		s.start(first)
+		s.StartNodes(first)
 		s.await("both replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 2 && p.Leader > 0 })
 		s.checkAll()
 	})
@@ -435,11 +412,11 @@ func TestFailedFlushThatNobodyHasHeardOf(t *testing.T) {
 		bad.DropCache()
 		bad.Start()
 		time.Sleep(time.Second) // it is the first one to register
-		s.start(s.Nodes...)
+		s.StartNodes(s.Nodes...)
 		s.write(1)
 		s.checkAll()
 		if n := s.unclean(); n != 0 {
-			s.t.Errorf("%v unclean elections", n)
+			s.T.Errorf("%v unclean elections", n)
 		}
 	})
 }

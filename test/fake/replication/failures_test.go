@@ -15,8 +15,8 @@ import (
 // to do so for a partition of which it has the only replica.
 func TestABrokerThatIsCutOff(t *testing.T) {
 	threeNodes(t, nil, nil, func(t *testing.T, c *cluster) {
-		_, err := c.admin.CreateTopic(c.ctx, 3, 1, nil, "alone")
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 3, 1, nil, "alone")
+		c.Must(err)
 		time.Sleep(time.Second)
 		c.look()
 		cut := c.Nodes[c.topic.Partitions[0].Leader-1]
@@ -29,10 +29,10 @@ func TestABrokerThatIsCutOff(t *testing.T) {
 		k := c.Client("client", kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer k.Close()
 		produce := func(topic string, partition int32) error {
-			return k.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Partition: partition, Value: []byte("x")}).FirstErr()
+			return k.ProduceSync(c.Ctx, &kgo.Record{Topic: topic, Partition: partition, Value: []byte("x")}).FirstErr()
 		}
-		c.must(produce("orders", 0))
-		c.must(produce("alone", alone))
+		c.Must(produce("orders", 0))
+		c.Must(produce("alone", alone))
 		for _, n := range c.Nodes {
 			if n != cut {
 				c.Net.Between(cut.Name, n.Name, vnet.Cut)
@@ -66,7 +66,7 @@ func TestRollingRestart(t *testing.T) {
 						return
 					case <-time.After(5 * time.Millisecond):
 					}
-					if err := k.ProduceSync(c.ctx, &kgo.Record{Topic: "orders", Partition: p, Value: []byte("x")}).FirstErr(); err != nil {
+					if err := k.ProduceSync(c.Ctx, &kgo.Record{Topic: "orders", Partition: p, Value: []byte("x")}).FirstErr(); err != nil {
 						t.Errorf("partition %d: %v", p, err)
 					}
 					longest = max(longest, time.Since(last))
@@ -75,10 +75,10 @@ func TestRollingRestart(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			time.Sleep(2 * time.Second)
-			c.must(n.Stop())
+			c.Must(n.Stop())
 			time.Sleep(time.Second)
 			n.Start()
-			c.must(c.AwaitReady(c.ctx))
+			c.Must(c.AwaitReady(c.Ctx))
 		}
 		close(stop)
 		for range 3 {

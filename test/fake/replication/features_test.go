@@ -1,10 +1,8 @@
 package replication
 
 import (
-	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,19 +14,9 @@ import (
 
 // Kafka's feature of eligible leader replicas is on where partitions may have several replicas, and changes with metadata.version alone.
 func TestEligibleLeaderReplicasAreAFeature(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		c := testcluster.New(t, testcluster.Options{Nodes: 1})
-		defer c.Close()
-		c.Start()
-		if err := c.AwaitReady(ctx); err != nil {
-			t.Fatal(err)
-		}
-		k := c.Client("client")
-		defer k.Close()
-		admin := kadm.NewClient(k)
-		answers, err := admin.ApiVersions(ctx)
+	testcluster.Run(t, func(t *testing.T) {
+		c := testcluster.StartFixture(t, testcluster.Options{Timeout: time.Minute})
+		answers, err := c.Admin.ApiVersions(c.Ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +39,7 @@ func TestEligibleLeaderReplicasAreAFeature(t *testing.T) {
 			how   int8
 			want  error
 		}{{1, 1, nil}, {1, 2, nil}, {0, 2, kerr.InvalidUpdateVersion}, {0, 3, kerr.InvalidUpdateVersion}, {2, 1, kerr.InvalidUpdateVersion}} {
-			answer, err := admin.UpdateFeatures(ctx, false, kadm.FeatureUpdate{Feature: metadata.ELRVersion, MaxVersionLevel: change.level, UpgradeType: change.how})
+			answer, err := c.Admin.UpdateFeatures(c.Ctx, false, kadm.FeatureUpdate{Feature: metadata.ELRVersion, MaxVersionLevel: change.level, UpgradeType: change.how})
 			if err == nil {
 				err = answer.Error()
 			}

@@ -16,9 +16,9 @@ import (
 
 // offsetsReplicas returns how many replicas in sync the partitions of __consumer_offsets have at least; 0 without the topic.
 func (c *clientCluster) offsetsReplicas() int {
-	c.t.Helper()
-	topics, err := c.admin.ListTopics(c.ctx, group.Topic)
-	c.must(err)
+	c.T.Helper()
+	topics, err := c.Admin.ListTopics(c.Ctx, group.Topic)
+	c.Must(err)
 	least := 0
 	for i, p := range topics[group.Topic].Partitions.Sorted() {
 		if n := min(len(p.Replicas), len(p.ISR)); i == 0 || n < least {
@@ -31,17 +31,17 @@ func (c *clientCluster) offsetsReplicas() int {
 // The offsets of groups in a cluster that was upgraded are on one node each. They get copies while the groups go on.
 func TestOffsetsOfGroupsGetCopies(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		compact := "compact"
-		_, err := c.admin.CreateTopic(c.ctx, 12, 1, map[string]*string{"cleanup.policy": &compact}, group.Topic)
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 12, 1, map[string]*string{"cleanup.policy": &compact}, group.Topic)
+		c.Must(err)
 		groups := []string{"a", "b", "c", "d", "e"}
 		commit := func(at int64) {
 			t.Helper()
 			for _, g := range groups {
 				offsets := kadm.Offsets{}
 				offsets.AddOffset("t", 0, at, -1)
-				answers, err := c.admin.CommitOffsets(c.ctx, g, offsets)
+				answers, err := c.Admin.CommitOffsets(c.Ctx, g, offsets)
 				if err == nil {
 					err = answers.Error()
 				}
@@ -63,14 +63,14 @@ func TestOffsetsOfGroupsGetCopies(t *testing.T) {
 		time.Sleep(time.Second)
 		k := c.Client("another") // one that does not remember a coordinator on that node
 		defer k.Close()
-		c.admin = kadm.NewClient(k)
+		c.Admin = kadm.NewClient(k)
 		for _, g := range groups {
-			offsets, err := c.admin.FetchOffsets(c.ctx, g)
+			offsets, err := c.Admin.FetchOffsets(c.Ctx, g)
 			for began := time.Now(); err != nil && time.Since(began) < 10*time.Second; { // the client may ask the dead node first
 				time.Sleep(100 * time.Millisecond)
-				offsets, err = c.admin.FetchOffsets(c.ctx, g)
+				offsets, err = c.Admin.FetchOffsets(c.Ctx, g)
 			}
-			c.must(err)
+			c.Must(err)
 			if o, _ := offsets.Lookup("t", 0); o.At != at-1 {
 				t.Errorf("group %s is at %d after the loss of a node, and %d was committed", g, o.At, at-1)
 			}
@@ -87,18 +87,18 @@ func TestOffsetsTopicOfANewCluster(t *testing.T) {
 		c.Nodes[2].Start()
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("t", 0, 1, -1)
-		c.topic("t")
-		_, err := c.admin.CommitOffsets(c.ctx, "g", offsets)
-		c.must(err)
+		c.CreateTopic("t", 1, 3)
+		_, err := c.Admin.CommitOffsets(c.Ctx, "g", offsets)
+		c.Must(err)
 		c.Nodes[1].Start()
-		c.must(c.AwaitReady(c.ctx))
+		c.Must(c.AwaitReady(c.Ctx))
 		for began := time.Now(); c.offsetsReplicas() < 3; time.Sleep(10 * time.Millisecond) {
 			if time.Since(began) > time.Minute {
 				t.Fatal("no three replicas within a minute")
 			}
 		}
-		topics, err := c.admin.ListTopics(c.ctx, group.Topic)
-		c.must(err)
+		topics, err := c.Admin.ListTopics(c.Ctx, group.Topic)
+		c.Must(err)
 		for _, p := range topics[group.Topic].Partitions {
 			if slices.Sort(p.Replicas); !slices.Equal(p.Replicas, []int32{1, 2, 3}) {
 				t.Errorf("partition %d has the replicas %v", p.Partition, p.Replicas)
@@ -112,24 +112,24 @@ func TestOffsetsOfGroupsLeaveANode(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("t", 0, 1, -1)
-		c.topic("t")
-		_, err := c.admin.CommitOffsets(c.ctx, "g", offsets)
-		c.must(err)
+		c.CreateTopic("t", 1, 3)
+		_, err := c.Admin.CommitOffsets(c.Ctx, "g", offsets)
+		c.Must(err)
 		for began := time.Now(); c.offsetsReplicas() < 3; time.Sleep(10 * time.Millisecond) {
 			if time.Since(began) > time.Minute {
 				t.Fatal("no three replicas within a minute")
 			}
 		}
 		time.Sleep(5 * time.Second)
-		topics, err := c.admin.ListTopics(c.ctx, group.Topic)
-		c.must(err)
+		topics, err := c.Admin.ListTopics(c.Ctx, group.Topic)
+		c.Must(err)
 		var req kadm.AlterPartitionAssignmentsReq
 		for _, p := range topics[group.Topic].Partitions {
 			req.Assign(group.Topic, p.Partition, []int32{1, 2})
 		}
-		answers, err := c.admin.AlterPartitionAssignments(c.ctx, req)
-		c.must(err)
-		c.must(answers.Error())
+		answers, err := c.Admin.AlterPartitionAssignments(c.Ctx, req)
+		c.Must(err)
+		c.Must(answers.Error())
 		for _, when := range []string{"they left a node", "another node was restarted"} {
 			time.Sleep(30 * time.Second)
 			if n := c.offsetsReplicas(); n != 2 {
@@ -138,7 +138,7 @@ func TestOffsetsOfGroupsLeaveANode(t *testing.T) {
 			c.Nodes[0].Kill()
 			time.Sleep(3 * time.Second)
 			c.Nodes[0].Start()
-			c.must(c.AwaitReady(c.ctx))
+			c.Must(c.AwaitReady(c.Ctx))
 		}
 	})
 }
@@ -148,21 +148,21 @@ func TestDamagedOffsetsOfGroups(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{
 		"offsets.topic.num.partitions": "1", "offsets.topic.segment.bytes": "1048576",
 	}}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		const last = 300
 		for at := range int64(last + 1) {
 			offsets := kadm.Offsets{}
 			offsets.Add(kadm.Offset{Topic: "t", At: at, LeaderEpoch: -1, Metadata: strings.Repeat("m", 4000)})
-			answers, err := c.admin.CommitOffsets(c.ctx, "g", offsets)
-			c.must(err)
-			c.must(answers.Error())
+			answers, err := c.Admin.CommitOffsets(c.Ctx, "g", offsets)
+			c.Must(err)
+			c.Must(answers.Error())
 		}
 		for c.offsetsReplicas() < 3 {
 			time.Sleep(10 * time.Millisecond)
 		}
 		n := c.Nodes[c.partition(group.Topic).Leader-1]
 		files, err := n.Disk().ReadDir("/data/" + group.Topic + "-0")
-		c.must(err)
+		c.Must(err)
 		var segments []string
 		for _, f := range files {
 			if strings.HasSuffix(f.Name, ".log") {
@@ -171,20 +171,20 @@ func TestDamagedOffsetsOfGroups(t *testing.T) {
 		}
 		slices.Sort(segments)
 		f, err := n.Disk().OpenReadWrite("/data/" + group.Topic + "-0/" + segments[1])
-		c.must(err)
+		c.Must(err)
 		_, err = f.WriteAt([]byte{'n'}, 200)
-		c.must(errors.Join(err, f.Close()))
-		c.must(n.Stop())
+		c.Must(errors.Join(err, f.Close()))
+		c.Must(n.Stop())
 		n.Start()
-		c.must(c.AwaitReady(c.ctx))
+		c.Must(c.AwaitReady(c.Ctx))
 		wait.For(t, "the repair", func() error {
-			if c.total("chronik_log_repaired_ranges_total") == 0 || c.offsetsReplicas() < 3 {
+			if c.Counter("chronik_log_repaired_ranges_total") == 0 || c.offsetsReplicas() < 3 {
 				return errors.New("the log is still corrupt")
 			}
 			return nil
 		})
-		offsets, err := c.admin.FetchOffsets(c.ctx, "g")
-		c.must(err)
+		offsets, err := c.Admin.FetchOffsets(c.Ctx, "g")
+		c.Must(err)
 		if o, _ := offsets.Lookup("t", 0); o.At != last {
 			t.Errorf("the group is at %d, and %d was committed", o.At, last)
 		}

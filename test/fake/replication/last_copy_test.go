@@ -16,21 +16,21 @@ import (
 
 // A replica that has missed a tombstone must copy the log again, but it has the last intact copy of a record.
 func TestAStaleReplicaKeepsTheLastIntactCopy(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	o := testcluster.Options{Properties: map[string]string{
 		"log.cleaner.backoff.ms": "300", "log.cleaner.delete.retention.ms": "1000", "log.cleaner.min.cleanable.ratio": "0.01",
 		"log.roll.ms": "200", "log.cleanup.policy": "compact",
 	}}
 	onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
 		put := func(key string, value []byte) {
-			c.must(c.kafka.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
+			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
 		}
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		put("kept", []byte("1"))
 		put("deleted", []byte("1"))
 		replicas := c.partition("t").Replicas
 		leader, follower, stale := c.Node(replicas[0]), c.Node(replicas[1]), c.Node(replicas[2])
-		c.must(stale.Stop())
+		c.Must(stale.Stop())
 		put("deleted", nil)
 		for logOf(leader).PurgeOffset() == 0 {
 			put("busy", []byte("1"))
@@ -39,11 +39,11 @@ func TestAStaleReplicaKeepsTheLastIntactCopy(t *testing.T) {
 		time.Sleep(3 * time.Second) // compaction finishes
 		for _, n := range []*testcluster.Node{leader, follower} {
 			s, err := logOf(n).ReadVerified(0, 1, 1, true)
-			c.must(err)
+			c.Must(err)
 			f, err := n.Files().OpenReadWrite(strings.TrimSuffix(s.File.Name(), ".cleaned"))
-			c.must(err)
+			c.Must(err)
 			_, err = f.WriteAt([]byte{0xff}, s.Off+int64(s.Len)-1)
-			c.must(errors.Join(err, f.Close()))
+			c.Must(errors.Join(err, f.Close()))
 			s.Release()
 		}
 		read := func(n *testcluster.Node) error {

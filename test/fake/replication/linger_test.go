@@ -38,7 +38,7 @@ func (c *clientCluster) medianLatency(operation func() error) time.Duration {
 	for i := range all {
 		time.Sleep(6 * time.Millisecond)
 		began := time.Now()
-		c.must(operation())
+		c.Must(operation())
 		all[i] = time.Since(began)
 	}
 	slices.Sort(all)
@@ -78,7 +78,7 @@ func TestOnlyBatchingProducersLinger(t *testing.T) {
 		defer transactional.Close()
 		admin := kadm.NewClient(plain)
 		_, err := admin.CreateTopic(ctx, scatterPartitions, 3, nil, orders)
-		c.must(err)
+		c.Must(err)
 		produce := func(k *kgo.Client) error { return k.ProduceSync(ctx, &kgo.Record{}).FirstErr() }
 		waiting := map[string]func() error{
 			"synchronous produce": func() error { return produce(plain) },
@@ -88,7 +88,7 @@ func TestOnlyBatchingProducersLinger(t *testing.T) {
 			},
 		}
 		for _, operation := range waiting { // creates the internal topics
-			c.must(operation())
+			c.Must(operation())
 		}
 
 		batched := &produceTimes{}
@@ -104,7 +104,7 @@ func TestOnlyBatchingProducersLinger(t *testing.T) {
 		}
 
 		_, err = admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.flush.linger.ms", Value: new("0")}})
-		c.must(err)
+		c.Must(err)
 		for name, operation := range waiting {
 			if disabled := c.medianLatency(operation); enabled[name] > disabled*3/2 {
 				t.Errorf("%s: %v with the linger, and %v with log.flush.linger.ms=0", name, enabled[name], disabled)

@@ -45,13 +45,13 @@ func (l *nodeLog) matching(text string) []string {
 
 // brokenLinks returns what a node reports to cluster status.
 func (c *clientCluster) brokenLinks(n *testcluster.Node) (peers []int32) {
-	c.t.Helper()
+	c.T.Helper()
 	k := c.Client("operator", kgo.SeedBrokers(n.Addr()))
 	defer k.Close()
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(wire.TagBrokenLinks, []byte{})
-	resp, err := req.RequestWith(c.ctx, k.SeedBrokers()[0])
-	c.must(err)
+	resp, err := req.RequestWith(c.Ctx, k.SeedBrokers()[0])
+	c.Must(err)
 	resp.UnknownTags.Each(func(_ uint32, ids []byte) { peers = wire.NodeIDs(ids) })
 	return peers
 }
@@ -100,7 +100,7 @@ func TestAConsumerLeavesAFollowerThatStopsFollowing(t *testing.T) {
 				Properties: map[string]string{"replica.selector.class": config.RackAwareSelector, "replica.lag.time.max.ms": "2000"},
 			}
 			onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
-				c.topic("t")
+				c.CreateTopic("t", 1, 3)
 				leader := c.partition("t").Leader
 				near := leader%3 + 1
 				counts := &readers{by: map[int32]int{}}
@@ -109,10 +109,10 @@ func TestAConsumerLeavesAFollowerThatStopsFollowing(t *testing.T) {
 				readFrom := func(offset int64, node int32) {
 					t.Helper()
 					c.write("t", int(offset), 1)
-					ctx, cancel := context.WithTimeout(c.ctx, 2*time.Second)
+					ctx, cancel := context.WithTimeout(c.Ctx, 2*time.Second)
 					defer cancel()
 					fetches := k.PollFetches(ctx)
-					c.must(fetches.Err())
+					c.Must(fetches.Err())
 					if records, by := fetches.Records(), counts.take(); len(records) != 1 || records[0].Offset != offset || by[node] != 1 {
 						t.Fatalf("read %d records from the nodes %v, want offset %d from node %d", len(records), by, offset, node)
 					}
@@ -130,8 +130,8 @@ func TestAConsumerLeavesAFollowerThatStopsFollowing(t *testing.T) {
 // the new leader, even if they know no other address.
 func TestClientsLeaveALeaderThatLostTheController(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
-		_, err := c.admin.CreateTopic(c.ctx, 3, 3, nil, "t")
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 3, 3, nil, "t")
+		c.Must(err)
 		time.Sleep(time.Second)
 		image := c.Nodes[0].Node().Image()
 		controller, _ := image.Controller()
@@ -145,11 +145,11 @@ func TestClientsLeaveALeaderThatLostTheController(t *testing.T) {
 		defer reader.Close()
 		roundTrip := func() {
 			t.Helper()
-			ctx, cancel := context.WithTimeout(c.ctx, 3*time.Second)
+			ctx, cancel := context.WithTimeout(c.Ctx, 3*time.Second)
 			defer cancel()
-			c.must(k.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p.Index}).FirstErr())
-			c.must(reader.PollFetches(ctx).Err())
-			c.must(ctx.Err())
+			c.Must(k.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p.Index}).FirstErr())
+			c.Must(reader.PollFetches(ctx).Err())
+			c.Must(ctx.Err())
 		}
 		roundTrip()
 		c.Net.Between(leader.Name, c.Nodes[controller-1].Name, vnet.Cut)
@@ -159,17 +159,17 @@ func TestClientsLeaveALeaderThatLostTheController(t *testing.T) {
 		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new("t")}}
 		probe := c.Client("probe", kgo.SeedBrokers(leader.Addr()))
 		defer probe.Close()
-		_, err = probe.SeedBrokers()[0].Request(c.ctx, req)
-		c.must(err)
-		if _, err := probe.SeedBrokers()[0].Request(c.ctx, req); err == nil {
+		_, err = probe.SeedBrokers()[0].Request(c.Ctx, req)
+		c.Must(err)
+		if _, err := probe.SeedBrokers()[0].Request(c.Ctx, req); err == nil {
 			t.Error("the replaced leader keeps serving its stale metadata")
 		}
 		newcomer := c.Client("newcomer", kgo.SeedBrokers(leader.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer newcomer.Close()
-		c.must(newcomer.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Partition: p.Index}).FirstErr())
+		c.Must(newcomer.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Partition: p.Index}).FirstErr())
 		c.Heal()
 		time.Sleep(2 * time.Second)
-		_, err = k.SeedBrokers()[0].Request(c.ctx, req)
-		c.must(err)
+		_, err = k.SeedBrokers()[0].Request(c.Ctx, req)
+		c.Must(err)
 	})
 }

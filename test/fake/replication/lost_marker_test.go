@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // An unclean election keeps the records of a transaction and loses its abort marker.
 func TestALostMarkerCommitsNothing(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	for name, tc := range map[string]struct {
 		versions *kversion.Versions
 		commits  bool        // the producer commits although its write was rejected
@@ -34,8 +36,8 @@ func TestALostMarkerCommitsNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inShop(t, 1, map[string]*string{"min.insync.replicas": new("1")}, func(s *shop) {
 				must := func(err error) {
-					if s.t.Helper(); err != nil {
-						s.t.Fatal(err)
+					if s.T.Helper(); err != nil {
+						s.T.Fatal(err)
 					}
 				}
 				s.place(2, 3)
@@ -43,11 +45,11 @@ func TestALostMarkerCommitsNothing(t *testing.T) {
 				defer k.Close()
 				write := func(value string) error {
 					must(k.BeginTransaction())
-					return k.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte(value)}).FirstErr()
+					return k.ProduceSync(s.Ctx, &kgo.Record{Topic: orders, Value: []byte(value)}).FirstErr()
 				}
 				must(write("aborted"))
 				must(s.Node(3).Stop())
-				must(k.EndTransaction(s.ctx, kgo.TryAbort))
+				must(k.EndTransaction(s.Ctx, kgo.TryAbort))
 				time.Sleep(time.Second)
 				must(s.Node(2).Stop())
 				s.Node(3).Start()
@@ -62,36 +64,36 @@ func TestALostMarkerCommitsNothing(t *testing.T) {
 				}
 
 				if err := write("rejected"); !errors.Is(err, kerr.InvalidTxnState) {
-					s.t.Fatalf("the next transaction's write: error %v, want INVALID_TXN_STATE", err)
+					s.T.Fatalf("the next transaction's write: error %v, want INVALID_TXN_STATE", err)
 				}
 				if tc.commits {
-					described, err := kadm.NewClient(s.k).DescribeTransactions(s.ctx, "writer")
+					described, err := s.Admin.DescribeTransactions(s.Ctx, "writer")
 					must(err)
 					d := described["writer"]
 					req := &kmsg.EndTxnRequest{TransactionalID: "writer", ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Commit: true}
-					resp, err := req.RequestWith(s.ctx, s.k)
+					resp, err := req.RequestWith(s.Ctx, s.Kafka)
 					must(err)
 					must(kerr.ErrorForCode(resp.ErrorCode))
-					must(s.k.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte("visible")}).FirstErr())
+					must(s.Kafka.ProduceSync(s.Ctx, &kgo.Record{Topic: orders, Value: []byte("visible")}).FirstErr())
 				} else {
-					must(k.EndTransaction(s.ctx, kgo.TryAbort))
+					must(k.EndTransaction(s.Ctx, kgo.TryAbort))
 					must(write("visible"))
-					must(k.EndTransaction(s.ctx, kgo.TryCommit))
+					must(k.EndTransaction(s.Ctx, kgo.TryCommit))
 				}
 
 				reader := s.Client("reader", kgo.ConsumeTopics(orders), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 				defer reader.Close()
-				fetches := reader.PollRecords(s.ctx, 1)
+				fetches := reader.PollRecords(s.Ctx, 1)
 				must(fetches.Err())
 				if got := string(fetches.Records()[0].Value); got != "visible" {
-					s.t.Errorf("the first committed record is %q", got)
+					s.T.Errorf("the first committed record is %q", got)
 				}
 
 				if tc.then != nil { // the recovery is over, so a transaction survives a leader change
 					must(write("before"))
 					s.place(1, 3)
 					must(s.Node(1).Stop())
-					must(k.ProduceSync(s.ctx, &kgo.Record{Topic: orders, Value: []byte("after")}).FirstErr())
+					must(k.ProduceSync(s.Ctx, &kgo.Record{Topic: orders, Value: []byte("after")}).FirstErr())
 				}
 			})
 		})

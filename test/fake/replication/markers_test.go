@@ -20,44 +20,44 @@ func TestAMarkerThatAReplicaHasMissed(t *testing.T) {
 		"log.roll.ms": "200", "transaction.state.log.num.partitions": "1", "leader.imbalance.check.interval.seconds": "1",
 	}}
 	onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
-		_, err := c.admin.CreateTopic(c.ctx, 1, 3, map[string]*string{"cleanup.policy": new("compact")}, "accounts")
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, 3, map[string]*string{"cleanup.policy": new("compact")}, "accounts")
+		c.Must(err)
 		put := func(k *kgo.Client, key string) {
-			c.must(k.ProduceSync(c.ctx, &kgo.Record{Topic: "accounts", Key: []byte(key), Value: []byte("1")}).FirstErr())
+			c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: "accounts", Key: []byte(key), Value: []byte("1")}).FirstErr())
 		}
 		writer := c.Client("writer", kgo.TransactionalID("writer"), kgo.ProducerLinger(0))
 		defer writer.Close()
-		c.must(writer.BeginTransaction())
+		c.Must(writer.BeginTransaction())
 		put(writer, "aborted")
 
 		replicas := c.partition("accounts").Replicas
 		away, stays := c.Node(replicas[0]), c.Node(replicas[1])
-		c.must(away.Stop())
-		c.must(writer.EndTransaction(c.ctx, kgo.TryAbort))
-		c.must(writer.BeginTransaction())
+		c.Must(away.Stop())
+		c.Must(writer.EndTransaction(c.Ctx, kgo.TryAbort))
+		c.Must(writer.BeginTransaction())
 		put(writer, "committed")
-		c.must(writer.EndTransaction(c.ctx, kgo.TryCommit))
+		c.Must(writer.EndTransaction(c.Ctx, kgo.TryCommit))
 		for range 8 {
-			put(c.kafka, "busy")
+			put(c.Kafka, "busy")
 			time.Sleep(500 * time.Millisecond)
 		}
 		p, err := stays.Node().Replicas().ByName([]byte("accounts"), 0)
-		if c.must(err); p.Replica().PurgeOffset() == 0 {
+		if c.Must(err); p.Replica().PurgeOffset() == 0 {
 			t.Fatal("the abort marker was not purged")
 		}
 		away.Start()
 		for stays.Node().Image().TopicByName("accounts").Partitions[0].Leader != away.ID {
-			c.must(c.ctx.Err())
+			c.Must(c.Ctx.Err())
 			time.Sleep(100 * time.Millisecond)
 		}
 
-		put(c.kafka, "last")
+		put(c.Kafka, "last")
 		reader := c.Client("consumer", kgo.ConsumeTopics("accounts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer reader.Close()
 		var keys []string
 		for !slices.Contains(keys, "last") {
-			fetches := reader.PollFetches(c.ctx)
-			c.must(fetches.Err())
+			fetches := reader.PollFetches(c.Ctx)
+			c.Must(fetches.Err())
 			fetches.EachRecord(func(r *kgo.Record) { keys = append(keys, string(r.Key)) })
 		}
 		if want := []string{"committed", "busy", "last"}; !slices.Equal(slices.Compact(keys), want) {

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,12 +8,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -40,23 +37,23 @@ func (s *shop) whileServing(f func()) {
 }
 
 func (s *shop) commit(at int64) {
-	s.t.Helper()
+	s.T.Helper()
 	offsets := kadm.Offsets{}
 	offsets.AddOffset(orders, 0, at, -1)
-	answers, err := kadm.NewClient(s.k).CommitOffsets(s.ctx, "g", offsets)
+	answers, err := s.Admin.CommitOffsets(s.Ctx, "g", offsets)
 	if err == nil {
 		err = answers.Error()
 	}
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 }
 
 func (s *shop) committed() int64 {
-	s.t.Helper()
-	offsets, err := kadm.NewClient(s.k).FetchOffsets(s.ctx, "g")
+	s.T.Helper()
+	offsets, err := s.Admin.FetchOffsets(s.Ctx, "g")
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	o, _ := offsets.Lookup(orders, 0)
 	return o.At
@@ -64,34 +61,20 @@ func (s *shop) committed() int64 {
 
 // A single node gets two others, and its topics three replicas, while records are written. Then it can be lost.
 func TestASingleNodeGrows(t *testing.T) {
-	skipShort(t)
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
-		c := testcluster.New(t, testcluster.Options{
-			Nodes: 3, Founders: 1, Rand: rand.New(rand.NewPCG(1, 3)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
-			Properties: map[string]string{"offsets.topic.num.partitions": "2"},
-		})
-		defer c.Close()
-		s := &shop{Cluster: c, t: t, ctx: ctx, written: make([]int, 3)}
-		first := c.Nodes[0]
+	testcluster.RunLong(t, func(t *testing.T) {
+		s := newShop(t, testcluster.Options{Nodes: 3, Founders: 1, Rand: rand.New(rand.NewPCG(1, 3))}, 3)
+		first := s.Nodes[0]
 		first.Standalone = true
-		s.start(first)
-		s.k = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		defer s.k.Close()
-		admin := kadm.NewClient(s.k)
-		if _, err := admin.CreateTopic(ctx, 3, -1, nil, orders); err != nil {
-			t.Fatal(err)
-		}
+		s.open(s.Nodes[:1], nil)
 		s.write(20)
 		s.commit(7)
 		if err := first.Stop(); err != nil {
 			t.Fatal(err)
 		}
 		first.Standalone = false
-		s.start(first)
+		s.StartNodes(first)
 		s.whileServing(func() {
-			s.start(c.Nodes[1:]...)
+			s.StartNodes(s.Nodes[1:]...)
 			s.move([]int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
 			s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 && len(p.Replicas) == 3 })
 			time.Sleep(20 * time.Second) // the offsets of groups are copied too, and three nodes vote
@@ -103,7 +86,7 @@ func TestASingleNodeGrows(t *testing.T) {
 		}
 		s.commit(8)
 		s.checkAll()
-		s.start(first)
+		s.StartNodes(first)
 		s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 	})
 }
@@ -118,7 +101,7 @@ func TestALostDiskIsFilledAgain(t *testing.T) {
 			lost.Kill()
 			time.Sleep(time.Second)
 			lost.LoseDisk()
-			s.start(lost)
+			s.StartNodes(lost)
 			s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 			time.Sleep(10 * time.Second)
 			s.Nodes[0].Kill()
@@ -126,7 +109,7 @@ func TestALostDiskIsFilledAgain(t *testing.T) {
 		})
 		s.checkAll()
 		if at := s.committed(); at != 7 {
-			s.t.Errorf("the group is at %d, and had committed 7", at)
+			s.T.Errorf("the group is at %d, and had committed 7", at)
 		}
 	})
 }
@@ -136,38 +119,40 @@ func TestALostDiskIsFilledAgain(t *testing.T) {
 func TestTheOnlyReplicaOfAPartitionIsGivenUp(t *testing.T) {
 	caching := "true"
 	for _, configs := range []map[string]*string{nil, {"write.caching": &caching}} {
-		inShop(t, 3, configs, func(s *shop) {
-			s.move([]int32{1}, []int32{2}, []int32{3})
-			s.await("each partition has one replica", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 1 && p.Leader == p.Partition+1 })
-			s.write(20)
-			lost := s.Nodes[2]
-			lost.Kill()
-			s.await("nobody leads the third one", func(p kadm.PartitionDetail) bool { return p.Leader >= 0 == (p.Partition < 2) })
-			lost.LoseDisk()
-			lost.Start()
-			select {
-			case <-lost.Ended():
-				if err := lost.Err(); err == nil || !strings.Contains(err.Error(), "the last complete copy of orders:2;") {
-					s.t.Errorf("the node ends with %v", err)
+		t.Run(fmt.Sprint("caching=", configs != nil), func(t *testing.T) {
+			inShop(t, 3, configs, func(s *shop) {
+				s.move([]int32{1}, []int32{2}, []int32{3})
+				s.await("each partition has one replica", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 1 && p.Leader == p.Partition+1 })
+				s.write(20)
+				lost := s.Nodes[2]
+				lost.Kill()
+				s.await("nobody leads the third one", func(p kadm.PartitionDetail) bool { return p.Leader >= 0 == (p.Partition < 2) })
+				lost.LoseDisk()
+				lost.Start()
+				select {
+				case <-lost.Ended():
+					if err := lost.Err(); err == nil || !strings.Contains(err.Error(), "the last complete copy of orders:2;") {
+						s.T.Errorf("the node ends with %v", err)
+					}
+				case <-time.After(time.Minute):
+					s.T.Error("the node waits")
 				}
-			case <-time.After(time.Minute):
-				s.t.Error("the node waits")
-			}
-			lost.Kill()
+				lost.Kill()
 
-			s.move([]int32{1}, []int32{2}, []int32{1})
-			if err := s.elect(2); err != nil {
-				s.t.Fatal(err)
-			}
-			s.written[2] = 0
-			moved := func(p kadm.PartitionDetail) bool {
-				return len(p.Replicas) == 1 && p.Leader == []int32{1, 2, 1}[p.Partition]
-			}
-			s.await("the move ends without the node", moved)
-			s.start(lost)
-			s.await("no move is left", moved)
-			s.write(20)
-			s.checkAll()
+				s.move([]int32{1}, []int32{2}, []int32{1})
+				if err := s.elect(2); err != nil {
+					s.T.Fatal(err)
+				}
+				s.written[2] = 0
+				moved := func(p kadm.PartitionDetail) bool {
+					return len(p.Replicas) == 1 && p.Leader == []int32{1, 2, 1}[p.Partition]
+				}
+				s.await("the move ends without the node", moved)
+				s.StartNodes(lost)
+				s.await("no move is left", moved)
+				s.write(20)
+				s.checkAll()
+			})
 		})
 	}
 }
@@ -179,9 +164,9 @@ func TestANodeIsUnregistered(t *testing.T) {
 		unregister := func() error {
 			req := kmsg.NewPtrUnregisterBrokerRequest()
 			req.BrokerID = gone.ID
-			resp, err := req.RequestWith(s.ctx, s.k)
+			resp, err := req.RequestWith(s.Ctx, s.Kafka)
 			if err != nil {
-				s.t.Fatal(err)
+				s.T.Fatal(err)
 			}
 			if resp.ErrorCode == 0 {
 				return nil
@@ -189,9 +174,9 @@ func TestANodeIsUnregistered(t *testing.T) {
 			return fmt.Errorf("%w: %s", kerr.ErrorForCode(resp.ErrorCode), *resp.ErrorMessage)
 		}
 		refused := func(because string) {
-			s.t.Helper()
+			s.T.Helper()
 			if err := unregister(); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), because) {
-				s.t.Errorf("the answer is %v, want a refusal because node 3 %s", err, because)
+				s.T.Errorf("the answer is %v, want a refusal because node 3 %s", err, because)
 			}
 		}
 		s.write(10)
@@ -203,26 +188,26 @@ func TestANodeIsUnregistered(t *testing.T) {
 		s.move([]int32{1, 2})
 		s.await("nodes 1 and 2 have the replicas", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 2 && len(p.ISR) == 2 })
 		if err := unregister(); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 		s.write(10)
-		brokers, err := kadm.NewClient(s.k).ListBrokers(s.ctx)
+		brokers, err := s.Admin.ListBrokers(s.Ctx)
 		if ids := brokers.NodeIDs(); err != nil || !slices.Equal(ids, []int32{1, 2}) {
-			s.t.Errorf("the nodes are %v: %v", ids, err)
+			s.T.Errorf("the nodes are %v: %v", ids, err)
 		}
 
 		gone.Start()
 		select {
 		case <-gone.Ended():
 			if err := gone.Err(); err == nil || !strings.Contains(err.Error(), "node 3 was removed from cluster") || !strings.Contains(err.Error(), "--join node") {
-				s.t.Errorf("the node ends with %v", err)
+				s.T.Errorf("the node ends with %v", err)
 			}
 		case <-time.After(time.Minute):
-			s.t.Error("the node waits")
+			s.T.Error("the node waits")
 		}
 		gone.Kill()
 		gone.LoseDisk()
-		s.start(gone)
+		s.StartNodes(gone)
 		s.checkAll()
 	})
 }

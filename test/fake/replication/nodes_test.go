@@ -2,58 +2,28 @@
 package replication
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
-// skipShort leaves a test of whole lives of nodes out under -short, and so under the race detector, which takes minutes for them.
-func skipShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("not with -short")
-	}
-}
-
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m)
-}
-
 // Each node dies once and returns, while a client writes to partitions with a replica on all of them. What was acknowledged is there once, in order,
 // and in the end every replica is in sync.
 func TestEachNodeOfReplicatedPartitionsDies(t *testing.T) {
-	skipShort(t)
-	synctest.Test(t, func(t *testing.T) {
-		const client, topic, partitions = "client", "orders", 3
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
-		c := testcluster.New(t, testcluster.Options{
-			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
+	testcluster.RunLong(t, func(t *testing.T) {
+		const topic, partitions = "orders", 3
+		c := testcluster.StartFixture(t, testcluster.Options{
+			Nodes: 3, Flush: time.Millisecond, RaftWrite: time.Millisecond,
 			Properties: map[string]string{"offsets.topic.num.partitions": "4"},
 		})
-		defer c.Close()
-		c.Start()
-		if err := c.AwaitReady(ctx); err != nil {
-			t.Fatal(err)
-		}
-		k := c.Client(client, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		defer k.Close()
-		admin := kadm.NewClient(k)
-		if _, err := admin.CreateTopic(ctx, partitions, 3, nil, topic); err != nil {
-			t.Fatal(err)
-		}
+		c.CreateTopic(topic, partitions, 3)
 		var acked [partitions][]int
 		var longest [partitions]time.Duration // without an acknowledged write
 		stop := make(chan struct{})
@@ -68,7 +38,7 @@ func TestEachNodeOfReplicatedPartitionsDies(t *testing.T) {
 					case <-time.After(10 * time.Millisecond):
 					}
 					r := &kgo.Record{Topic: topic, Partition: int32(p), Value: []byte(strconv.Itoa(n))}
-					if err := k.ProduceSync(ctx, r).FirstErr(); err != nil {
+					if err := c.Kafka.ProduceSync(c.Ctx, r).FirstErr(); err != nil {
 						t.Errorf("partition %d, record %d: %v", p, n, err)
 						return
 					}
@@ -82,17 +52,14 @@ func TestEachNodeOfReplicatedPartitionsDies(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			n.Kill()
 			time.Sleep(3 * time.Second)
-			n.Start()
-			if err := c.AwaitReady(ctx); err != nil {
-				t.Fatal(err)
-			}
+			c.StartNodes(n)
 		}
 		time.Sleep(5 * time.Second)
 		close(stop)
 		writing.Wait()
 		t.Logf("%d records; the longest time without an acknowledged write to a partition: %v", len(acked[0])+len(acked[1])+len(acked[2]), longest)
 
-		topics, err := admin.ListTopics(ctx, topic)
+		topics, err := c.Admin.ListTopics(c.Ctx, topic)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,12 +68,11 @@ func TestEachNodeOfReplicatedPartitionsDies(t *testing.T) {
 				t.Errorf("partition %d: leader %d, ISR %v", p.Partition, p.Leader, p.ISR)
 			}
 		}
-		reader := c.Client(client, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-		defer reader.Close()
+		reader := c.NewClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		var read [partitions][]int
 		for p := range partitions {
 			for len(read[p]) < len(acked[p]) {
-				fetches := reader.PollFetches(ctx)
+				fetches := reader.PollFetches(c.Ctx)
 				if err := fetches.Err(); err != nil {
 					t.Fatal(fmt.Errorf("partition %d, %d of %d read: %w", p, len(read[p]), len(acked[p]), err))
 				}

@@ -22,10 +22,10 @@ type offsetsCluster struct {
 func withOffsetsTopic(t *testing.T, minISR string, test func(t *testing.T, c *offsetsCluster)) {
 	t.Helper()
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
-		c.topic("t")
+		c.CreateTopic("t", 1, 3)
 		configs := map[string]*string{"cleanup.policy": kmsg.StringPtr("compact"), "min.insync.replicas": &minISR}
-		_, err := c.admin.CreateTopic(c.ctx, 1, 3, configs, group.Topic)
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, 3, configs, group.Topic)
+		c.Must(err)
 		time.Sleep(time.Second)
 		test(t, &offsetsCluster{clientCluster: c, topicID: c.id("t"), coordinator: c.partition(group.Topic).Leader})
 	})
@@ -53,16 +53,16 @@ func (c *offsetsCluster) fetch(id string) (int64, error) {
 }
 
 func (c *offsetsCluster) want(id string, offset int64) {
-	c.t.Helper()
+	c.T.Helper()
 	if got, err := c.fetch(id); got != offset || err != nil {
-		c.t.Errorf("group %s is at %d, want %d; error: %v", id, got, offset, err)
+		c.T.Errorf("group %s is at %d, want %d; error: %v", id, got, offset, err)
 	}
 }
 
 // exported returns the coordinator's samples of kafka_consumergroup_current_offset.
 func (c *offsetsCluster) exported() (offsets []float64) {
 	families, err := c.Nodes[c.coordinator-1].Series().Gather()
-	c.must(err)
+	c.Must(err)
 	for _, f := range families {
 		if f.GetName() == "kafka_consumergroup_current_offset" {
 			for _, m := range f.GetMetric() {
@@ -76,7 +76,7 @@ func (c *offsetsCluster) exported() (offsets []float64) {
 // A coordinator that reaches the quorum still responds below the min ISR.
 func TestUncommittedOffsetsAreNotReturned(t *testing.T) {
 	withOffsetsTopic(t, "3", func(t *testing.T, c *offsetsCluster) {
-		c.must(c.commit("g", 10))
+		c.Must(c.commit("g", 10))
 		c.cutFromPeers(c.coordinator%3 + 1)
 		if err := c.commit("g", 20); err == nil {
 			t.Fatal("a commit succeeded below the min ISR")
@@ -91,8 +91,8 @@ func TestUncommittedOffsetsAreNotReturned(t *testing.T) {
 // A coordinator that takes over below the min ISR cannot tell whether the end of its log was acknowledged.
 func TestInheritedOffsetsAreNotReturned(t *testing.T) {
 	withOffsetsTopic(t, "3", func(t *testing.T, c *offsetsCluster) {
-		c.must(c.commit("idle", 5))
-		c.must(c.commit("busy", 10))
+		c.Must(c.commit("idle", 5))
+		c.Must(c.commit("busy", 10))
 		time.Sleep(time.Second)
 		dead := c.Nodes[c.coordinator%3]
 		c.Net.Isolate(dead.Name)
@@ -101,7 +101,7 @@ func TestInheritedOffsetsAreNotReturned(t *testing.T) {
 		}
 		dead.Kill()
 		c.Heal()
-		c.must(c.Nodes[c.coordinator-1].Stop())
+		c.Must(c.Nodes[c.coordinator-1].Stop())
 		c.Nodes[c.coordinator-1].Start()
 		time.Sleep(10 * time.Second)
 		c.coordinator = c.leaderOtherThan(dead.ID, group.Topic)
@@ -112,7 +112,7 @@ func TestInheritedOffsetsAreNotReturned(t *testing.T) {
 			t.Errorf("the group with an undecided commit is at %d, error %v; want a retriable error", got, err)
 		}
 		dead.Start()
-		c.must(c.AwaitReady(c.ctx))
+		c.Must(c.AwaitReady(c.Ctx))
 		time.Sleep(10 * time.Second)
 		c.coordinator = c.partition(group.Topic).Leader
 		c.want("busy", 20)

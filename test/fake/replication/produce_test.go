@@ -1,11 +1,8 @@
 package replication
 
 import (
-	"context"
-	"math/rand/v2"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,83 +17,63 @@ import (
 
 // cluster is three nodes with a topic of three partitions, each on all of them.
 type cluster struct {
-	*testcluster.Cluster
-	t     *testing.T
-	ctx   context.Context
-	k     *kgo.Client // its writes have acks=all
-	one   *kgo.Client // and those of this one acks=1
-	admin *kadm.Client
+	*testcluster.Fixture // the writes of its client have acks=all
+
+	one   *kgo.Client // its writes have acks=1
 	topic kadm.TopicDetail
 }
 
 // threeNodes runs a test in a bubble. properties are those of every node, configs those of the topic.
 func threeNodes(t *testing.T, properties, configs map[string]string, test func(t *testing.T, c *cluster)) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
-		c := &cluster{t: t, ctx: ctx, Cluster: testcluster.New(t, testcluster.Options{
-			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond, Properties: properties,
+	testcluster.Run(t, func(t *testing.T) {
+		c := &cluster{Fixture: testcluster.StartFixture(t, testcluster.Options{
+			Nodes: 3, Flush: time.Millisecond, RaftWrite: time.Millisecond, Properties: properties,
 		})}
-		defer c.Close()
-		c.Start()
-		c.must(c.AwaitReady(ctx))
-		c.k = c.Client("client")
-		defer c.k.Close()
-		c.one = c.Client("client", kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
-		defer c.one.Close()
-		c.must(c.one.Ping(ctx))
-		c.admin = kadm.NewClient(c.k)
-		set := map[string]*string{}
+		c.one = c.NewClient(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		c.Must(c.one.Ping(c.Ctx))
+		var settings []string
 		for name, value := range configs {
-			set[name] = &value
+			settings = append(settings, name+"="+value)
 		}
-		_, err := c.admin.CreateTopic(ctx, 3, 3, set, "orders")
-		c.must(err)
+		c.CreateTopic(orders, 3, 3, settings...)
 		c.look()
 		test(t, c)
 	})
 }
 
-func (c *cluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 // look asks for the topic's present state.
 func (c *cluster) look() {
-	c.t.Helper()
-	topics, err := c.admin.ListTopics(c.ctx, "orders")
-	c.must(err)
+	c.T.Helper()
+	topics, err := c.Admin.ListTopics(c.Ctx, "orders")
+	c.Must(err)
 	c.topic = topics["orders"]
-	c.must(c.topic.Err)
+	c.Must(c.topic.Err)
 }
 
 // awaitISR waits until a partition has so many in-sync replicas and a leader, and returns how long that took.
 func (c *cluster) awaitISR(partition int32, n int) time.Duration {
-	c.t.Helper()
+	c.T.Helper()
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		c.look()
 		if p := c.topic.Partitions[partition]; len(p.ISR) == n && p.Leader > 0 {
 			return time.Since(began)
 		}
 		if time.Since(began) > time.Minute {
-			c.t.Fatalf("partition %d: %+v", partition, c.topic.Partitions[partition])
+			c.T.Fatalf("partition %d: %+v", partition, c.topic.Partitions[partition])
 		}
 	}
 }
 
 // produce sends one record to the partition's leader with the acks of k, and returns its result. change may change the batch.
 func (c *cluster) produce(k *kgo.Client, partition int32, timeout time.Duration, value string, change func(*record.Builder)) kmsg.ProduceResponseTopicPartition {
-	c.t.Helper()
+	c.T.Helper()
 	b := record.NewBuilder()
 	if change != nil {
 		change(b)
 	}
 	b.Add(time.Now().UnixMilli(), nil, []byte(value))
 	batch, err := b.Build()
-	c.must(err)
+	c.Must(err)
 	req := kmsg.NewPtrProduceRequest()
 	req.TimeoutMillis = int32(timeout.Milliseconds())
 	rt, rp := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
@@ -104,35 +81,35 @@ func (c *cluster) produce(k *kgo.Client, partition int32, timeout time.Duration,
 	rp.Partition, rp.Records = partition, batch
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
-	resp, err := req.RequestWith(c.ctx, k.Broker(int(c.topic.Partitions[partition].Leader)))
-	c.must(err)
+	resp, err := req.RequestWith(c.Ctx, k.Broker(int(c.topic.Partitions[partition].Leader)))
+	c.Must(err)
 	return resp.Topics[0].Partitions[0]
 }
 
 func (c *cluster) expect(what string, got kmsg.ProduceResponseTopicPartition, code *kerr.Error, offset int64) {
-	c.t.Helper()
+	c.T.Helper()
 	want := int16(0)
 	if code != nil {
 		want = code.Code
 	}
 	if got.ErrorCode != want || got.BaseOffset != offset {
-		c.t.Errorf("%s: %v at offset %d, want %v at %d", what, kerr.ErrorForCode(got.ErrorCode), got.BaseOffset, code, offset)
+		c.T.Errorf("%s: %v at offset %d, want %v at %d", what, kerr.ErrorForCode(got.ErrorCode), got.BaseOffset, code, offset)
 	}
 }
 
 // read returns the values of a partition up to its end.
 func (c *cluster) read(partition int32, n int) (values []string) {
-	c.t.Helper()
+	c.T.Helper()
 	reader := c.Client("client", kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {partition: kgo.NewOffset().AtStart()}}))
 	defer reader.Close()
-	ends, err := c.admin.ListEndOffsets(c.ctx, "orders")
-	c.must(err)
+	ends, err := c.Admin.ListEndOffsets(c.Ctx, "orders")
+	c.Must(err)
 	if end, _ := ends.Lookup("orders", partition); end.Offset != int64(n) {
-		c.t.Errorf("partition %d ends at %d, want %d", partition, end.Offset, n)
+		c.T.Errorf("partition %d ends at %d, want %d", partition, end.Offset, n)
 	}
 	for len(values) < n {
-		fetches := reader.PollFetches(c.ctx)
-		c.must(fetches.Err())
+		fetches := reader.PollFetches(c.Ctx)
+		c.Must(fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) { values = append(values, string(r.Value)) })
 	}
 	return values
@@ -141,16 +118,16 @@ func (c *cluster) read(partition int32, n int) (values []string) {
 // With too few replicas in sync nothing is written for acks=all, while acks=1 goes on.
 func TestTooFewReplicas(t *testing.T) {
 	threeNodes(t, nil, map[string]string{"min.insync.replicas": "3"}, func(_ *testing.T, c *cluster) {
-		c.expect("with all replicas", c.produce(c.k, 0, time.Second, "a", nil), nil, 0)
+		c.expect("with all replicas", c.produce(c.Kafka, 0, time.Second, "a", nil), nil, 0)
 		c.Nodes[2].Kill()
 		c.awaitISR(0, 2)
-		c.expect("with two of three", c.produce(c.k, 0, time.Second, "refused", nil), kerr.NotEnoughReplicas, -1)
+		c.expect("with two of three", c.produce(c.Kafka, 0, time.Second, "refused", nil), kerr.NotEnoughReplicas, -1)
 		c.expect("for the leader alone", c.produce(c.one, 0, time.Second, "b", nil), nil, 1)
 		c.Nodes[2].Start()
 		c.awaitISR(0, 3)
-		c.expect("with all again", c.produce(c.k, 0, time.Second, "c", nil), nil, 2)
+		c.expect("with all again", c.produce(c.Kafka, 0, time.Second, "c", nil), nil, 2)
 		if got := c.read(0, 3); got[1] != "b" || got[2] != "c" {
-			c.t.Errorf("read %q", got)
+			c.T.Errorf("read %q", got)
 		}
 	})
 }
@@ -160,67 +137,67 @@ func TestTooFewReplicas(t *testing.T) {
 func TestWritesWaitForTheLag(t *testing.T) {
 	threeNodes(t, map[string]string{"replica.lag.time.max.ms": "4000"}, nil, func(_ *testing.T, c *cluster) {
 		partition, leader, follower := c.besideController()
-		c.expect("with all replicas", c.produce(c.k, partition, time.Second, "a", nil), nil, 0)
+		c.expect("with all replicas", c.produce(c.Kafka, partition, time.Second, "a", nil), nil, 0)
 		c.Net.Between(leader, follower, vnet.Cut)
-		c.expect("a short timeout", c.produce(c.k, partition, time.Second, "late", nil), kerr.RequestTimedOut, -1)
+		c.expect("a short timeout", c.produce(c.Kafka, partition, time.Second, "late", nil), kerr.RequestTimedOut, -1)
 		began := time.Now()
-		c.expect("a long timeout", c.produce(c.k, partition, 30*time.Second, "b", nil), nil, 2)
+		c.expect("a long timeout", c.produce(c.Kafka, partition, 30*time.Second, "b", nil), nil, 2)
 		if took := time.Since(began); took < 400*time.Millisecond || took > 1200*time.Millisecond { // 1.5 to 2 s after the cut
-			c.t.Errorf("the write has waited for %v", took)
+			c.T.Errorf("the write has waited for %v", took)
 		}
 		c.awaitISR(partition, 2)
 		c.Heal()
 		c.awaitISR(partition, 3)
 		if got := c.read(partition, 3); got[1] != "late" || got[2] != "b" {
-			c.t.Errorf("read %q", got)
+			c.T.Errorf("read %q", got)
 		}
 	})
 }
 
 // besideController returns a partition that is not led by the controller's node, the host of its leader, and that of the third node.
 func (c *cluster) besideController() (partition int32, leader, follower string) {
-	c.t.Helper()
-	m, err := c.admin.BrokerMetadata(c.ctx)
-	c.must(err)
+	c.T.Helper()
+	m, err := c.Admin.BrokerMetadata(c.Ctx)
+	c.Must(err)
 	for _, p := range c.topic.Partitions {
 		if p.Leader != m.Controller {
 			return p.Partition, "node" + strconv.Itoa(int(p.Leader)), "node" + strconv.Itoa(int(6-p.Leader-m.Controller))
 		}
 	}
-	c.t.Fatal("the controller leads everything")
+	c.T.Fatal("the controller leads everything")
 	return 0, "", ""
 }
 
 // The new leader recognizes what an idempotent producer sends again, whether its first answer was lost or came, and refuses what would be a gap.
 func TestRetriesAfterAFailover(t *testing.T) {
 	threeNodes(t, nil, nil, func(_ *testing.T, c *cluster) {
-		id, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(c.ctx, c.k)
-		c.must(err)
-		c.must(kerr.ErrorForCode(id.ErrorCode))
+		id, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(c.Ctx, c.Kafka)
+		c.Must(err)
+		c.Must(kerr.ErrorForCode(id.ErrorCode))
 		batch := func(sequence int32) func(*record.Builder) {
 			return func(b *record.Builder) {
 				b.ProducerID, b.ProducerEpoch, b.BaseSequence = id.ProducerID, id.ProducerEpoch, sequence
 			}
 		}
 		for n := range 4 {
-			c.expect("at first", c.produce(c.k, 0, time.Second, strconv.Itoa(n), batch(int32(n))), nil, int64(n))
+			c.expect("at first", c.produce(c.Kafka, 0, time.Second, strconv.Itoa(n), batch(int32(n))), nil, int64(n))
 		}
 		for range 3 {
 			was := c.topic.Partitions[0].Leader
 			c.Nodes[was-1].Kill()
 			c.awaitISR(0, 2)
 			if now := c.topic.Partitions[0].Leader; now == was {
-				c.t.Fatalf("node %d still leads", now)
+				c.T.Fatalf("node %d still leads", now)
 			}
 			for n := range 4 {
-				c.expect("again", c.produce(c.k, 0, time.Second, strconv.Itoa(n), batch(int32(n))), nil, int64(n))
+				c.expect("again", c.produce(c.Kafka, 0, time.Second, strconv.Itoa(n), batch(int32(n))), nil, int64(n))
 			}
-			c.expect("a gap", c.produce(c.k, 0, time.Second, "gap", batch(7)), kerr.OutOfOrderSequenceNumber, -1)
+			c.expect("a gap", c.produce(c.Kafka, 0, time.Second, "gap", batch(7)), kerr.OutOfOrderSequenceNumber, -1)
 			c.Nodes[was-1].Start()
-			c.must(c.AwaitReady(c.ctx))
+			c.Must(c.AwaitReady(c.Ctx))
 			c.awaitISR(0, 3)
 		}
-		c.expect("the next", c.produce(c.k, 0, time.Second, "4", batch(4)), nil, 4)
+		c.expect("the next", c.produce(c.Kafka, 0, time.Second, "4", batch(4)), nil, 4)
 		c.read(0, 5)
 	})
 }

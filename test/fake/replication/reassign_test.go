@@ -1,13 +1,10 @@
 package replication
 
 import (
-	"context"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,11 +18,7 @@ const reassigned = "orders"
 
 // movingCluster is a cluster with a topic whose partitions are written to while their replicas change.
 type movingCluster struct {
-	*testcluster.Cluster
-	t       *testing.T
-	ctx     context.Context
-	client  *kgo.Client
-	admin   *kadm.Client
+	*testcluster.Fixture
 	acked   [][]int // by partition
 	writing sync.WaitGroup
 	stop    chan struct{}
@@ -34,27 +27,15 @@ type movingCluster struct {
 // whileWriting runs a test on nodes with a topic whose partitions have the given replicas, the first of which leads. Each record is written with acks=all
 // and sent once, so that any refusal is an error of the test. In the end what was acknowledged is there once, in order.
 func whileWriting(t *testing.T, nodes int, replicas [][]int32, test func(c *movingCluster)) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
-		c := &movingCluster{t: t, ctx: ctx, acked: make([][]int, len(replicas)), stop: make(chan struct{})}
-		c.Cluster = testcluster.New(t, testcluster.Options{
-			Nodes: nodes, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
+	testcluster.Run(t, func(t *testing.T) {
+		c := &movingCluster{acked: make([][]int, len(replicas)), stop: make(chan struct{})}
+		c.Fixture = testcluster.StartFixture(t, testcluster.Options{
+			Nodes: nodes, Flush: time.Millisecond, RaftWrite: time.Millisecond, ClientOptions: []kgo.Opt{kgo.RecordRetries(0)},
 		})
-		defer c.Close()
-		c.Start()
-		if err := c.AwaitReady(ctx); err != nil {
-			t.Fatal(err)
-		}
-		c.client = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordRetries(0))
-		defer c.client.Close()
-		c.admin = kadm.NewClient(c.client)
-		if _, err := c.admin.CreateTopic(ctx, int32(len(replicas)), 1, nil, reassigned); err != nil {
-			t.Fatal(err)
-		}
+		c.CreateTopic(reassigned, int32(len(replicas)), 1)
 		c.move(replicas)
 		c.await("the first replicas", func() bool { return c.settled(replicas) })
-		if _, err := c.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil { // so that no move takes the leader away
+		if _, err := c.Admin.ElectLeaders(c.Ctx, kadm.ElectPreferredReplica, nil); err != nil { // so that no move takes the leader away
 			t.Fatal(err)
 		}
 		for p := range replicas {
@@ -77,8 +58,8 @@ func (c *movingCluster) write(p int32) {
 			return
 		case <-time.After(5 * time.Millisecond):
 		}
-		if err := c.client.ProduceSync(c.ctx, &kgo.Record{Topic: reassigned, Partition: p, Value: []byte(strconv.Itoa(n))}).FirstErr(); err != nil {
-			c.t.Errorf("partition %d, record %d: %v", p, n, err)
+		if err := c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: reassigned, Partition: p, Value: []byte(strconv.Itoa(n))}).FirstErr(); err != nil {
+			c.T.Errorf("partition %d, record %d: %v", p, n, err)
 			return
 		}
 		c.acked[p] = append(c.acked[p], n)
@@ -92,12 +73,12 @@ func (c *movingCluster) read() {
 	read := make([][]int, len(c.acked))
 	for p, acked := range c.acked {
 		if len(acked) < 100 {
-			c.t.Errorf("partition %d: %d records were acknowledged, too few to tell", p, len(acked))
+			c.T.Errorf("partition %d: %d records were acknowledged, too few to tell", p, len(acked))
 		}
 		for len(read[p]) < len(acked) {
-			fetches := reader.PollFetches(c.ctx)
+			fetches := reader.PollFetches(c.Ctx)
 			if err := fetches.Err(); err != nil {
-				c.t.Fatalf("partition %d, %d of %d read: %v", p, len(read[p]), len(acked), err)
+				c.T.Fatalf("partition %d, %d of %d read: %v", p, len(read[p]), len(acked), err)
 			}
 			fetches.EachRecord(func(r *kgo.Record) {
 				n, _ := strconv.Atoi(string(r.Value))
@@ -107,33 +88,33 @@ func (c *movingCluster) read() {
 	}
 	for p := range read {
 		if !slices.Equal(read[p], c.acked[p]) {
-			c.t.Errorf("partition %d: %d records were acknowledged, and others were read: %v", p, len(c.acked[p]), read[p])
+			c.T.Errorf("partition %d: %d records were acknowledged, and others were read: %v", p, len(c.acked[p]), read[p])
 		}
 	}
 }
 
 // move asks for other replicas of the partitions from 0 on; nil cancels a move.
 func (c *movingCluster) move(replicas [][]int32) {
-	c.t.Helper()
+	c.T.Helper()
 	var req kadm.AlterPartitionAssignmentsReq
 	for p, list := range replicas {
 		req.Assign(reassigned, int32(p), list)
 	}
-	answers, err := c.admin.AlterPartitionAssignments(c.ctx, req)
+	answers, err := c.Admin.AlterPartitionAssignments(c.Ctx, req)
 	if err == nil {
 		err = answers.Error()
 	}
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 }
 
 func (c *movingCluster) await(what string, done func() bool) {
-	c.t.Helper()
+	c.T.Helper()
 	for end := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			topics, err := c.admin.ListTopics(c.ctx, reassigned)
-			c.t.Fatalf("no end of the wait for %s: %+v, %v; on their way: %v", what, topics[reassigned].Partitions, err, c.moving())
+			topics, err := c.Admin.ListTopics(c.Ctx, reassigned)
+			c.T.Fatalf("no end of the wait for %s: %+v, %v; on their way: %v", what, topics[reassigned].Partitions, err, c.moving())
 		}
 	}
 }
@@ -144,9 +125,9 @@ func (c *movingCluster) moving() (list []int32) {
 	for p := range c.acked {
 		all.Add(reassigned, int32(p))
 	}
-	moves, err := c.admin.ListPartitionReassignments(c.ctx, all)
+	moves, err := c.Admin.ListPartitionReassignments(c.Ctx, all)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	for _, m := range moves.Sorted() {
 		list = append(list, m.Partition)
@@ -156,7 +137,7 @@ func (c *movingCluster) moving() (list []int32) {
 
 // settled reports whether the partitions have these replicas, all in sync, and one of them as their leader.
 func (c *movingCluster) settled(replicas [][]int32) bool {
-	topics, err := c.admin.ListTopics(c.ctx, reassigned)
+	topics, err := c.Admin.ListTopics(c.Ctx, reassigned)
 	if err != nil {
 		return false
 	}
@@ -198,13 +179,13 @@ func TestDestinationOfAMoveDies(t *testing.T) {
 				c.await("the old replicas", func() bool { return c.settled(before[:1]) })
 			}
 			c.Nodes[3].Start()
-			if err := c.AwaitReady(c.ctx); err != nil {
-				c.t.Fatal(err)
+			if err := c.AwaitReady(c.Ctx); err != nil {
+				c.T.Fatal(err)
 			}
 			if cancelled {
-				answers, err := c.admin.AlterPartitionAssignments(c.ctx, kadm.AlterPartitionAssignmentsReq{reassigned: {0: nil}})
+				answers, err := c.Admin.AlterPartitionAssignments(c.Ctx, kadm.AlterPartitionAssignmentsReq{reassigned: {0: nil}})
 				if err != nil || answers.Error() != kerr.NoReassignmentInProgress {
-					c.t.Errorf("cancelled again: %v, %v", answers, err)
+					c.T.Errorf("cancelled again: %v, %v", answers, err)
 				}
 				c.move(before)
 				c.await("the old replicas of both", func() bool { return c.settled(before) })

@@ -15,7 +15,7 @@ import (
 
 // readFrom reads what has been written to the partitions that a node leads by its own metadata.
 func (s *shop) readFrom(n *testcluster.Node) {
-	s.t.Helper()
+	s.T.Helper()
 	starts, wanted := map[int32]kgo.Offset{}, 0
 	for _, p := range n.Node().Image().TopicByName(orders).Partitions {
 		if p.Leader == n.ID {
@@ -24,14 +24,14 @@ func (s *shop) readFrom(n *testcluster.Node) {
 		}
 	}
 	if wanted == 0 {
-		s.t.Fatalf("node %d leads no partition with records", n.ID)
+		s.T.Fatalf("node %d leads no partition with records", n.ID)
 	}
 	reader := s.Client("client", kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{orders: starts}))
 	defer reader.Close()
 	for read := 0; read < wanted; {
-		fetches := reader.PollFetches(s.ctx)
+		fetches := reader.PollFetches(s.Ctx)
 		if err := fetches.Err(); err != nil {
-			s.t.Fatalf("of %d records read %d: %v", wanted, read, err)
+			s.T.Fatalf("of %d records read %d: %v", wanted, read, err)
 		}
 		read += fetches.NumRecords()
 	}
@@ -39,11 +39,11 @@ func (s *shop) readFrom(n *testcluster.Node) {
 
 // needInSync lets one replica in sync be enough for the topic and for committed offsets, or as many as usual again.
 func (s *shop) needInSync(op kadm.IncrementalOp) {
-	s.t.Helper()
+	s.T.Helper()
 	one := "1"
-	answers, err := kadm.NewClient(s.k).AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Op: op, Name: "min.insync.replicas", Value: &one}}, orders, metadata.OffsetsTopic)
+	answers, err := s.Admin.AlterTopicConfigs(s.Ctx, []kadm.AlterConfig{{Op: op, Name: "min.insync.replicas", Value: &one}}, orders, metadata.OffsetsTopic)
 	if err != nil || answers[0].Err != nil || answers[1].Err != nil {
-		s.t.Fatal(err, answers)
+		s.T.Fatal(err, answers)
 	}
 }
 
@@ -52,7 +52,7 @@ func (s *shop) needInSync(op kadm.IncrementalOp) {
 func TestALostMajority(t *testing.T) {
 	inShop(t, 3, nil, func(s *shop) {
 		inSync := func(n int) {
-			s.t.Helper()
+			s.T.Helper()
 			s.await(fmt.Sprintf("%d replicas are in sync", n), func(p kadm.PartitionDetail) bool { return len(p.ISR) == n && p.Leader >= 0 })
 		}
 		s.write(20)
@@ -77,7 +77,7 @@ func TestALostMajority(t *testing.T) {
 		left.Kill()
 
 		left.RecoverCluster()
-		s.start(left)
+		s.StartNodes(left)
 		inSync(1)
 		s.needInSync(kadm.SetConfig) // else the last records wait for another node that confirms them
 		s.checkAll()
@@ -85,7 +85,7 @@ func TestALostMajority(t *testing.T) {
 		if at := s.committed(); at != 7 {
 			t.Errorf("the group is at %d, and had committed 7", at)
 		}
-		s.start(lost...)
+		s.StartNodes(lost...)
 		inSync(3)
 		s.needInSync(kadm.DeleteConfig)
 		s.write(20)
@@ -111,7 +111,7 @@ func TestALostMajority(t *testing.T) {
 			n.Kill()
 			swaps[i]()
 		}
-		s.start(lost...)
+		s.StartNodes(lost...)
 		inSync(3)
 		s.write(20)
 		s.checkAll()

@@ -10,11 +10,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/rpc"
@@ -62,24 +60,14 @@ func giveKeys(ca *certstest.Authority, n *testcluster.Node) {
 
 // inSecureShop runs f in a bubble, with nodes that have keys and may use them.
 func inSecureShop(t *testing.T, o testcluster.Options, f func(s *shop, ca *certstest.Authority, log *lines)) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		defer cancel()
+	testcluster.Run(t, func(t *testing.T) {
 		log := &lines{}
-		o.Rand, o.Flush, o.RaftWrite, o.Logger = rand.New(rand.NewPCG(1, 5)), time.Millisecond, time.Millisecond, slog.New(slog.NewTextHandler(log, nil))
-		o.Properties["offsets.topic.num.partitions"] = "2"
-		c, ca := testcluster.New(t, o), certstest.New(t, "ca")
-		defer c.Close()
-		for _, n := range c.Nodes {
+		o.Rand, o.Logger = rand.New(rand.NewPCG(1, 5)), slog.New(slog.NewTextHandler(log, nil))
+		s, ca := newShop(t, o, 3), certstest.New(t, "ca")
+		for _, n := range s.Nodes {
 			giveKeys(ca, n)
 		}
-		s := &shop{Cluster: c, t: t, ctx: ctx, written: make([]int, 3)}
-		s.start(c.Nodes[:3]...)
-		s.k = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		defer s.k.Close()
-		if _, err := kadm.NewClient(s.k).CreateTopic(ctx, 3, -1, nil, orders); err != nil {
-			t.Fatal(err)
-		}
+		s.open(s.Nodes[:3], nil)
 		f(s, ca, log)
 		if t.Failed() {
 			t.Log(log.text.String())
@@ -93,7 +81,7 @@ func TestNodesTrustOnlyNodes(t *testing.T) {
 		s.write(5)
 		img := s.Nodes[0].Node().Image()
 		orders := img.TopicByName(orders)
-		for name, own := range map[string]certstest.Issued{"a client": ca.Client("admin"), "a stranger": certstest.New(s.t, "other").Node(2, "node2"), "another node": ca.Node(5, "node2")} {
+		for name, own := range map[string]certstest.Issued{"a client": ca.Client("admin"), "a stranger": certstest.New(s.T, "other").Node(2, "node2"), "another node": ca.Node(5, "node2")} {
 			trust := ca.Trust(own)
 			book := rpc.NewBook(rpc.Identity{ClusterID: img.ClusterID(), NodeID: 2, DirectoryID: img.Broker(2).Directories[0], Incarnation: img.Broker(2).Incarnation, Generation: 1})
 			book.SetPeers(map[int32]string{1: "node1:5001", 3: "node3:5001"})
@@ -102,14 +90,14 @@ func TestNodesTrustOnlyNodes(t *testing.T) {
 				Security: &rpc.Security{TLS: func() *tls.Config { return &tls.Config{Certificates: trust.Certificates, ClientCAs: trust.RootCAs} }},
 			})
 			for _, to := range []int32{1, 3} {
-				ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+				ctx, cancel := context.WithTimeout(s.Ctx, time.Second)
 				if _, err := clusterv1.NewClusterClient(peers.Conn(to, [16]byte{})).Submit(ctx, &clusterv1.Command{
 					Client: &clusterv1.Client{User: "admin"}, Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: &clusterv1.DeleteTopics{Topics: []*clusterv1.DeleteTopics_Topic{{TopicId: orders.ID[:]}}}},
 				}); err == nil {
-					s.t.Errorf("%s deletes a topic", name)
+					s.T.Errorf("%s deletes a topic", name)
 				}
 				if _, err := raftv1.NewRaftClient(peers.Conn(to, [16]byte{})).RequestVote(ctx, &raftv1.RequestVoteRequest{Term: 1000}); err == nil {
-					s.t.Errorf("%s asks for votes", name)
+					s.T.Errorf("%s asks for votes", name)
 				}
 				cancel()
 			}
@@ -121,21 +109,21 @@ func TestNodesTrustOnlyNodes(t *testing.T) {
 		joining.Start()
 		time.Sleep(5 * time.Second)
 		if joining.Ready() || len(log.with("raft.new.nodes=4@node4")) == 0 {
-			s.t.Error("a node joins that nobody has named, or the log does not say what to do")
+			s.T.Error("a node joins that nobody has named, or the log does not say what to do")
 		}
 		s.whileServing(func() {
 			s.expect("4@node4")
-			if err := s.AwaitReady(s.ctx); err != nil {
-				s.t.Fatal(err)
+			if err := s.AwaitReady(s.Ctx); err != nil {
+				s.T.Fatal(err)
 			}
 			s.Nodes[0].Kill()
 			time.Sleep(5 * time.Second)
-			s.start(s.Nodes[0])
+			s.StartNodes(s.Nodes[0])
 			s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 			s.Nodes[1].Kill()
 			s.Nodes[1].LoseDisk()
 			giveKeys(ca, s.Nodes[1])
-			s.start(s.Nodes[1])
+			s.StartNodes(s.Nodes[1])
 			s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 		})
 		s.checkAll()
@@ -146,17 +134,17 @@ func TestNodesTrustOnlyNodes(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = joining.ID
-		if resp, err := req.RequestWith(s.ctx, s.k); err != nil || resp.ErrorCode != 0 {
-			s.t.Fatal(err, resp)
+		if resp, err := req.RequestWith(s.Ctx, s.Kafka); err != nil || resp.ErrorCode != 0 {
+			s.T.Fatal(err, resp)
 		}
 		joining.Start()
 		select {
 		case <-joining.Ended():
 			if err := joining.Err(); err == nil || !strings.Contains(err.Error(), "--join") {
-				s.t.Errorf("the node that was removed ends with %v", err)
+				s.T.Errorf("the node that was removed ends with %v", err)
 			}
 		case <-time.After(time.Minute):
-			s.t.Error("the node that was removed goes on")
+			s.T.Error("the node that was removed goes on")
 		}
 	})
 }
@@ -171,12 +159,12 @@ func TestNodesThatHaveMovedMeetWithoutAMajority(t *testing.T) {
 					n.Kill()
 					n.Move(n.Name + "b")
 					giveKeys(ca, n)
-					s.start(n)
+					s.StartNodes(n)
 					s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 				}
 				s.write(5)
 				s.Kill()
-				s.start(s.Nodes[1:]...)
+				s.StartNodes(s.Nodes[1:]...)
 				s.write(5)
 				s.checkAll()
 			})
@@ -186,10 +174,10 @@ func TestNodesThatHaveMovedMeetWithoutAMajority(t *testing.T) {
 
 // expect names the nodes that may join.
 func (s *shop) expect(nodes string) {
-	s.t.Helper()
-	answers, err := kadm.NewClient(s.k).AlterBrokerConfigs(s.ctx, []kadm.AlterConfig{{Name: "raft.new.nodes", Value: &nodes}})
+	s.T.Helper()
+	answers, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "raft.new.nodes", Value: &nodes}})
 	if err != nil || answers[0].Err != nil {
-		s.t.Fatal(err, answers)
+		s.T.Fatal(err, answers)
 	}
 }
 
@@ -197,16 +185,16 @@ func (s *shop) expect(nodes string) {
 func TestRaftPortsRenewTheirCertificates(t *testing.T) {
 	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, _ *lines) {
 		shown := func() string {
-			raw, err := s.Net.Host("client").DialContext(s.ctx, "tcp", "node1:5001")
+			raw, err := s.Net.Host("client").DialContext(s.Ctx, "tcp", "node1:5001")
 			if err != nil {
-				s.t.Fatal(err)
+				s.T.Fatal(err)
 			}
 			defer raw.Close()
 			trust := ca.Trust(ca.Client("ada"))
 			trust.ServerName = "node1"
 			c := tls.Client(raw, trust)
-			if err := c.HandshakeContext(s.ctx); err != nil {
-				s.t.Fatal(err)
+			if err := c.HandshakeContext(s.Ctx); err != nil {
+				s.T.Fatal(err)
 			}
 			return c.ConnectionState().PeerCertificates[0].SerialNumber.String()
 		}
@@ -215,10 +203,10 @@ func TestRaftPortsRenewTheirCertificates(t *testing.T) {
 			giveKeys(ca, s.Nodes[0])
 			time.Sleep(15 * time.Second)
 			if shown() == before {
-				s.t.Error("the old certificate is still shown")
+				s.T.Error("the old certificate is still shown")
 			}
 			s.Nodes[1].Kill() // its connections are made anew
-			s.start(s.Nodes[1])
+			s.StartNodes(s.Nodes[1])
 		})
 		s.checkAll()
 	})
@@ -227,7 +215,7 @@ func TestRaftPortsRenewTheirCertificates(t *testing.T) {
 // TestRaftPortsChangeToTLSAndBack: nodes are restarted one after the other, until none takes plaintext any more, and then all of them do again. Clients
 // notice nothing, and no node refuses another.
 func TestRaftPortsChangeToTLSAndBack(t *testing.T) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	properties := map[string]string{}
 	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: properties}, func(s *shop, _ *certstest.Authority, log *lines) {
 		s.whileServing(func() {
@@ -243,21 +231,21 @@ func TestRaftPortsChangeToTLSAndBack(t *testing.T) {
 				}
 				for _, n := range s.Nodes {
 					if err := n.Stop(); err != nil {
-						s.t.Error(err)
+						s.T.Error(err)
 					}
-					s.start(n)
+					s.StartNodes(n)
 					s.await("three replicas are in sync", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 })
 					time.Sleep(time.Second) // and the leader of the metadata log has heard the node again
 				}
 				if got, want := s.takesPlaintext(), !step.secure || step.optional; got != want {
-					s.t.Errorf("%+v: a node without TLS is heard: %t", step, got)
+					s.T.Errorf("%+v: a node without TLS is heard: %t", step, got)
 				}
 			}
 		})
 		for _, text := range []string{"identity mismatch between nodes", "does not use TLS", "no majority responded"} {
 			for _, line := range log.with(text) {
 				if !strings.Contains(line, "from=10.0.0.4") {
-					s.t.Errorf("during the change: %s", line)
+					s.T.Errorf("during the change: %s", line)
 				}
 			}
 		}
@@ -270,7 +258,7 @@ func (s *shop) takesPlaintext() bool {
 	book := rpc.NewBook(rpc.Identity{NodeID: 9, DirectoryID: [16]byte{9}, Incarnation: [16]byte{9}})
 	peers := rpc.NewPeers(rpc.PeersOptions{Network: s.Net.Host("client"), Book: book, Logger: slog.New(slog.DiscardHandler)})
 	defer peers.Close()
-	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+	ctx, cancel := context.WithTimeout(s.Ctx, time.Second)
 	defer cancel()
 	_, err := peers.Survey(ctx, "node1:5001", &clusterv1.Hello{NodeId: 9, DirectoryId: bytes.Repeat([]byte{9}, 16)})
 	return err == nil

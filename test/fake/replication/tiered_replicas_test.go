@@ -29,7 +29,7 @@ type tieredReplicas struct {
 const largeRecord = 600 << 10
 
 func withTieredReplicas(t *testing.T, o testcluster.Options, replicas int16, localBytes int, test func(c *tieredReplicas)) {
-	skipShort(t)
+	testcluster.SkipShort(t)
 	store := storetest.NewFaults(storetest.NewMem())
 	if o.Properties == nil {
 		o.Properties = map[string]string{}
@@ -37,30 +37,30 @@ func withTieredReplicas(t *testing.T, o testcluster.Options, replicas int16, loc
 	o.Properties["transaction.state.log.num.partitions"] = "1"
 	o.Store, o.Properties = store, history.WithTierProperties(o.Properties, "file:///store")
 	onThreeNodes(t, o, func(_ *testing.T, c *clientCluster) {
-		_, err := c.admin.CreateTopic(c.ctx, 1, replicas, map[string]*string{
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, replicas, map[string]*string{
 			"remote.storage.enable": new("true"), "segment.bytes": new("1048576"),
 			"local.retention.bytes": new(fmt.Sprint(localBytes)), "min.insync.replicas": new("1"),
 		}, "t")
-		c.must(err)
+		c.Must(err)
 		test(&tieredReplicas{clientCluster: c, store: store})
 	})
 }
 
 // fill writes large records.
 func (c *tieredReplicas) fill(n int) {
-	c.t.Helper()
+	c.T.Helper()
 	value := make([]byte, largeRecord)
 	rand.Read(value)
 	for range n {
 		key := rand.Text()
-		c.must(c.kafka.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
+		c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte(key), Value: value}).FirstErr())
 		c.values = append(c.values, key)
 	}
 }
 
 func (c *tieredReplicas) awaitLog(n *testcluster.Node, what string, ok func(*storage.Log) bool) {
-	c.t.Helper()
-	wait.For(c.t, what, func() error {
+	c.T.Helper()
+	wait.For(c.T, what, func() error {
 		if l := logOf(n); !ok(l) {
 			return fmt.Errorf("%s: start %d, local start %d, tiered end %d, end %d", n.Name, l.Start(), l.LocalStart(), l.TieredEnd(), l.End())
 		}
@@ -70,10 +70,10 @@ func (c *tieredReplicas) awaitLog(n *testcluster.Node, what string, ok func(*sto
 
 // rejoin starts a node and waits for a complete ISR.
 func (c *tieredReplicas) rejoin(n *testcluster.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	n.Start()
-	c.must(c.AwaitReady(c.ctx))
-	wait.For(c.t, "a complete ISR", func() error {
+	c.Must(c.AwaitReady(c.Ctx))
+	wait.For(c.T, "a complete ISR", func() error {
 		if p := n.Node().Image().TopicByName("t").Partitions[0]; len(p.ISR) < len(p.Replicas) {
 			return fmt.Errorf("%+v", *p)
 		}
@@ -83,51 +83,51 @@ func (c *tieredReplicas) rejoin(n *testcluster.Node) {
 
 // wantKeys reads committed records from an offset.
 func (c *tieredReplicas) wantKeys(from int64, want []string) {
-	c.t.Helper()
+	c.T.Helper()
 	k := c.Client("reader", kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(from)}}))
 	defer k.Close()
 	var got []string
-	ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(c.Ctx, time.Minute)
 	defer cancel()
 	for len(got) < len(want) && ctx.Err() == nil {
 		k.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Key)) })
 	}
 	if !slices.Equal(got, want) {
-		c.t.Errorf("read %q, want %q", got, want)
+		c.T.Errorf("read %q, want %q", got, want)
 	}
 }
 
 // wantMarker checks a producer's first marker. Reading its records does not, because objects list their aborted transactions.
 func (c *tieredReplicas) wantMarker(producer *kgo.Client, want kgo.TransactionEndTry) {
-	c.t.Helper()
-	id, _, err := producer.ProducerID(c.ctx)
-	c.must(err)
+	c.T.Helper()
+	id, _, err := producer.ProducerID(c.Ctx)
+	c.Must(err)
 	k := c.Client("markers", kgo.KeepControlRecords(), kgo.ConsumeTopics("t"))
 	defer k.Close()
-	ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(c.Ctx, time.Minute)
 	defer cancel()
 	for ctx.Err() == nil {
 		for r := range k.PollFetches(ctx).RecordsAll() {
 			if r.Attrs.IsControl() && r.ProducerID == id {
 				if commits := r.Key[3] == 1; commits != bool(want) { // the key is a version and a type
-					c.t.Errorf("the marker of producer %d commits: %t, want %t", id, commits, want)
+					c.T.Errorf("the marker of producer %d commits: %t, want %t", id, commits, want)
 				}
 				return
 			}
 		}
 	}
-	c.t.Errorf("producer %d has no marker", id)
+	c.T.Errorf("producer %d has no marker", id)
 }
 
 func (c *tieredReplicas) wantSameState(a, b *testcluster.Node) {
-	c.t.Helper()
+	c.T.Helper()
 	describe := func(l *storage.Log) string {
 		written := slices.DeleteFunc(l.Epochs(), func(e storage.Epoch) bool { return e.Start == l.End() })
 		return fmt.Sprintf("start %d, epochs %v, producers %v", l.Start(), written, l.Producers())
 	}
 	if x, y := describe(logOf(a)), describe(logOf(b)); x != y {
-		c.t.Errorf("%s has %s\n%s has %s", a.Name, x, b.Name, y)
+		c.T.Errorf("%s has %s\n%s has %s", a.Name, x, b.Name, y)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestReplicasDoNotWaitForAHangingStore(t *testing.T) {
 			withTieredReplicas(t, o, 3, tc.kept*largeRecord, func(c *tieredReplicas) {
 				idle := c.Client("idle") // only remote records have this producer's state
 				defer idle.Close()
-				c.must(idle.ProduceSync(c.ctx, &kgo.Record{Topic: "t"}).FirstErr())
+				c.Must(idle.ProduceSync(c.Ctx, &kgo.Record{Topic: "t"}).FirstErr())
 				c.fill(records)
 				for _, n := range c.Nodes {
 					c.awaitLog(n, "the eviction", func(l *storage.Log) bool { return l.TieredEnd() == records && l.Segments() == tc.kept })
@@ -157,9 +157,9 @@ func TestReplicasDoNotWaitForAHangingStore(t *testing.T) {
 				n.Kill()
 				n.LoseDisk()
 				c.rejoin(n)
-				copied := c.counter(n, "chronik_replication_received_bytes_total")
-				if c.t.Logf("copied %.0f of %d bytes", copied, records*largeRecord); copied == 0 || copied > records*largeRecord/10 {
-					c.t.Error("the replaced disk must copy at most a tenth")
+				copied := n.Counter("chronik_replication_received_bytes_total")
+				if c.T.Logf("copied %.0f of %d bytes", copied, records*largeRecord); copied == 0 || copied > records*largeRecord/10 {
+					c.T.Error("the replaced disk must copy at most a tenth")
 				}
 				n.PowerLoss()
 				c.rejoin(n)
@@ -171,25 +171,14 @@ func TestReplicasDoNotWaitForAHangingStore(t *testing.T) {
 	}
 }
 
-func (c *tieredReplicas) counter(n *testcluster.Node, name string) float64 {
-	families, err := n.Series().Gather()
-	c.must(err)
-	for _, f := range families {
-		if f.GetName() == name {
-			return f.GetMetric()[0].GetCounter().GetValue()
-		}
-	}
-	return 0
-}
-
 // electUnclean stops the leader, and elects a replica that was down.
 func (c *tieredReplicas) electUnclean(leader, stale *testcluster.Node) {
-	c.t.Helper()
-	c.must(leader.Stop())
+	c.T.Helper()
+	c.Must(leader.Stop())
 	stale.Start()
-	c.must(c.AwaitReady(c.ctx))
-	wait.For(c.t, "the unclean election", func() error {
-		result, err := c.admin.ElectLeaders(c.ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+	c.Must(c.AwaitReady(c.Ctx))
+	wait.For(c.T, "the unclean election", func() error {
+		result, err := c.Admin.ElectLeaders(c.Ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
 		if stale.Node().Image().TopicByName("t").Partitions[0].Leader != stale.ID {
 			return fmt.Errorf("%v, error %v", result, err)
 		}
@@ -208,36 +197,36 @@ func TestTheStoreWinsAnUncleanElection(t *testing.T) {
 				for _, id := range []string{"commits", "aborts"} {
 					k := c.Client(id, kgo.TransactionalID(id))
 					defer k.Close()
-					c.must(k.BeginTransaction())
-					c.must(k.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Key: []byte(id)}).FirstErr())
+					c.Must(k.BeginTransaction())
+					c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte(id)}).FirstErr())
 					txns = append(txns, k)
 				}
 				c.values = []string{"commits"}
 				switch log {
 				case "ends early":
-					c.must(stale.Stop())
+					c.Must(stale.Stop())
 				case "diverges":
-					c.must(leader.Stop())
+					c.Must(leader.Stop())
 					other := c.Client("other")
 					defer other.Close()
 					for range 10 {
-						c.must(other.ProduceSync(c.ctx, &kgo.Record{Topic: "t", Key: []byte("divergent")}).FirstErr())
+						c.Must(other.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Key: []byte("divergent")}).FirstErr())
 					}
 					c.electUnclean(stale, leader)
 				}
 				c.fill(3)
 				if stale.Running() {
-					c.must(stale.Stop())
+					c.Must(stale.Stop())
 				} else {
 					c.values = c.values[:3] // the active segment is lost
 				}
-				c.must(txns[0].EndTransaction(c.ctx, kgo.TryCommit))
-				c.must(txns[1].EndTransaction(c.ctx, kgo.TryAbort))
+				c.Must(txns[0].EndTransaction(c.Ctx, kgo.TryCommit))
+				c.Must(txns[1].EndTransaction(c.Ctx, kgo.TryAbort))
 				c.awaitLog(leader, "the eviction", func(l *storage.Log) bool { return l.LocalStart() == 4 })
 
 				heal := c.store.Inject(storetest.Rule{Mode: storetest.Fail})
 				c.electUnclean(leader, stale)
-				wait.For(c.t, "the report of the failing store", func() error {
+				wait.For(c.T, "the report of the failing store", func() error {
 					if problems := stale.Node().Replicas().Problems(); len(problems) != 1 || problems[0].Detail == "" {
 						return fmt.Errorf("problems: %v", problems)
 					}
@@ -257,21 +246,23 @@ func TestTheStoreWinsAnUncleanElection(t *testing.T) {
 
 func TestDeletedRemoteRecordsStayDeletedAfterAnUncleanElection(t *testing.T) {
 	for _, offset := range []int64{2, 4} { // below and above the tiered end
-		withTieredReplicas(t, testcluster.Options{}, 2, largeRecord, func(c *tieredReplicas) {
-			replicas := c.partition("t").Replicas
-			leader, stale := c.Node(replicas[0]), c.Node(replicas[1])
-			c.fill(3)
-			c.must(stale.Stop())
-			c.fill(1)
-			c.awaitLog(leader, "the eviction", func(l *storage.Log) bool { return l.LocalStart() == 3 })
-			c.store.Inject(storetest.Rule{Mode: storetest.Hang})
-			deleted, err := c.admin.DeleteRecords(c.ctx, kadm.Offsets{"t": {0: {Topic: "t", At: offset}}})
-			c.must(errors.Join(err, deleted.Error()))
-			c.electUnclean(leader, stale)
-			c.fill(1)
-			if start := logOf(stale).Start(); start != offset {
-				c.t.Errorf("the log starts at %d, want %d", start, offset)
-			}
+		t.Run(fmt.Sprint(offset), func(t *testing.T) {
+			withTieredReplicas(t, testcluster.Options{}, 2, largeRecord, func(c *tieredReplicas) {
+				replicas := c.partition("t").Replicas
+				leader, stale := c.Node(replicas[0]), c.Node(replicas[1])
+				c.fill(3)
+				c.Must(stale.Stop())
+				c.fill(1)
+				c.awaitLog(leader, "the eviction", func(l *storage.Log) bool { return l.LocalStart() == 3 })
+				c.store.Inject(storetest.Rule{Mode: storetest.Hang})
+				deleted, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{"t": {0: {Topic: "t", At: offset}}})
+				c.Must(errors.Join(err, deleted.Error()))
+				c.electUnclean(leader, stale)
+				c.fill(1)
+				if start := logOf(stale).Start(); start != offset {
+					c.T.Errorf("the log starts at %d, want %d", start, offset)
+				}
+			})
 		})
 	}
 }
@@ -292,9 +283,9 @@ func TestAFollowerInTheRackIsPreferredForRemoteRecords(t *testing.T) {
 		c.awaitLog(c.Node(replicas[1]), "the eviction", func(l *storage.Log) bool { return l.DurableStart() == 2 })
 		c.fill(1) // the follower reports its local start
 		leader, err := c.Node(replicas[0]).Node().Replicas().ByID(c.id("t"), 0)
-		c.must(err)
+		c.Must(err)
 		if got := leader.Nearest(racks[replicas[1]-1], 0); got != replicas[1] {
-			c.t.Errorf("the preferred replica is %d, want %d", got, replicas[1])
+			c.T.Errorf("the preferred replica is %d, want %d", got, replicas[1])
 		}
 	})
 }

@@ -23,15 +23,15 @@ func TestDeletionsThatAReplicaHasMissed(t *testing.T) {
 	}}
 	onThreeNodes(t, o, func(t *testing.T, c *clientCluster) {
 		put := func(key string, value []byte) {
-			c.must(c.kafka.ProduceSync(c.ctx, &kgo.Record{Topic: "accounts", Key: []byte(key), Value: value}).FirstErr())
+			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "accounts", Key: []byte(key), Value: value}).FirstErr())
 		}
 		commit := func(name string) {
 			var offsets kadm.Offsets
 			offsets.AddOffset("accounts", 0, 1, -1)
-			c.must(c.admin.CommitAllOffsets(c.ctx, name, offsets))
+			c.Must(c.Admin.CommitAllOffsets(c.Ctx, name, offsets))
 		}
-		_, err := c.admin.CreateTopic(c.ctx, 1, 3, map[string]*string{"cleanup.policy": new("compact")}, "accounts")
-		c.must(err)
+		_, err := c.Admin.CreateTopic(c.Ctx, 1, 3, map[string]*string{"cleanup.policy": new("compact")}, "accounts")
+		c.Must(err)
 		for _, name := range []string{"closed", "open"} {
 			put(name, []byte("1"))
 			commit(name)
@@ -40,17 +40,17 @@ func TestDeletionsThatAReplicaHasMissed(t *testing.T) {
 		replicas := image.TopicByName(group.Topic).Partitions[0].Replicas
 		var move kadm.AlterPartitionAssignmentsReq
 		move.Assign("accounts", 0, replicas)
-		_, err = c.admin.AlterPartitionAssignments(c.ctx, move)
-		c.must(err)
+		_, err = c.Admin.AlterPartitionAssignments(c.Ctx, move)
+		c.Must(err)
 
 		away, stays := c.Nodes[replicas[0]-1], c.Nodes[replicas[1]-1]
-		c.must(away.Stop())
+		c.Must(away.Stop())
 		operator := c.Client("operator", kgo.SeedBrokers(stays.Addr())) // the first client has cached the stopped coordinator
 		defer operator.Close()
-		c.admin = kadm.NewClient(operator)
+		c.Admin = kadm.NewClient(operator)
 		put("closed", nil)
-		_, err = c.admin.DeleteGroup(c.ctx, "closed")
-		c.must(err)
+		_, err = c.Admin.DeleteGroup(c.Ctx, "closed")
+		c.Must(err)
 		for range 8 {
 			put("busy", []byte("1"))
 			commit("busy")
@@ -58,14 +58,14 @@ func TestDeletionsThatAReplicaHasMissed(t *testing.T) {
 		}
 		for _, topic := range []string{"accounts", group.Topic} {
 			p, err := stays.Node().Replicas().ByName([]byte(topic), 0)
-			if c.must(err); p.Replica().PurgeOffset() == 0 {
+			if c.Must(err); p.Replica().PurgeOffset() == 0 {
 				t.Fatalf("%s still has its tombstone", topic)
 			}
 		}
 		away.Start()
 		for _, topic := range []string{"accounts", group.Topic} {
 			for stays.Node().Image().TopicByName(topic).Partitions[0].Leader != away.ID {
-				c.must(c.ctx.Err())
+				c.Must(c.Ctx.Err())
 				time.Sleep(100 * time.Millisecond)
 			}
 		}
@@ -75,16 +75,16 @@ func TestDeletionsThatAReplicaHasMissed(t *testing.T) {
 		defer reader.Close()
 		var keys []string
 		for !slices.Contains(keys, "last") {
-			fetches := reader.PollFetches(c.ctx)
-			c.must(fetches.Err())
+			fetches := reader.PollFetches(c.Ctx)
+			c.Must(fetches.Err())
 			fetches.EachRecord(func(r *kgo.Record) { keys = append(keys, string(r.Key)) })
 		}
 		if want := []string{"open", "busy", "last"}; !slices.Equal(slices.Compact(keys), want) {
 			t.Errorf("the topic has the keys %q, want %q", keys, want)
 		}
 		for name, want := range map[string]int{"closed": 0, "open": 1} {
-			offsets, err := c.admin.FetchOffsets(c.ctx, name)
-			if c.must(err); len(offsets) != want {
+			offsets, err := c.Admin.FetchOffsets(c.Ctx, name)
+			if c.Must(err); len(offsets) != want {
 				t.Errorf("group %s has the offsets %v", name, offsets)
 			}
 		}

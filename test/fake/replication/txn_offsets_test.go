@@ -31,9 +31,9 @@ func (c *offsetsCluster) producer(version int16) *offsetsProducer {
 	p := &offsetsProducer{offsetsCluster: c, client: c.Client("producer", kgo.MaxVersions(versions)), version: version}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = kmsg.StringPtr("txn"), 600_000
-	resp, err := req.RequestWith(c.ctx, p.client)
-	c.must(err)
-	c.must(kerr.ErrorForCode(resp.ErrorCode))
+	resp, err := req.RequestWith(c.Ctx, p.client)
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(resp.ErrorCode))
 	p.id, p.epoch = resp.ProducerID, resp.ProducerEpoch
 	return p
 }
@@ -42,9 +42,9 @@ func (c *offsetsCluster) producer(version int16) *offsetsProducer {
 func (p *offsetsProducer) send(offset int64) error {
 	if p.version < 5 {
 		req := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "txn", ProducerID: p.id, ProducerEpoch: p.epoch, Group: "g"}
-		resp, err := req.RequestWith(p.ctx, p.client)
-		p.must(err)
-		p.must(kerr.ErrorForCode(resp.ErrorCode))
+		resp, err := req.RequestWith(p.Ctx, p.client)
+		p.Must(err)
+		p.Must(kerr.ErrorForCode(resp.ErrorCode))
 	}
 	return p.sendOnly(offset, -1)
 }
@@ -55,10 +55,10 @@ func (p *offsetsProducer) sendOnly(offset int64, generation int32) error {
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
 		Topic: "t", TopicID: p.topicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
 	}}
-	resp, err := req.RequestWith(p.ctx, p.client)
-	p.must(err)
+	resp, err := req.RequestWith(p.Ctx, p.client)
+	p.Must(err)
 	if resp.Version != p.version {
-		p.t.Fatalf("the request had version %d, want %d", resp.Version, p.version)
+		p.T.Fatalf("the request had version %d, want %d", resp.Version, p.version)
 	}
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
@@ -66,9 +66,9 @@ func (p *offsetsProducer) sendOnly(offset int64, generation int32) error {
 // end ends the transaction and waits for its markers.
 func (p *offsetsProducer) end(commit bool) {
 	req := &kmsg.EndTxnRequest{TransactionalID: "txn", ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit}
-	resp, err := req.RequestWith(p.ctx, p.client)
-	p.must(err)
-	p.must(kerr.ErrorForCode(resp.ErrorCode))
+	resp, err := req.RequestWith(p.Ctx, p.client)
+	p.Must(err)
+	p.Must(kerr.ErrorForCode(resp.ErrorCode))
 	if resp.Version >= 5 {
 		p.id, p.epoch = resp.ProducerID, resp.ProducerEpoch
 	}
@@ -76,16 +76,16 @@ func (p *offsetsProducer) end(commit bool) {
 }
 
 func (c *offsetsCluster) wantStable(offset int64, wantErr error) {
-	c.t.Helper()
+	c.T.Helper()
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.Topics = "g", []kmsg.OffsetFetchRequestGroupTopic{{TopicID: c.topicID, Partitions: []int32{0}}}
 	resp := ask[*kmsg.OffsetFetchResponse](c.clientCluster, c.coordinator, &kmsg.OffsetFetchRequest{
 		Groups: []kmsg.OffsetFetchRequestGroup{g}, RequireStable: true,
 	}).Groups[0]
-	c.must(kerr.ErrorForCode(resp.ErrorCode))
+	c.Must(kerr.ErrorForCode(resp.ErrorCode))
 	p := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(p.ErrorCode); p.Offset != offset || !errors.Is(err, wantErr) {
-		c.t.Errorf("the stable offset is %d with error %v, want %d with %v", p.Offset, err, offset, wantErr)
+		c.T.Errorf("the stable offset is %d with error %v, want %d with %v", p.Offset, err, offset, wantErr)
 	}
 }
 
@@ -93,15 +93,15 @@ func TestTransactionalOffsets(t *testing.T) {
 	withOffsetsTopic(t, "2", func(t *testing.T, c *offsetsCluster) {
 		for version := range int16(7) {
 			p, base := c.producer(version), 100*int64(version)
-			c.must(c.commit("g", base))
-			c.must(p.send(base + 1))
-			c.must(p.send(base + 2)) // also has sequence 0, and is no duplicate
+			c.Must(c.commit("g", base))
+			c.Must(p.send(base + 1))
+			c.Must(p.send(base + 2)) // also has sequence 0, and is no duplicate
 			c.want("g", base)
 			c.wantStable(-1, kerr.UnstableOffsetCommit)
 			p.end(true)
 			c.wantStable(base+2, nil)
 
-			c.must(p.send(base + 3))
+			c.Must(p.send(base + 3))
 			late := *p
 			p.end(false)
 			wantErr := map[int16]error{4: kerr.TransactionAbortable, 5: kerr.InvalidProducerEpoch, 6: kerr.InvalidProducerEpoch}[version]
@@ -142,13 +142,13 @@ func TestPendingOffsetsSurviveTheirCoordinator(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			c.coordinator = c.partition(group.Topic).Leader
 		}
-		c.must(c.commit("g", 1))
-		c.must(p.send(2))
+		c.Must(c.commit("g", 1))
+		c.Must(p.send(2))
 		p.end(false)
 		failOver()
 		c.wantStable(1, nil) // the aborted record is the last of its key
 
-		c.must(p.send(3))
+		c.Must(p.send(3))
 		failOver()
 		c.wantStable(-1, kerr.UnstableOffsetCommit)
 		p.end(true)

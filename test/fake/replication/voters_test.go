@@ -1,18 +1,15 @@
 package replication
 
 import (
-	"context"
 	"encoding/json"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/admin"
@@ -22,35 +19,24 @@ import (
 // inLayout runs f on a cluster of the given layout, with a topic of four partitions. roles holds process.roles
 // by node id.
 func inLayout(t *testing.T, o testcluster.Options, roles map[int32]string, f func(s *shop)) {
-	skipShort(t)
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		defer cancel()
-		o.Rand, o.Flush, o.RaftWrite = rand.New(rand.NewPCG(1, 2)), time.Millisecond, time.Millisecond
-		o.Properties = map[string]string{"offsets.topic.num.partitions": "2"}
-		c := testcluster.New(t, o)
-		defer c.Close()
+	testcluster.RunLong(t, func(t *testing.T) {
+		o.Rand, o.Timeout = rand.New(rand.NewPCG(1, 2)), 2*time.Minute
+		s := newShop(t, o, 4)
 		for id, value := range roles {
-			c.Node(id).Properties = map[string]string{"process.roles": value}
+			s.Node(id).Properties = map[string]string{"process.roles": value}
 		}
-		s := &shop{Cluster: c, t: t, ctx: ctx, written: make([]int, 4)}
-		s.start(c.Nodes...)
-		s.k = c.Client("client", kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		defer s.k.Close()
-		if _, err := kadm.NewClient(s.k).CreateTopic(ctx, 4, -1, nil, orders); err != nil {
-			t.Fatal(err)
-		}
+		s.open(s.Nodes, nil)
 		f(s)
 	})
 }
 
 func (s *shop) awaitVoters(want ...int32) {
-	s.t.Helper()
+	s.T.Helper()
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 	for {
 		var got []int32
-		resp, err := req.RequestWith(s.ctx, s.k)
+		resp, err := req.RequestWith(s.Ctx, s.Kafka)
 		if err == nil && len(resp.Topics) == 1 {
 			for _, v := range resp.Topics[0].Partitions[0].CurrentVoters {
 				got = append(got, v.ReplicaID)
@@ -59,8 +45,8 @@ func (s *shop) awaitVoters(want ...int32) {
 		if slices.Equal(got, want) {
 			return
 		}
-		if s.ctx.Err() != nil {
-			s.t.Fatalf("the voters are not %v: %v", want, err)
+		if s.Ctx.Err() != nil {
+			s.T.Fatalf("the voters are not %v: %v", want, err)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -68,16 +54,16 @@ func (s *shop) awaitVoters(want ...int32) {
 
 // failing returns the names of the checks of a node's probe that fail.
 func (s *shop) failing(n *testcluster.Node, probe string) string {
-	s.t.Helper()
+	s.T.Helper()
 	client := &http.Client{Transport: &http.Transport{DialContext: s.Net.Host("client").DialContext, DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + n.Name + ":9644/" + probe + "?format=json")
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	defer resp.Body.Close()
 	var report admin.Report
 	if err := json.NewDecoder(resp.Body).Decode(&report); err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	var names []string
 	for _, c := range report.Checks {
@@ -86,15 +72,15 @@ func (s *shop) failing(n *testcluster.Node, probe string) string {
 		}
 	}
 	if (resp.StatusCode == http.StatusOK) != (len(names) == 0) {
-		s.t.Errorf("/%s has status %d with the failed checks %v", probe, resp.StatusCode, names)
+		s.T.Errorf("/%s has status %d with the failed checks %v", probe, resp.StatusCode, names)
 	}
 	return strings.Join(names, " ")
 }
 
 func (s *shop) expectProbe(n *testcluster.Node, probe, failing string) {
-	s.t.Helper()
+	s.T.Helper()
 	if got := s.failing(n, probe); got != failing {
-		s.t.Errorf("/%s of node %d fails the checks %q, want %q", probe, n.ID, got, failing)
+		s.T.Errorf("/%s of node %d fails the checks %q, want %q", probe, n.ID, got, failing)
 	}
 }
 
@@ -105,12 +91,12 @@ func TestTheVoteOfARemovedNodeStaysInItsRack(t *testing.T) {
 		s.move([]int32{1, 2, 5}, []int32{2, 5, 4}, []int32{5, 1, 2}, []int32{4, 2, 5})
 		s.await("node 3 is empty", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 && !slices.Contains(p.Replicas, 3) })
 		if err := s.Node(3).Stop(); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = 3
-		if resp, err := req.RequestWith(s.ctx, s.k); err != nil || resp.ErrorCode != 0 {
-			s.t.Fatal(resp, err)
+		if resp, err := req.RequestWith(s.Ctx, s.Kafka); err != nil || resp.ErrorCode != 0 {
+			s.T.Fatal(resp, err)
 		}
 		s.awaitVoters(1, 2, 5)
 		s.write(5)
@@ -124,32 +110,32 @@ func TestTheVoteOfARemovedNodeStaysInItsRack(t *testing.T) {
 func TestDedicatedControllers(t *testing.T) {
 	roles := map[int32]string{1: "controller", 2: "controller", 3: "controller", 4: "broker", 5: "broker"}
 	inLayout(t, testcluster.Options{Nodes: 5, Founders: 3, SharedPeers: true}, roles, func(s *shop) {
-		adm := kadm.NewClient(s.k)
+		adm := s.Admin
 		s.write(5)
 		s.commit(3)
-		m, err := adm.Metadata(s.ctx)
+		m, err := adm.Metadata(s.Ctx)
 		if ids := m.Brokers.NodeIDs(); err != nil || !slices.Equal(ids, []int32{4, 5}) || m.Controller < 4 {
-			s.t.Errorf("clients see the brokers %v and controller %d: %v", ids, m.Controller, err)
+			s.T.Errorf("clients see the brokers %v and controller %d: %v", ids, m.Controller, err)
 		}
 		time.Sleep(5 * time.Second) // internal topics would get more replicas
 		for topic := range s.Node(1).Node().Image().Topics() {
 			for _, p := range topic.Partitions {
 				if !slices.Equal(slices.Sorted(slices.Values(p.Replicas)), []int32{4, 5}) {
-					s.t.Errorf("%s-%d has the replicas %v", topic.Name, p.Index, p.Replicas)
+					s.T.Errorf("%s-%d has the replicas %v", topic.Name, p.Index, p.Replicas)
 				}
 			}
 		}
-		if _, err := adm.CreateTopic(s.ctx, 1, 3, nil, "three"); err == nil {
-			s.t.Error("two brokers accept a replication factor of 3")
+		if _, err := adm.CreateTopic(s.Ctx, 1, 3, nil, "three"); err == nil {
+			s.T.Error("two brokers accept a replication factor of 3")
 		}
 		var move kadm.AlterPartitionAssignmentsReq
 		move.Assign(orders, 0, []int32{4, 1})
-		if answers, err := adm.AlterPartitionAssignments(s.ctx, move); err != nil || answers.Error() == nil {
-			s.t.Errorf("a replica can be moved to a controller: %v", err)
+		if answers, err := adm.AlterPartitionAssignments(s.Ctx, move); err != nil || answers.Error() == nil {
+			s.T.Errorf("a replica can be moved to a controller: %v", err)
 		}
 		for _, n := range s.Nodes {
 			if _, err := n.Series().Gather(); err != nil {
-				s.t.Error(err)
+				s.T.Error(err)
 			}
 			s.expectProbe(n, "healthz", "")
 		}
@@ -164,8 +150,8 @@ func TestDedicatedControllers(t *testing.T) {
 
 		s.Node(4).Properties["process.roles"] = "controller"
 		s.Node(4).Start()
-		if err := s.AwaitReady(s.ctx); err == nil || !strings.Contains(err.Error(), "run 'chronik-server node drain 4' first") {
-			s.t.Errorf("a broker with replicas starts as a controller: %v", err)
+		if err := s.AwaitReady(s.Ctx); err == nil || !strings.Contains(err.Error(), "run 'chronik-server node drain 4' first") {
+			s.T.Errorf("a broker with replicas starts as a controller: %v", err)
 		}
 	})
 }
@@ -179,7 +165,7 @@ func TestProbesPaceARollingRestart(t *testing.T) {
 			s.expectProbe(n, "caught-up", "")
 		}
 		if err := third.Stop(); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 		s.expectProbe(second, "safe-to-stop", "quorum min-isr")
 		s.expectProbe(second, "caught-up", "")
@@ -188,7 +174,7 @@ func TestProbesPaceARollingRestart(t *testing.T) {
 		s.write(5)
 		controller, _ := first.Node().Image().Controller()
 		s.Slow(third.Name, s.Node(3-controller).Name, 3*time.Second)
-		s.start(third)
+		s.StartNodes(third)
 		s.expectProbe(third, "readyz", "")
 		s.expectProbe(third, "caught-up", "replicas")
 		time.Sleep(100 * time.Millisecond)
@@ -209,7 +195,7 @@ func TestProbesPaceARollingRestart(t *testing.T) {
 		third.Kill()
 		time.Sleep(5 * time.Second)
 		if got := s.failing(first, "safe-to-stop"); !strings.Contains(got, "raft-leader") {
-			s.t.Errorf("without a quorum, /safe-to-stop fails the checks %q", got)
+			s.T.Errorf("without a quorum, /safe-to-stop fails the checks %q", got)
 		}
 	})
 }

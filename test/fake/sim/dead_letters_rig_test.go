@@ -37,8 +37,7 @@ type jobQueue struct {
 }
 
 func withJobQueue(t *testing.T, nodes int, test func(q *jobQueue)) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: nodes, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
 			Properties: map[string]string{

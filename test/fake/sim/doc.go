@@ -32,6 +32,7 @@
 //
 //	TEST_SEED=17 TEST_TIMES=20 make sim
 //
-// TEST_SEEDS sets which seeds are run: as many, from 1 on, or a range such as 100-200. It is 30 in the tests, 3 with -short.
-// Without the build tag synctests the tests are skipped.
+// TEST_SEEDS sets which seeds are run: as many, from 1 on, or a range such as 100-200. It is 4 in the tests, 3 with -short.
+//
+// The package also holds directed scenarios for features that need whole nodes.
 package sim

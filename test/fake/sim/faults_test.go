@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -41,6 +42,9 @@ type plan struct {
 	remote    *testcluster.Cluster            // the other cluster of a mirror
 	corrupted map[partition][]int64           // the end offsets of the batches that corrupt has hit; nil disables it
 	damaged   map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
+
+	injected *vfs.Injection // the last disk fault
+	raftHits atomic.Int64   // the writes to a Raft store that a fault has hit
 }
 
 // faultKind is a kind of event, with its maximum weight and whether it takes a node down.
@@ -48,40 +52,41 @@ type faultKind struct {
 	weight int
 	down   bool
 	draw   func(p *plan, a *testcluster.Node) event
+	effect effect // for TestEveryFaultHasAnEffect; nil if the fault needs two clusters
 }
 
 // machineFaults suit any load.
 var machineFaults = []faultKind{
-	{4, true, (*plan).killOne},
-	{4, true, (*plan).powerLossOfOne},
-	{2, true, (*plan).stopOne},
-	{2, false, (*plan).restartOne},
-	{1, false, (*plan).killAll},
-	{1, false, (*plan).powerLossOfAll},
-	{1, false, (*plan).restartAll},
-	{2, false, (*plan).isolate},
-	{5, false, (*plan).pauseCoordinator},
-	{3, false, (*plan).cut},
-	{2, false, (*plan).reset},
-	{2, false, (*plan).slow},
-	{2, false, (*plan).stallRaft},
-	{1, false, (*plan).failRaft},
-	{2, false, (*plan).delayLog},
-	{1, false, (*plan).failLog},
-	{1, false, (*plan).failAnything},
-	{2, false, (*plan).slowDisk},
-	{1, false, (*plan).stallDisk},
-	{1, false, (*plan).fullDisk},
+	{4, true, (*plan).killOne, exits(1)},
+	{4, true, (*plan).powerLossOfOne, reboots(1)},
+	{2, true, (*plan).stopOne, exits(1)},
+	{2, false, (*plan).restartOne, exits(1)},
+	{1, false, (*plan).killAll, exits(3)},
+	{1, false, (*plan).powerLossOfAll, reboots(3)},
+	{1, false, (*plan).restartAll, exits(3)},
+	{2, false, (*plan).isolate, delaysConnections},
+	{5, false, (*plan).pauseCoordinator, delaysConnections},
+	{3, false, (*plan).cut, delaysConnections},
+	{2, false, (*plan).reset, breaksConnections},
+	{2, false, (*plan).slow, delaysConnections},
+	{2, false, (*plan).stallRaft, hitsRaftStore},
+	{1, false, (*plan).failRaft, hitsRaftStore},
+	{2, false, (*plan).delayLog, hitsDisk},
+	{1, false, (*plan).failLog, hitsDisk},
+	{1, false, (*plan).failAnything, hitsDisk},
+	{2, false, (*plan).slowDisk, hitsDisk},
+	{1, false, (*plan).stallDisk, hitsDisk},
+	{1, false, (*plan).fullDisk, hitsDisk},
 }
 
 var workloadFaults = []faultKind{
-	{4, false, (*plan).move},
-	{3, false, (*plan).goBack},
-	{3, false, (*plan).loseLog},
-	{3, false, (*plan).loseDisk},
-	{3, false, (*plan).clone},
-	{6, false, (*plan).corrupt},
-	{3, true, (*plan).awayPastRetention},
+	{4, false, (*plan).move, movesReplicas},
+	{3, false, (*plan).goBack, losesNewFiles},
+	{3, false, (*plan).loseLog, losesALog},
+	{3, false, (*plan).loseDisk, losesNewFiles},
+	{3, false, (*plan).clone, runsClones},
+	{6, false, (*plan).corrupt, causesRepairs},
+	{3, true, (*plan).awayPastRetention, exits(1)},
 }
 
 func newPlan(rng *rand.Rand, c *testcluster.Cluster, w *history.Workload, m *mover, stop func(*testcluster.Node)) *plan {
@@ -259,6 +264,7 @@ func (p *plan) stallRaft(a *testcluster.Node) event {
 	d := time.Duration(p.rng.IntN(1000)) * time.Millisecond
 	return event{fmt.Sprintf("stall the Raft disk of %s for %v", a.Name, d), func() {
 		a.OnRaftWrite(func() error {
+			p.raftHits.Add(1)
 			time.Sleep(d)
 			return nil
 		})
@@ -267,8 +273,16 @@ func (p *plan) stallRaft(a *testcluster.Node) event {
 
 func (p *plan) failRaft(a *testcluster.Node) event {
 	return event{"fail a write to the Raft disk of " + a.Name, func() {
-		a.OnRaftWrite(func() error { return syscall.EIO })
+		a.OnRaftWrite(func() error {
+			p.raftHits.Add(1)
+			return syscall.EIO
+		})
 	}}
+}
+
+func (p *plan) inject(a *testcluster.Node, rule vfs.Rule) *vfs.Injection {
+	p.injected = a.Disk().Inject(rule)
+	return p.injected
 }
 
 // recordFiles draws a pattern that matches the segments or the write-ahead log.
@@ -278,7 +292,7 @@ func (p *plan) delayLog(a *testcluster.Node) event {
 	d := time.Duration(p.rng.IntN(3000)) * time.Millisecond
 	files := p.recordFiles()
 	return event{fmt.Sprintf("delay a flush of %s on %s by %v", files, a.Name, d), func() {
-		a.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: files, Delay: d, Times: 1})
+		p.inject(a, vfs.Rule{Ops: vfs.OpSync, Path: files, Delay: d, Times: 1})
 	}}
 }
 
@@ -307,7 +321,7 @@ func (p *plan) failAnything(a *testcluster.Node) event {
 func (p *plan) slowDisk(a *testcluster.Node) event {
 	d := time.Duration(10+p.rng.IntN(300)) * time.Millisecond
 	return event{fmt.Sprintf("every flush on %s takes %v", a.Name, d), func() {
-		a.Disk().Inject(vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume, Delay: d, Times: 20 + p.rng.IntN(200)})
+		p.inject(a, vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume, Delay: d, Times: 20 + p.rng.IntN(200)})
 	}}
 }
 
@@ -315,7 +329,7 @@ func (p *plan) slowDisk(a *testcluster.Node) event {
 func (p *plan) stallDisk(a *testcluster.Node) event {
 	d := time.Duration(500+p.rng.IntN(4000)) * time.Millisecond
 	return event{fmt.Sprintf("the disk of %s hangs for %v", a.Name, d), func() {
-		stall := a.Disk().Inject(vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume, Stall: true})
+		stall := p.inject(a, vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume, Stall: true})
 		time.AfterFunc(d, stall.Heal)
 	}}
 }
@@ -324,7 +338,7 @@ func (p *plan) stallDisk(a *testcluster.Node) event {
 func (p *plan) fullDisk(a *testcluster.Node) event {
 	d := time.Duration(500+p.rng.IntN(4000)) * time.Millisecond
 	return event{fmt.Sprintf("the disk of %s is full for %v", a.Name, d), func() {
-		full := a.Disk().Inject(vfs.Rule{Ops: vfs.OpWrite | vfs.OpCreate | vfs.OpMkdir | vfs.OpPreallocate, Err: syscall.ENOSPC})
+		full := p.inject(a, vfs.Rule{Ops: vfs.OpWrite | vfs.OpCreate | vfs.OpMkdir | vfs.OpPreallocate, Err: syscall.ENOSPC})
 		time.AfterFunc(d, full.Heal)
 	}}
 }
@@ -361,13 +375,8 @@ func (p *plan) goBack(*testcluster.Node) event {
 // hasLast reports whether a node has the only complete log of a partition, because that of another node has failed before. Nobody promises what becomes
 // of records when two disks lose them. Without topics, it checks all of them.
 func (p *plan) hasLast(n *testcluster.Node, topics ...string) bool {
-	var img *metadata.Image
-	for _, other := range p.c.Nodes {
-		if process := other.Node(); process != nil && (img == nil || process.Image().Index() > img.Index()) {
-			img = process.Image()
-		}
-	}
-	if img == nil { // no node runs, and what they know is not known here
+	img := p.c.Image()
+	if img.Index() == 0 { // no node runs, and what they know is not known here
 		return true
 	}
 	for t := range img.Topics() {
@@ -433,7 +442,7 @@ func (p *plan) damage(name string, a *testcluster.Node, rule vfs.Rule) event {
 	}
 	return event{name, func() {
 		p.w.Unflushed(a.ID)
-		a.Disk().Inject(rule)
+		p.inject(a, rule)
 		if p.damaged[a].IsZero() {
 			p.damaged[a] = time.Now()
 		}

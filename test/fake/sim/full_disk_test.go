@@ -18,8 +18,7 @@ import (
 // Producers fill a disk to its last block. After a topic is deleted, writes succeed again. A node that was killed
 // starts on the full disk, and deleting a topic helps there too.
 func TestFullDisk(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 1, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond, Capacity: 10 << 20,
 			Properties: map[string]string{"offsets.topic.num.partitions": "4"},

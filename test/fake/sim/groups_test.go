@@ -57,7 +57,7 @@ type fleet struct {
 }
 
 func withFleet(t *testing.T, test func(*fleet)) {
-	bubble(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{Nodes: 3, Latency: time.Millisecond, Rand: rand.New(rand.NewPCG(1, 1)), Properties: map[string]string{
 			"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 			"group.consumer.min.heartbeat.interval.ms": "500", "group.consumer.heartbeat.interval.ms": "500",

@@ -16,9 +16,7 @@ import (
 
 // Only a node's own report has its free disk space. Node 3 is a dedicated controller, and the client knows node 1.
 func TestClusterStatusCollectsEveryReport(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
+	testcluster.SkipShort(t)
 	for name, tc := range map[string]struct {
 		node     int32
 		isolated bool
@@ -27,7 +25,7 @@ func TestClusterStatusCollectsEveryReport(t *testing.T) {
 		"a node without a quorum": {node: 1, isolated: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
 				c := testcluster.New(t, testcluster.Options{Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1))})
 				defer c.Close()
 				c.Node(3).Properties = map[string]string{"process.roles": "controller"}

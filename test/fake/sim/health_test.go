@@ -187,16 +187,13 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 }
 
 func TestHealthzAgreesWithClusterStatus(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
+	testcluster.SkipShort(t)
 	for _, kind := range problem.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			if healthFaults[kind] == nil {
 				t.Fatal("healthFaults has no fault of this kind")
 			}
-			t.Parallel()
-			bubble(t, func(t *testing.T) { checkHealthFault(t, kind) })
+			testcluster.Run(t, func(t *testing.T) { checkHealthFault(t, kind) })
 		})
 	}
 }

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -100,7 +99,7 @@ func TestLagOnPartitionsOfOthers(t *testing.T) {
 
 // Brokers tell each other the ends of their partitions also where every client has to log in.
 func TestLagWhereClientsLogIn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{Nodes: 3, Properties: map[string]string{
 			"kafka.port": "", "bind.addr": "", "advertised.addr": "", "listeners": "SASL_PLAINTEXT://:9092", "sasl.enabled.mechanisms": "PLAIN",
 			"plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_ada="secret";`,

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testcluster.Main(m) }

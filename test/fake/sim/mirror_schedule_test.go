@@ -26,11 +26,7 @@ var twoClusters = os.Getenv("TEST_MIRROR") != ""
 const stepWithin = 90 * time.Second
 
 func TestFailoverAndFailbackUnderFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
-	t.Parallel()
-	bubble(t, func(t *testing.T) { mirrorSchedule(t, 1, 14*time.Second) })
+	testcluster.RunLong(t, func(t *testing.T) { mirrorSchedule(t, 1, 14*time.Second) })
 }
 
 // mirrorSchedule runs one seed of a drill. Faults hit both clusters and their link, and are healed between the steps.
@@ -181,12 +177,12 @@ func (s *site) look(t *testing.T) bool {
 }
 
 var mirrorFaults = []faultKind{
-	{3, false, (*plan).goBack},
-	{3, false, (*plan).loseDisk},
-	{6, false, (*plan).cutClusters},
-	{4, false, (*plan).cutRemote},
-	{4, false, (*plan).resetRemote},
-	{4, false, (*plan).slowRemote},
+	{3, false, (*plan).goBack, losesNewFiles},
+	{3, false, (*plan).loseDisk, losesNewFiles},
+	{6, false, (*plan).cutClusters, nil},
+	{4, false, (*plan).cutRemote, nil},
+	{4, false, (*plan).resetRemote, nil},
+	{4, false, (*plan).slowRemote, nil},
 }
 
 func (p *plan) cutClusters(*testcluster.Node) event {

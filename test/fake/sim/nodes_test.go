@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/test/harness/history"
@@ -45,12 +43,7 @@ func nodeSchedule(t *testing.T, seed uint64, duration time.Duration) {
 	w := &history.Workload{
 		Run: fmt.Sprintf("n%d", seed), Pace: 100 * time.Millisecond, TopicPace: time.Second, Tails: 1, Members: 2, Partitions: 4,
 		Kinds: []history.Kind{{Replicas: 3}, {Replicas: 2, MinISR: 2}, {Replicas: 1}}, FlushWithin: flushWithin,
-		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
-			if addrs != nil {
-				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
-			}
-			return c.Client(client, opts...)
-		},
+		Clients: clientsOf(c),
 	}
 	s := &nodeChanges{
 		t: t, rng: rng, c: c, w: w, events: events, inv: newInvariants(c), reps: newReplicas(c, w.Lossy),
@@ -125,9 +118,9 @@ func (s *nodeChanges) request(name string, send func(context.Context)) event {
 }
 
 func (s *nodeChanges) killControllerAfter(entries uint64) {
-	from := s.image()
-	for end := time.Now().Add(3 * time.Second); from != nil && time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		if img := s.image(); img != nil && img.Index() >= from.Index()+entries {
+	from := s.c.Image()
+	for end := time.Now().Add(3 * time.Second); from.Index() > 0 && time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
+		if img := s.c.Image(); img.Index() >= from.Index()+entries {
 			id, _ := img.Controller()
 			s.events.add(fmt.Sprintf("kill -9 controller %d at index %d", id, img.Index()))
 			s.c.Nodes[id-1].Kill()
@@ -135,16 +128,6 @@ func (s *nodeChanges) killControllerAfter(entries uint64) {
 			return
 		}
 	}
-}
-
-// image returns the newest metadata of any node, or nil if none is ready.
-func (s *nodeChanges) image() (newest *metadata.Image) {
-	for _, n := range s.c.Nodes {
-		if p := n.Node(); p != nil && (newest == nil || p.Image().Index() > newest.Index()) {
-			newest = p.Image()
-		}
-	}
-	return newest
 }
 
 // watch checks the invariants for a while, and restarts nodes that have exited. That includes the removed node, which
@@ -161,10 +144,7 @@ func (s *nodeChanges) watch(d time.Duration) {
 
 // checkPlacement checks that no move lowers a replication factor or a rack spread, and that removed nodes hold nothing.
 func (s *nodeChanges) checkPlacement() {
-	img := s.image()
-	if img == nil {
-		return
-	}
+	img := s.c.Image()
 	for _, id := range img.RemovedNodes() {
 		if id != s.leaving.ID || img.Broker(id) != nil || img.BrokerPartitionCount(id, metadata.RoleReplica) > 0 {
 			s.t.Errorf("node %d is removed at index %d, and has %d replicas", id, img.Index(), img.BrokerPartitionCount(id, metadata.RoleReplica))
@@ -234,7 +214,7 @@ func (s *nodeChanges) rejoin() {
 		status, err := operator.Status(s.mover.ctx, s.mover.k)
 		return err == nil && s.leaving.Ready() && operator.State(status, s.leaving.ID) == metadata.NodeActive && operator.Idle(status)
 	})
-	if img := s.image(); slices.ContainsFunc(s.c.Nodes, func(n *testcluster.Node) bool { return img.BrokerPartitionCount(n.ID, metadata.RoleReplica) == 0 }) {
+	if img := s.c.Image(); slices.ContainsFunc(s.c.Nodes, func(n *testcluster.Node) bool { return img.BrokerPartitionCount(n.ID, metadata.RoleReplica) == 0 }) {
 		s.t.Error("a node is empty after the rebalance")
 	}
 }

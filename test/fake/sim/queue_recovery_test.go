@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // move reassigns the queue's partition, and waits until that has finished. Node 3 must run.
@@ -30,9 +31,7 @@ func (q *jobQueue) topic() *metadata.Topic { return q.c.Nodes[2].Node().Image().
 func (q *jobQueue) produceN(n int) { q.produce(slices.Repeat([]string{"job"}, n)...) }
 
 func TestQueueAfterALostTail(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
+	testcluster.SkipShort(t)
 	for name, written := range map[string]int{"shorter": 5, "regrown": 30} {
 		t.Run(name, func(t *testing.T) {
 			withJobQueue(t, 3, func(q *jobQueue) {
@@ -57,9 +56,7 @@ func TestQueueAfterALostTail(t *testing.T) {
 }
 
 func TestShareLocksSurviveAFollowerMove(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
+	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {
 		k := q.c.Client(client, kgo.ShareGroup(jobs), kgo.ConsumeTopics(jobs), kgo.FetchMaxWait(100*time.Millisecond),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
@@ -84,9 +81,7 @@ func TestShareLocksSurviveAFollowerMove(t *testing.T) {
 }
 
 func TestQueueWithoutItsState(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
+	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {
 		q.produceN(3)
 		for range 2 { // the second loss is that of restored state

@@ -30,11 +30,7 @@ type registryNodes struct {
 }
 
 func withRegistryNodes(t *testing.T, serving int, test func(registryNodes)) {
-	if testing.Short() {
-		t.Skip("runs a cluster")
-	}
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 58)), Flush: time.Millisecond,
 			Properties: map[string]string{"log.cleaner.backoff.ms": "200"},

@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
+	"fmt"
 	"maps"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -33,7 +33,7 @@ type reloading struct {
 
 // withReloading runs a test in fake time.
 func withReloading(t *testing.T, more map[string]string, test func(*testing.T, *reloading)) {
-	synctest.Test(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		properties := map[string]string{
 			"kafka.port": "", "bind.addr": "", "advertised.addr": "", "listeners": "PLAINTEXT://:9092,SSL://:9093,OTHER://:9094", "listener.security.protocol.map": "OTHER:SSL",
 			"ssl.keystore.location": keyStore, "ssl.truststore.location": trustStore, "listener.name.other.ssl.keystore.location": "/keys/other.pem",
@@ -125,27 +125,29 @@ func TestReloadAtOnce(t *testing.T) {
 func TestReloadWithOtherNames(t *testing.T) {
 	const subject, alternatives = "ssl.allow.dn.changes", "ssl.allow.san.changes"
 	for _, allowed := range []string{subject, alternatives} {
-		withReloading(t, map[string]string{allowed: "true"}, func(t *testing.T, r *reloading) {
-			changes := map[string]func() time.Time{
-				subject:      func() time.Time { return r.replace(keyStore, "another", "old.example") },
-				alternatives: func() time.Time { return r.replace(keyStore, "node") },
-			}
-			ends := r.replace(keyStore, "node", "old.example")
-			if err := r.set(keyStoreProperty, keyStore); err != nil {
-				t.Fatal(err)
-			}
-			for needed, change := range changes {
-				if needed != allowed {
-					change()
-					time.Sleep(15 * time.Second)
-					r.serves(ends)
+		t.Run(fmt.Sprint(allowed), func(t *testing.T) {
+			withReloading(t, map[string]string{allowed: "true"}, func(t *testing.T, r *reloading) {
+				changes := map[string]func() time.Time{
+					subject:      func() time.Time { return r.replace(keyStore, "another", "old.example") },
+					alternatives: func() time.Time { return r.replace(keyStore, "node") },
 				}
-			}
-			ends = changes[allowed]()
-			if err := r.set(keyStoreProperty, keyStore); err != nil {
-				t.Errorf("with %s: %v", allowed, err)
-			}
-			r.serves(ends)
+				ends := r.replace(keyStore, "node", "old.example")
+				if err := r.set(keyStoreProperty, keyStore); err != nil {
+					t.Fatal(err)
+				}
+				for needed, change := range changes {
+					if needed != allowed {
+						change()
+						time.Sleep(15 * time.Second)
+						r.serves(ends)
+					}
+				}
+				ends = changes[allowed]()
+				if err := r.set(keyStoreProperty, keyStore); err != nil {
+					t.Errorf("with %s: %v", allowed, err)
+				}
+				r.serves(ends)
+			})
 		})
 	}
 }

@@ -43,11 +43,7 @@ func withColdTopic(t *testing.T, nodes int, test func(q *coldTopic)) {
 }
 
 func withTieredCluster(t *testing.T, nodes int, test func(q *coldTopic)) {
-	if testing.Short() {
-		t.Skip("runs whole nodes")
-	}
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		store := storetest.NewFaults(storetest.NewMem())
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: nodes, Rand: rand.New(rand.NewPCG(1, 1)), Store: store, Racks: []string{"a", "b", "c"}[:nodes],

@@ -7,7 +7,6 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,7 +22,7 @@ func TestRenewalsUnderLoad(t *testing.T) {
 	if testing.Short() {
 		renewals = 10
 	}
-	synctest.Test(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		ca := certstest.New(t, "ca")
 		const file = "/keys/node.pem"
 		c := testcluster.New(t, testcluster.Options{Nodes: 1, Properties: map[string]string{

@@ -175,13 +175,7 @@ func (v *replicas) leader(t *testing.T, n *testcluster.Node, process *node.Node,
 
 // vouched checks that every in-sync replica has what is below the leader's high watermark: flushed, or in its log with write.caching.
 func (v *replicas) vouched(t *testing.T, n *testcluster.Node, p *replica.Partition, seen *partitionSeen, epoch int32, hw int64) {
-	var newest *metadata.Image
-	for _, other := range v.c.Nodes {
-		if process := other.Node(); process != nil && (newest == nil || process.Image().Index() > newest.Index()) {
-			newest = process.Image()
-		}
-	}
-	state := newest.Partition(p.TopicID, p.Index)
+	state := v.c.Image().Partition(p.TopicID, p.Index)
 	if state == nil || state.LeaderEpoch != epoch || state.Leader != n.ID {
 		return
 	}

@@ -31,8 +31,7 @@ const (
 func TestRightsEndAtOnce(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			t.Parallel()
-			bubble(t, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 14))
 				c := testcluster.New(t, testcluster.Options{
 					Nodes: 3, Rand: rand.New(rand.NewPCG(seed, 15)), Flush: time.Millisecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,

@@ -24,8 +24,7 @@ import (
 
 // scenario runs f on a formed cluster in a bubble.
 func scenario(t *testing.T, nodes int, f func(t *testing.T, c *testcluster.Cluster)) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: nodes, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
 			Properties: map[string]string{"offsets.topic.num.partitions": "4"},

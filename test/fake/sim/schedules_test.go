@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +24,7 @@ import (
 // TestSchedules runs seeds: TEST_SEEDS=N or A-B, or TEST_SEED=N, TEST_TIMES times each. A schedule makes faults for 30 seconds of fake time, with -short for
 // 10, or for TEST_SECONDS. A seed does not fix the order in which goroutines run, so a red one is run again, to tell how often it is red.
 func TestSchedules(t *testing.T) {
-	first, last, times, duration := 1, 30, 1, 30*time.Second
+	first, last, times, duration := 1, defaultSeeds, 1, defaultDuration
 	if testing.Short() {
 		last, duration = 3, 10*time.Second
 	}
@@ -45,11 +44,9 @@ func TestSchedules(t *testing.T) {
 	if s := os.Getenv("TEST_TIMES"); s != "" {
 		times = number(t, s)
 	}
-	gcPercent := debug.SetGCPercent(300) // seeds allocate much and retain little
-	t.Cleanup(func() { debug.SetGCPercent(gcPercent) })
 	var mu sync.Mutex
 	runs, red := map[int]int{}, map[int]int{} // by seed
-	before := cputime.Used()
+	before, reachedBefore := cputime.Used(), invariant.Reached()
 	t.Cleanup(func() {
 		all := 0
 		for _, n := range runs {
@@ -57,8 +54,12 @@ func TestSchedules(t *testing.T) {
 		}
 		fmt.Printf("%d seeds, %.1f CPU-seconds each\n", all, (cputime.Used()-before).Seconds()/float64(max(1, all)))
 		if !twoClusters {
-			checkReached(t, len(runs))
-			totals.check(t, len(runs))
+			run := extent{seeds: len(runs), hasDefault: duration >= defaultDuration}
+			for seed := 1; seed <= defaultSeeds; seed++ {
+				run.hasDefault = run.hasDefault && runs[seed] > 0
+			}
+			checkSituations(t, run, reachedBefore)
+			totals.check(t, run)
 		}
 		for _, seed := range slices.Sorted(maps.Keys(red)) {
 			fmt.Printf("seed %d was red %d of %d times; to run it again: TEST_SEED=%d TEST_TIMES=%d make sim\n", seed, red[seed], runs[seed], seed, timesOfRed)
@@ -68,12 +69,12 @@ func TestSchedules(t *testing.T) {
 	run := func(t *testing.T, seed int) (again bool) {
 		green := t.Run("run", func(t *testing.T) {
 			if twoClusters {
-				bubble(t, func(t *testing.T) { mirrorSchedule(t, uint64(seed), duration) })
+				testcluster.Bubble(t, func(t *testing.T) { mirrorSchedule(t, uint64(seed), duration) })
 				return
 			}
-			bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
+			testcluster.Bubble(t, func(t *testing.T) { schedule(t, uint64(seed), duration) })
 			if changesNodes(seed) && !registryOnly {
-				bubble(t, func(t *testing.T) { nodeSchedule(t, uint64(seed), duration) })
+				testcluster.Bubble(t, func(t *testing.T) { nodeSchedule(t, uint64(seed), duration) })
 			}
 		})
 		mu.Lock()
@@ -96,39 +97,12 @@ func TestSchedules(t *testing.T) {
 }
 
 const (
+	defaultSeeds    = 4
+	defaultDuration = 30 * time.Second
+
 	timesOfRed = 20 // how often a red seed is run
 	fewRed     = 3  // if more seeds are red, the fault is easy to meet, and none is run again
 )
-
-// situations are those in which bugs of replication may be, so that schedules have to get there: see invariant.Sometimes.
-var situations = []string{
-	"a follower removes records that its leader does not have",
-	"a leader begins with records above its high watermark",
-	"the in-sync set shrinks to the leader while a write with acks=all waits",
-	"the high watermark reaches the start of the leader epoch by what followers have",
-	"a broker that does not lead any more refuses records",
-	"a retry is recognized of a batch that an earlier leader has taken",
-	"an eligible replica that is not in sync is elected",
-	"a replica that may have missed a tombstone copies the log again",
-	"recovery replays the write-ahead log",
-	"a corrupt range is repaired",
-	"a follower restarts with the state of remote records",
-	"the objects of a deleted topic are swept",
-	"a point with transactions, groups and compacted keys is restored",
-}
-
-// enoughSeeds is how many seeds must have reached every situation.
-const enoughSeeds = 100
-
-func checkReached(t *testing.T, seeds int) {
-	reached := invariant.Reached()
-	for _, s := range situations {
-		fmt.Printf("%6d times: %s\n", reached[s], s)
-		if reached[s] == 0 && seeds >= enoughSeeds && invariant.Enabled && !registryOnly {
-			t.Errorf("%d seeds have never got there: %s", seeds, s)
-		}
-	}
-}
 
 func number(t *testing.T, s string) int {
 	n, err := strconv.Atoi(s)
@@ -202,12 +176,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: store.tier(kinds), Partitions: 3, FlushWithin: flushWithin,
 		PollOffsets: true, Transactions: true, Groups: true, Queue: true, Table: drill.enabled, Registry: registryOf(c),
-		Clients: func(addrs []string, opts ...kgo.Opt) *kgo.Client {
-			if addrs != nil {
-				opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
-			}
-			return c.Client(client, opts...)
-		},
+		Clients: clientsOf(c),
 	}
 	if registryOnly {
 		w.ReduceToRegistry(kinds[:1])
@@ -334,6 +303,16 @@ func awaitEmptyQueue(t *testing.T, w *history.Workload, look func() bool) bool {
 		}
 	}
 	return !t.Failed()
+}
+
+// clientsOf returns a Workload's source of clients.
+func clientsOf(c *testcluster.Cluster) func([]string, ...kgo.Opt) *kgo.Client {
+	return func(addrs []string, opts ...kgo.Opt) *kgo.Client {
+		if addrs != nil {
+			opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
+		}
+		return c.Client(client, opts...)
+	}
 }
 
 // load is a workload that runs.

@@ -32,11 +32,7 @@ const (
 type validatedCluster struct{ *jobQueue }
 
 func withValidation(t *testing.T, properties map[string]string, test func(v validatedCluster)) {
-	if testing.Short() {
-		t.Skip("it runs a cluster")
-	}
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond, Properties: properties,
 		})

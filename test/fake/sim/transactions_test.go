@@ -32,7 +32,7 @@ func awaitCommit(t *testing.T, w *history.Workload, healed time.Time, look func(
 
 // kafka-transactions asks a broker about every partition of which it has a replica.
 func TestEveryReplicaDescribesOpenTransactions(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Properties: map[string]string{"transaction.state.log.num.partitions": "1"},
 		})

@@ -29,8 +29,7 @@ type ledger struct {
 const ledgerName = "ledger" // of the topic and of the transactional id
 
 func withLedger(t *testing.T, replicas int16, test func(l *ledger), opts ...kgo.Opt) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 3, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
 			Properties: map[string]string{"transaction.state.log.num.partitions": "2"},

@@ -1,2 +1,0 @@
-// Package backup tests backups and restores with whole nodes in fake time.
-package backup

@@ -1,0 +1,9 @@
+package corruption
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+func TestMain(m *testing.M) { testcluster.Main(m) }

@@ -1,0 +1,162 @@
+package objectstore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	raftcluster "github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/ops/health"
+)
+
+func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
+	for _, test := range []struct {
+		name           string
+		nodes, written int
+		prefer         string
+	}{
+		{"no conflict", 1, 0, ""},
+		{"the store replaces a shorter log", 1, 1, "store"},
+		{"the store replaces longer logs", 3, 5, "store"},
+		{"a longer log remains", 1, 5, "local"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			withSite(t, test.nodes, func(s *site) {
+				s.offload(3)
+				s.configure("local.retention.ms", "-2") // discarded records would remain readable
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.produce(3)
+				s.configure("local.retention.ms", "1")
+				s.offload(0)
+				s.truncate(1)
+				s.awaitObjects(5, 1)
+				stored, before := s.want, s.keys(".")
+				s.stop()
+
+				revert()
+				s.start()
+				s.produce(test.written)
+				s.keepsObjects(before)
+				s.awaitStatus("adopt-store", true)
+				if s.adopt(""); test.prefer != "" {
+					s.awaitStatus("differs", true)
+					s.keepsObjects(before)
+					s.adopt(test.prefer)
+				}
+				if s.awaitStatus("object store", false); test.prefer != "local" {
+					s.want = stored
+				}
+				if changed, err := health.AdoptStore(s.Ctx, s.Kafka, health.Adoption{}); changed || err != nil {
+					s.T.Fatalf("a repeated adoption returned %t, %v", changed, err)
+				}
+				s.produce(2) // with a producer id that the store may know from another client
+				if s.verify(1); test.nodes > 1 {
+					s.Await("a full ISR", func() bool { return len(s.partition().ISR) == test.nodes })
+					s.Must(s.Node(s.partition().Leader).Stop())
+					s.verify(1)
+				}
+				s.configure("local.retention.ms", "1")
+				s.offload(0)
+				s.awaitObjects(len(s.want)-1, 1)
+				s.verify(1)
+			})
+		})
+	}
+}
+
+func TestAdoptionNeedsNoPreferenceIfOneHistoryContinuesTheOther(t *testing.T) {
+	for name, later := range map[string]struct{ stored, local int }{"the store": {2, 0}, "the log": {0, 2}} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				s.offload(1)
+				s.configure("local.retention.ms", "-2", "remote.log.copy.disable", "true")
+				s.produce(2)
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.configure("local.retention.ms", "1", "remote.log.copy.disable", "false")
+				s.offload(later.stored)
+				s.stop()
+				stored := s.want
+				revert()
+				s.start()
+				s.want = stored
+				s.produce(later.local)
+				s.adopt("")
+				s.awaitStatus("object store", false)
+				s.verify(0)
+			})
+		})
+	}
+}
+
+func TestALeaderBelowTheTieredEndOpensWithoutItsRoot(t *testing.T) {
+	for name, test := range map[string]struct {
+		fork          bool
+		later, expiry int
+	}{"reverted": {false, 2, 1}, "forked": {true, 2, 1}, "all expired": {false, 0, 3}} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				s.offload(1)
+				logs := s.Nodes[0].Snapshot() // a backup that copies the logs before the metadata
+				s.offload(2)
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.offload(test.later)
+				s.truncate(int64(test.expiry))
+				s.awaitObjects(len(s.want)-test.expiry, min(test.later, 1))
+				s.stop()
+				stored := s.want
+				revert()
+				s.Nodes[0].Restore(logs)
+				if s.want = stored; test.fork {
+					s.Nodes[0].Fork(raftcluster.NewClusterID())
+				}
+				if s.start(); !test.fork {
+					s.awaitStatus(".manifest", true)
+					s.adopt("")
+				}
+				if test.later == 0 {
+					s.awaitStatus("only --prefer store", true)
+					s.adopt("store")
+				}
+				s.awaitStatus("object store", false)
+				s.offload(1)
+				s.verify(test.expiry)
+			})
+		})
+	}
+}
+
+func TestAdoptionDeletesUnknownPartitionsOnlyOnRequest(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.configure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		s.stop()
+		revert := s.backup()
+		s.start()
+		s.configure("remote.storage.enable", "true")
+		s.offload(2)
+		before := s.keys(".")
+		s.stop()
+		revert()
+		s.start()
+		for want, a := range map[string]health.Adoption{"--delete-unknown": {}, "use store or local": {Prefer: "both"}} {
+			if _, err := health.AdoptStore(s.Ctx, s.Kafka, a); !strings.Contains(fmt.Sprint(err), want) {
+				s.T.Fatalf("error %v, want %q", err, want)
+			}
+		}
+		s.keepsObjects(before)
+		_, err := health.AdoptStore(s.Ctx, s.Kafka, health.Adoption{Prefer: "store", DeleteUnknown: true})
+		s.Must(err)
+
+		// The abandoned manifests must not replace the log of a topic that is tiered afterwards.
+		s.produce(1)
+		s.configure("remote.storage.enable", "true")
+		s.offload(0)
+		s.awaitObjects(1, 1)
+		s.verify(0)
+	})
+}
