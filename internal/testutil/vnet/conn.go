@@ -16,31 +16,43 @@ type conn struct {
 	local, remote *net.TCPAddr
 	peer          *conn
 	in, out       *pipe
-	wake          *sync.Cond // this end may go on: bytes, room, an error, a deadline
 
-	closed bool  // by this end
-	err    error // the connection is broken for this end
-	dead   bool  // this end's process is gone: what arrives is answered by a reset
-	read   deadline
-	write  deadline
+	closed bool    // by this end
+	err    error   // the connection is broken for this end
+	dead   bool    // this end's process is gone: what arrives is answered by a reset
+	read   waiters // for bytes
+	write  waiters // for room
 }
 
-// deadline is a point in time after which waits end.
-type deadline struct {
-	at    time.Time
-	timer *time.Timer
+// waiters are the calls that block in one direction of a connection, and their deadline. Most calls never block, so
+// only a call that does starts a timer.
+type waiters struct {
+	sync.Cond
+	deadline time.Time
+	timer    *time.Timer
+	blocked  int
 }
 
-func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
+func (w *waiters) expired() bool { return !w.deadline.IsZero() && !time.Now().Before(w.deadline) }
 
-func (d *deadline) set(t time.Time, wake func()) {
-	if d.timer != nil {
-		d.timer.Stop()
-		d.timer = nil
+// wait blocks until the next Broadcast or the deadline.
+func (w *waiters) wait() {
+	switch {
+	case w.deadline.IsZero():
+	case w.timer == nil:
+		w.timer = time.AfterFunc(time.Until(w.deadline), func() {
+			w.L.Lock()
+			defer w.L.Unlock()
+			w.Broadcast()
+		})
+	default:
+		w.timer.Reset(time.Until(w.deadline))
 	}
-	d.at = t
-	if wait := time.Until(t); !t.IsZero() && wait > 0 {
-		d.timer = time.AfterFunc(wait, wake)
+	w.blocked++
+	w.Wait()
+	w.blocked--
+	if w.blocked == 0 && w.timer != nil {
+		w.timer.Stop()
 	}
 }
 
@@ -95,16 +107,24 @@ func (p *pipe) deliver() {
 			}
 			return
 		}
-		p.ready = append(p.ready, s.data...)
+		if len(p.ready) == 0 {
+			p.ready = s.data // Write has copied it
+		} else {
+			p.ready = append(p.ready, s.data...)
+		}
 		p.eof = p.eof || s.fin
 		p.to.out.reset = p.to.out.reset || s.over
-		p.to.wake.Broadcast()
+		p.to.read.Broadcast()
+		if s.over {
+			p.to.write.Broadcast()
+		}
 	}
 }
 
 func (p *pipe) plan(wait time.Duration) {
 	if p.timer != nil {
-		p.timer.Stop()
+		p.timer.Reset(wait)
+		return
 	}
 	p.timer = time.AfterFunc(wait, func() {
 		p.from.n.mu.Lock()
@@ -119,7 +139,7 @@ func (p *pipe) acknowledge() {
 	if p.read > 0 && p.from.n.carries(p.to.host, p.from.host) {
 		p.pending -= p.read
 		p.read = 0
-		p.from.wake.Broadcast()
+		p.from.write.Broadcast()
 	}
 }
 
@@ -129,7 +149,8 @@ func (c *conn) fail(err error) {
 		c.err = err
 	}
 	c.forget()
-	c.wake.Broadcast()
+	c.read.Broadcast()
+	c.write.Broadcast()
 }
 
 // kill ends this end without a word from its process; the system resets the
@@ -162,7 +183,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		switch {
 		case c.closed:
 			return 0, c.failed("read", net.ErrClosed)
-		case c.read.passed():
+		case c.read.expired():
 			return 0, c.failed("read", os.ErrDeadlineExceeded)
 		case c.err != nil:
 			return 0, c.failed("read", c.err)
@@ -177,7 +198,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		case len(b) == 0:
 			return 0, nil
 		}
-		c.wake.Wait()
+		c.read.wait()
 	}
 }
 
@@ -192,7 +213,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		switch {
 		case c.closed:
 			return done, c.failed("write", net.ErrClosed)
-		case c.write.passed():
+		case c.write.expired():
 			return done, c.failed("write", os.ErrDeadlineExceeded)
 		case c.err != nil:
 			return done, c.failed("write", c.err)
@@ -206,7 +227,7 @@ func (c *conn) Write(b []byte) (int, error) {
 			done += k
 			continue
 		}
-		c.wake.Wait()
+		c.write.wait()
 	}
 }
 
@@ -219,13 +240,12 @@ func (c *conn) Close() error {
 		return c.failed("close", net.ErrClosed)
 	}
 	c.closed = true
-	c.read.set(time.Time{}, nil)
-	c.write.set(time.Time{}, nil)
 	if c.err == nil {
 		c.out.send(segment{fin: true, over: len(c.in.ready) > 0})
 	}
 	c.forget()
-	c.wake.Broadcast()
+	c.read.Broadcast()
+	c.write.Broadcast()
 	return nil
 }
 
@@ -246,19 +266,15 @@ func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.write) }
 
-func (c *conn) setDeadlines(t time.Time, which ...*deadline) error {
+func (c *conn) setDeadlines(t time.Time, which ...*waiters) error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	if c.closed {
 		return c.failed("set", net.ErrClosed)
 	}
-	for _, d := range which {
-		d.set(t, func() {
-			c.n.mu.Lock()
-			defer c.n.mu.Unlock()
-			c.wake.Broadcast()
-		})
+	for _, w := range which {
+		w.deadline = t
+		w.Broadcast()
 	}
-	c.wake.Broadcast()
 	return nil
 }

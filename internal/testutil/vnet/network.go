@@ -347,7 +347,7 @@ func (n *Network) establish(from, to *Host, l *listener) *conn {
 	a := &conn{n: n, host: from, local: &net.TCPAddr{IP: from.ip, Port: from.ephemeral()}, remote: l.addr}
 	b := &conn{n: n, host: to, local: l.addr, remote: a.local}
 	a.peer, b.peer = b, a
-	a.wake, b.wake = sync.NewCond(&n.mu), sync.NewCond(&n.mu)
+	a.read.L, a.write.L, b.read.L, b.write.L = &n.mu, &n.mu, &n.mu, &n.mu
 	ab, ba := &pipe{from: a, to: b}, &pipe{from: b, to: a}
 	a.out, b.in, b.out, a.in = ab, ab, ba, ba
 	n.conns[a], n.conns[b] = struct{}{}, struct{}{}
