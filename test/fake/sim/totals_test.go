@@ -34,7 +34,7 @@ var (
 		"the objects of a deleted topic are swept",
 		"a point with transactions, groups and compacted keys is restored",
 	}
-	rareEvents = []string{"rejected zombies", "deaths"}
+	rareEvents = []string{"abandoned transactions", "rejected zombies", "deaths"}
 )
 
 const (
