@@ -18,7 +18,7 @@ func (b *broadcast) changed() <-chan struct{} {
 	}
 }
 
-// signal costs little while nobody waits.
+// signal is cheap if no goroutine is waiting.
 func (b *broadcast) signal() {
 	if b.next.Load() == nil {
 		return

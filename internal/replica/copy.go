@@ -41,7 +41,7 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 		if c.log, begun = p.log, p.copyBegun; c.log == nil {
 			return false
 		}
-		return !p.taking // a response of the previous leader
+		return !p.taking // a fetch response from the previous leader may still be changing the log
 	})
 	if err != nil {
 		return nil, err
@@ -66,7 +66,8 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 	return c, err
 }
 
-// poll waits until a condition holds. It calls done with the partition's mutex, and only during the leadership.
+// poll waits until done returns true. It calls done with the partition's mutex held, and fails if the
+// leadership or the restore ends first.
 func (c *Copy) poll(ctx context.Context, done func() bool) error {
 	p := c.p
 	check := func() (bool, error) {
@@ -90,7 +91,7 @@ func (c *Copy) poll(ctx context.Context, done func() bool) error {
 // End returns the log end offset.
 func (c *Copy) End() int64 { return c.log.End() }
 
-// Producers returns the state that the copied batches yield.
+// Producers returns the producer state that results from the copied batches.
 func (c *Copy) Producers() []producers.Producer { return c.log.Producers() }
 
 // Append appends checked batches, which may have gaps between their offsets. It replaces a missing or decreasing leader

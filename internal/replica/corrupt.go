@@ -48,7 +48,7 @@ func (m *Manager) reopenRestored(p *Partition) bool {
 	old := m.dir.Log(p.Topic, p.Index)
 	log := m.dir.Reopen(old)
 	if log == old {
-		m.unopened[p] = "" // retried later
+		m.unopened[p] = "" // Run retries it later
 	}
 	return log != nil && log.Err() == nil
 }

@@ -8,19 +8,22 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// DeleteRecords asks for the records of a partition below an offset to be deleted.
+// DeleteRecords is a request to delete a partition's records below an offset, and its result.
 type DeleteRecords struct {
 	Partition *Partition
-	Offset    int64 // -1 stands for the high watermark
+	Offset    int64 // -1 means the high watermark
 
-	LowWatermark int64 // the least log start of the replicas that are alive or may lead, afterwards
-	Deleted      bool  // there were such records, and they are gone here, also if there is an error
+	LowWatermark int64 // result: the lowest log start offset of the live or electable replicas
+	Deleted      bool  // result: records were deleted on this broker, even if Err is set
 	Err          error
 }
 
-// DeleteRecords raises the log start offsets of partitions that this broker leads, and returns when that is durable here and on the followers that are
-// alive, or may lead without an unclean election. Where that has not happened when ctx ends, the error is ErrTimedOut, and they follow later. No start
-// is raised beyond the high watermark: no consumer has seen the records above it, and a new leader may not have them.
+// DeleteRecords raises the log start offsets of partitions that this broker leads. It returns when the new
+// offsets are durable on this broker and on every follower that is alive or can win a clean election. If ctx
+// ends first, the error is ErrTimedOut, and the followers catch up later.
+//
+// A log start offset never rises above the high watermark: no consumer has seen the records above it, and a new
+// leader may not have them.
 func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
 	trims, of := m.prepareDeletions(ctx, list)
 	if len(trims) == 0 {
@@ -94,7 +97,7 @@ func (m *Manager) prepareDeletions(ctx context.Context, list []DeleteRecords) (t
 	return trims, of
 }
 
-// behind returns the deletions that not all replicas have followed yet.
+// behind returns the deletions that some replica has not applied yet.
 func behind(list []*DeleteRecords) []*DeleteRecords {
 	left := list[:0]
 	for _, d := range list {
@@ -117,7 +120,7 @@ func (p *Partition) lowWatermark() (int64, error) {
 	return p.lead.lowWatermark(v.log.Start(), p.m.img.Load()), nil
 }
 
-// tellFollowers has the followers told of the log's start.
+// tellFollowers wakes the followers' streams, so that they send the new log start offset.
 func (p *Partition) tellFollowers(n *Notifications) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

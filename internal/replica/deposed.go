@@ -13,11 +13,12 @@ import (
 // A broker that hears no other node cannot tell whether it was replaced or the others have failed. It still serves the
 // records that it has. Requests that would wait for a follower that it does not hear are sent away.
 
-// lostChecks is how many consecutive link checks must find no message for that: 1 to 1.5 seconds of silence.
+// lostChecks is how many consecutive link checks must find no message before a follower counts as lost: 1 to
+// 1.5 seconds of silence.
 const lostChecks = 2
 
-// Deposed reports whether other brokers have taken over the replicated partitions that this one still leads
-// by its image.
+// Deposed reports whether other brokers have taken over the replicated partitions that this broker's image
+// still lists it as leading.
 func (m *Manager) Deposed() bool { return m.deposed.Load() }
 
 // Isolated reports whether this broker has lost contact with the quorum and with other brokers.

@@ -5,34 +5,36 @@ import (
 	"fmt"
 )
 
-// Errors of partitions. What the log itself refuses is an error of storage or record.
+// Errors of partitions. Errors of the log itself come from the packages storage and record.
 var (
-	// ErrUnknownPartition: no such topic or partition in the newest image.
+	// ErrUnknownPartition means that the newest image has no such topic or partition.
 	ErrUnknownPartition = errors.New("replica: unknown topic or partition")
-	// ErrUnknownTopicID: no topic has this id.
+	// ErrUnknownTopicID means that no topic has the requested id.
 	ErrUnknownTopicID = errors.New("replica: unknown topic id")
-	// ErrInconsistentTopicID: the topic of this name has another id now.
+	// ErrInconsistentTopicID means that the topic with the requested name now has a different id.
 	ErrInconsistentTopicID = errors.New("replica: inconsistent topic id")
-	// ErrOpening: this broker is to lead the partition and its log is not ready yet; see Partition.WaitOpen.
+	// ErrOpening means that this broker is the leader, but the log is not ready yet. See Partition.WaitOpen.
 	ErrOpening = errors.New("replica: the partition is being opened")
-	// ErrNotLeader: this broker does not lead the partition, or its log is not ready.
+	// ErrNotLeader means that this broker does not lead the partition, or that its log is not ready.
 	ErrNotLeader = errors.New("replica: not the leader of the partition")
 	// ErrRestoring is the ErrNotLeader of a leader that is restoring its log from a backup.
 	ErrRestoring = fmt.Errorf("%w: it is being restored from a backup", ErrNotLeader)
-	// ErrFencedLeaderEpoch: the caller knows an older leader epoch.
+	// ErrFencedLeaderEpoch means that the caller's leader epoch is older than the partition's.
 	ErrFencedLeaderEpoch = errors.New("replica: the leader epoch is older than the partition's current epoch")
-	// ErrUnknownLeaderEpoch: the caller knows a newer leader epoch than this broker.
+	// ErrUnknownLeaderEpoch means that the caller's leader epoch is newer than the one in this broker's image.
 	ErrUnknownLeaderEpoch = errors.New("replica: the leader epoch is newer than this broker's current epoch")
-	// ErrNotEnoughReplicas: fewer in-sync replicas than min.insync.replicas; nothing was appended.
+	// ErrNotEnoughReplicas means that the ISR is smaller than min.insync.replicas. Nothing was appended.
 	ErrNotEnoughReplicas = errors.New("replica: fewer in-sync replicas than min.insync.replicas")
-	// ErrNotEnoughReplicasAfter: the records were appended and replicated, and since then too few replicas are in sync.
+	// ErrNotEnoughReplicasAfter means that the records were appended and replicated, but the ISR has since
+	// shrunk below min.insync.replicas.
 	ErrNotEnoughReplicasAfter = errors.New("replica: fewer in-sync replicas than min.insync.replicas after the append")
-	// ErrTimedOut: what was appended was not as durable as asked in time. It may become so.
+	// ErrTimedOut means that a change did not reach the requested durability in time. It may still do so.
 	ErrTimedOut = errors.New("replica: timed out before the append was acknowledged")
-	// ErrOffsetNotAvailable: after an election the high watermark is not known up to the start of the leader epoch yet.
+	// ErrOffsetNotAvailable means that a new leader's high watermark has not reached the start of its epoch
+	// yet.
 	ErrOffsetNotAvailable = errors.New("replica: the latest offset is not available yet after a leader election")
-	// ErrNotReplica: a fetch as a replica comes from a broker that has none of the partition.
+	// ErrNotReplica means that a follower fetch came from a broker that has no replica of the partition.
 	ErrNotReplica = errors.New("replica: the broker has no replica of the partition")
-	// ErrStaleBroker: another process of the broker has registered since.
+	// ErrStaleBroker means that a newer process of the fetching broker has registered.
 	ErrStaleBroker = errors.New("replica: stale broker epoch: the broker has restarted")
 )

@@ -12,33 +12,37 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// A log fails: the disk has failed a write or a flush, recovery has found damage, or the files are missing. Or corrupt records cannot be repaired; then the log is
-// used until another replica has taken its place (corrupt.go).
+// This file handles failed logs. A log fails if a write or a flush fails, if recovery finds corruption, or if
+// its files are missing. A log with corrupt records that cannot be repaired is treated similarly, but stays in
+// service until another replica has taken over (corrupt.go).
 //
-// Where other brokers have replicas, that is no matter for an operator. This broker tells the controller, another one leads, and Run recovers the log, which then
-// follows the leader. If that fails, or the log fails again before it is in sync, Run makes it anew, to be filled by the leader. The files of the log that has
-// failed are set aside for a while.
+// If other brokers have replicas, no operator is needed. This broker reports the failure to the controller,
+// which elects another leader. Run then renews the log: it recovers the log, which follows the new leader. If
+// recovery fails, or the log fails again before it is in sync, Run creates an empty log that copies the
+// leader's. The files of the failed log are set aside for a while.
 //
-// The last log that has all records is never replaced: the controller refuses that, and a restart may recover the log. Nor is that of a partition with one
-// replica.
+// The last log that has all records is never replaced: the controller rejects the report, and a restart may
+// recover the log. The log of a partition with a single replica is never replaced either.
 
-// FailedLog is a replica whose log cannot be used, and the controller's answer.
+// FailedLog reports an unusable log to the controller, and receives the controller's response.
 type FailedLog struct {
 	Topic     string
 	TopicID   metadata.ID
 	Partition int32
-	// LeaderEpoch is the newest one in which this broker has used the log.
+	// LeaderEpoch is the newest epoch in which this broker has used the log.
 	LeaderEpoch int32
 	// Usable is set for a corrupt log that is still in service.
 	Usable bool
 
-	// Code is Kafka's error code. The log may be made anew when an image says so, not before.
+	// Code is the response's Kafka error code. Success alone does not permit recreating the log; only an image
+	// does.
 	Code int16
 
 	of *Partition
 }
 
-// Pauses before a log is made anew that has failed again. A disk that fails whatever is written to it must not keep the leaders busy.
+// Bounds of the backoff between renewals of a log that keeps failing. A disk that fails every write must not
+// keep the leaders busy with copies.
 const (
 	firstRenewal = time.Second
 	lastRenewal  = 5 * time.Minute
@@ -57,21 +61,22 @@ func (p *Partition) failLocked(n *Notifications, err error) {
 	p.m.enqueueFailed(p)
 }
 
-// renewable reports whether a broker may make the log of its replica anew, which it has used in no later leader epoch than usedIn. The controller has to know
-// that the log has failed: then the replica is in no ISR, and a leader epoch begins in which nothing is known of the old log. Another broker has to lead, because
-// its records are the ones that count.
+// renewable reports whether a broker may renew a failed log that it last used in leader epoch usedIn. The image
+// must show that the controller knows of the failure: the replica has then left the ISR, and a new leader epoch
+// has started whose leader knows nothing of the old log. Another broker must be the leader, because the renewed
+// log takes its records from there.
 func renewable(p *metadata.Partition, broker, usedIn int32) bool {
 	dir, _ := p.Directory(broker)
 	known := dir == metadata.LostDirectory && p.LeaderEpoch > usedIn
 	return known && p.Leader != metadata.NoLeader && p.Leader != broker
 }
 
-// renewableLocked reports whether the partition's log has failed and may be made anew.
+// renewableLocked reports whether the partition's log has failed and may be renewed.
 func (p *Partition) renewableLocked() bool {
 	return p.failed != nil && renewable(p.want.state, p.m.o.NodeID, p.failedIn)
 }
 
-// enqueueFailed has the controller told of a log that has failed.
+// enqueueFailed queues a failed log for reportFailed.
 func (m *Manager) enqueueFailed(p *Partition) {
 	m.mu.Lock()
 	m.failed[p] = struct{}{}
@@ -79,8 +84,8 @@ func (m *Manager) enqueueFailed(p *Partition) {
 	signal(m.failedWake)
 }
 
-// reportFailed is the goroutine of Run that tells the controller of logs that have failed. While the controller refuses some, or does not answer, it is told
-// again: another replica may have returned.
+// reportFailed is the goroutine of Run that reports failed logs to the controller. It repeats a report that was
+// rejected or got no response, because another replica may have returned in the meantime.
 func (m *Manager) reportFailed(ctx context.Context) {
 	var again <-chan time.Time
 	for {
@@ -102,8 +107,8 @@ func (m *Manager) reportFailed(ctx context.Context) {
 	}
 }
 
-// failedLogs returns the logs to tell the controller of. Others are forgotten until the image changes or they fail again: those that may be replaced by now, and
-// those of which there is no other replica.
+// failedLogs returns the logs to report. It drops the other logs from the queue, for example those that may be
+// renewed by now and those without another replica. A new image or a new failure queues them again.
 func (m *Manager) failedLogs() (list []FailedLog) {
 	m.mu.Lock()
 	parts := slices.SortedFunc(maps.Keys(m.failed), comparePartitions)
@@ -124,8 +129,8 @@ func (m *Manager) failedLogs() (list []FailedLog) {
 	return list
 }
 
-// noteRefusals looks at the logs that no other replica can take the place of. That is said once for each that has failed. One that can still be used is not
-// reported again before its damage is.
+// noteRefusals handles the reports that the controller rejected because no other replica can take over. It logs
+// that once per failed log. A corrupt log that is still usable leaves the queue until the next call of Recopy.
 func (m *Manager) noteRefusals(failed []FailedLog, err error) {
 	for i := range failed {
 		f := &failed[i]
@@ -150,21 +155,21 @@ func (m *Manager) noteRefusals(failed []FailedLog, err error) {
 	}
 }
 
-// renewal tells of a log that was recovered or made anew. It belongs to Run.
+// renewal is the state of a log that was recovered or recreated after a failure. Only Run uses it.
 type renewal struct {
-	at     time.Time     // when
-	pause  time.Duration // before the next one, if the log fails again
-	behind bool          // it has not been in sync since
-	empty  bool          // it had no records then
+	at     time.Time     // time of the last renewal
+	pause  time.Duration // minimum delay before the next renewal
+	behind bool          // the replica has not been in the ISR since the renewal
+	empty  bool          // the log had no records after the renewal
 }
 
-// renewalDue reports whether a log that may be made anew is to be made now. One that fails again and again has to wait.
+// renewalDue reports whether the backoff since the partition's last renewal has passed.
 func (m *Manager) renewalDue(p *Partition) bool {
 	r := m.renewals[p]
 	return r == nil || time.Since(r.at) >= r.pause
 }
 
-// renewed notes that a log has taken the place of one that had failed.
+// renewed records the renewal of a failed log and updates the backoff.
 func (m *Manager) renewed(p *Partition, log *storage.Log) {
 	r := m.renewals[p]
 	switch {
@@ -185,8 +190,9 @@ func (m *Manager) renewed(p *Partition, log *storage.Log) {
 	m.o.Logger.Info(text, "topic", p.Topic, "partition", p.Index, "end", log.End())
 }
 
-// reopen recovers the log that has failed, and reports whether it can be used: it has all that was on the disk, so that little has to be copied. Damaged records
-// stay damaged, and a disk that fails again has to get other files.
+// reopen recovers a failed log in place, and reports whether it is usable. Recovery keeps everything that
+// reached the disk, so little has to be copied. It is not attempted for a corrupt log, which would stay
+// corrupt, or for a log that failed again before it was in sync, which needs new files.
 func (m *Manager) reopen(p *Partition) bool {
 	p.mu.Lock()
 	log, damaged := p.log, p.damaged != nil
@@ -202,7 +208,8 @@ func (m *Manager) reopen(p *Partition) bool {
 	return log != nil && log.Err() == nil
 }
 
-// setAside takes the log that has failed out of the way, if there is one. Its files stay for a while, unless they are a copy that was never complete.
+// setAside removes the failed log, if there is one, from the data directory. Its files are kept for a while,
+// unless they are only an incomplete copy of the leader's log.
 func (m *Manager) setAside(p *Partition) error {
 	log := m.dir.Log(p.Topic, p.Index)
 	if log == nil {
@@ -219,7 +226,7 @@ func (m *Manager) setAside(p *Partition) error {
 	return nil
 }
 
-// forget has the callbacks of the directory leave a log alone.
+// forget makes OnFlush and OnFail ignore a log.
 func (m *Manager) forget(log *storage.Log) {
 	m.table.Lock()
 	delete(m.byLog, log)

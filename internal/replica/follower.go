@@ -13,10 +13,12 @@ import (
 
 // This file is the follower's side of replication: how the log of a partition follows that of its leader.
 
-// ErrNotFollower: this broker does not follow the partition in that leader epoch, or its log has changed since the fetch.
+// ErrNotFollower means that this broker does not follow the partition in the leader epoch of a fetch, or that
+// its log has changed since the fetch.
 var ErrNotFollower = errors.New("replica: not a follower in the leader epoch of the fetch")
 
-// Position returns what the next fetch of the partition says, and false if this broker does not follow it in the leader epoch.
+// Position returns the next fetch request for the partition, or false if this broker does not follow it in the
+// leader epoch.
 func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -30,14 +32,16 @@ func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 	}, true
 }
 
-// WhenFlushed has do called when the records that the replica has are durable, unless they are, or need not be. It must not wait for the disk.
+// WhenFlushed arranges for do to be called once the replica's current records are durable. It never calls do if
+// they are already durable or need no flush. do must not wait for the disk.
 func (p *Partition) WhenFlushed(do func()) {
 	if log := p.Replica(); log != nil {
 		p.m.dir.WhenFlushed(log, do)
 	}
 }
 
-// Joining reports whether this broker's replica is being added, so that the partition has as many as before without it.
+// Joining reports whether a reassignment is adding this broker's replica. The partition then has its full
+// replication factor without it.
 func (p *Partition) Joining() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,25 +53,26 @@ func (p *Partition) followsLocked(leaderEpoch int32) bool {
 		p.want.leader != metadata.NoLeader && p.want.leader != p.m.o.NodeID
 }
 
-// Fetched is what a leader has answered for one partition.
+// Fetched is a leader's fetch response for one partition.
 type Fetched struct {
 	Partition   *Partition
 	LeaderEpoch int32 // of the fetch
-	Asked       int64 // the end of the log at the fetch
+	Asked       int64 // the log end offset when the fetch was sent
 	Leader      LeaderLog
-	Batches     []record.Batch // checked
+	Batches     []record.Batch // already validated
 
-	// Err is why the log has not taken it: ErrNotFollower, or an error of the log.
+	// Err is why the response was not applied: ErrNotFollower, or an error of the log.
 	Err error
 
-	taking bool // it has the partition's log for itself
+	taking bool // this response has set Partition.applyingFetch, and must clear it
 }
 
-// TakeFetched lets the logs of partitions follow their leaders: they take records, or are cut where they have left the leader's history. Each
-// partition is there once. It reports whether a flush of the records is to be waited for; then flushed is called once, as by
-// storage.Directory.AppendReplicated.
+// TakeFetched applies fetch responses: each log appends the records, or is truncated where it diverges from the
+// leader's. A partition may appear only once in list. TakeFetched reports whether a flush is pending. If so,
+// flushed is called once, as in storage.Directory.AppendReplicated.
 //
-// It may wait for the disk, with no lock held. A log that goes into a later leader epoch meanwhile takes nothing more of what was fetched in this one.
+// It may wait for the disk, with no lock held. If a log enters a later leader epoch meanwhile, the rest of its
+// response is rejected.
 func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 	defer m.dir.StartRound()
 	return m.QueueFetched(list, flushed)
@@ -104,13 +109,13 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 			appendOf = append(appendOf, f)
 		}
 	}
-	if len(appends) > 0 { // first: their flush runs beside the truncations
+	if len(appends) > 0 { // first, so that their flush overlaps the truncations
 		waiting = m.dir.AppendReplicated(appends, flushed)
 	}
 	for i := range appends {
 		appendOf[i].end(appends[i].Err)
 	}
-	if len(cuts) > 0 { // after a failover these may be thousands
+	if len(cuts) > 0 { // there may be thousands after a failover
 		m.dir.StartRound()
 		m.dir.TruncateTo(cuts)
 	}
@@ -121,8 +126,9 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 	return waiting
 }
 
-// ofEpoch returns how many batches come before the first of a later leader epoch. While a message is on its way from its files, the leader can lose its
-// leadership, cut its log and follow another one: what it then sends has not been compared with this log (KAFKA-18723).
+// ofEpoch returns the number of batches before the first batch of a later leader epoch. While a response is
+// being sent from the leader's files, that broker can lose the leadership, truncate its log and follow a new
+// leader. The batches that it then sends have not been compared with this log (KAFKA-18723).
 func ofEpoch(batches []record.Batch, epoch int32) int {
 	if i := slices.IndexFunc(batches, func(b record.Batch) bool { return b.LeaderEpoch() > epoch }); i >= 0 {
 		return i
@@ -130,7 +136,7 @@ func ofEpoch(batches []record.Batch, epoch int32) int {
 	return len(batches)
 }
 
-// begin returns the log that takes an answer, or sets the error.
+// begin reserves the partition's log for this response and returns it, or sets f.Err.
 func (f *Fetched) begin() *storage.Log {
 	p := f.Partition
 	p.mu.Lock()
@@ -147,7 +153,7 @@ func (f *Fetched) begin() *storage.Log {
 	return p.log
 }
 
-// end sets the result of a change of the log.
+// end records the result of the append or truncation.
 func (f *Fetched) end(err error) {
 	if f.Err = err; errors.Is(err, storage.ErrFencedEpoch) {
 		f.Err = f.notFollower()
@@ -158,7 +164,8 @@ func (f *Fetched) notFollower() error {
 	return fmt.Errorf("%w: %s-%d, epoch %d, offset %d", ErrNotFollower, f.Partition.Topic, f.Partition.Index, f.LeaderEpoch, f.Asked)
 }
 
-// endTaking lets other answers change the logs. Without that, a late answer of an earlier stream could cut off what a later one has appended.
+// endTaking releases the logs that begin has reserved. Without the reservation, a late response from an earlier
+// stream could truncate records that a later stream has appended.
 func endTaking(list []Fetched) {
 	for i := range list {
 		if f := &list[i]; f.taking {
@@ -169,7 +176,8 @@ func endTaking(list []Fetched) {
 	}
 }
 
-// followBounds takes the leaders' high watermarks and log starts over, as far as the logs have come, and notifies the consumers that read here.
+// followBounds adopts the leaders' high watermarks and log start offsets, up to the end of each local log, and
+// notifies the consumers of these replicas.
 func (m *Manager) followBounds(list []Fetched) {
 	n := new(Notifications)
 	for i := range list {

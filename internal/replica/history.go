@@ -4,21 +4,21 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// history is what a log tells of itself to compare it with that of another replica.
+// history is the part of a log that is needed to compare it with another replica's log.
 type history interface {
 	Start() int64
 	LocalStart() int64
 	End() int64
 	// EpochAt returns the leader epoch of the record at offset, -1 if there is none.
 	EpochAt(offset int64) int32
-	// EpochEnd returns the largest epoch that is not above epoch, and where it ends; -1, -1 if the log knows none.
+	// EpochEnd returns the greatest epoch at or below epoch, and its end offset. Both are -1 if there is none.
 	EpochEnd(epoch int32) (int32, int64)
 }
 
 var _ history = (*storage.Log)(nil)
 
-// lastEpoch returns the leader epoch of a log's last record, -1 without records. The newest epoch of the log may be later: that of a leader that
-// has written nothing, of which no other replica knows.
+// lastEpoch returns the leader epoch of a log's last record, or -1 if it has no records. The log's newest epoch
+// may be later, if a leader has started it without writing anything. No other replica knows such an epoch.
 func lastEpoch(log history) int32 {
 	if end := log.End(); end > log.Start() {
 		return log.EpochAt(end - 1)
@@ -36,9 +36,10 @@ func epochEnd(log history, requested int32) (epoch int32, end int64) {
 	return epoch, end
 }
 
-// diverging compares a reader's log, which ends at offset with a record of epoch last, with this one. If the reader's has left this one's history,
-// it returns the epoch that both may have, and where that ends here: the reader truncates and asks again. Epochs alone decide that, never a high
-// watermark (KIP-101, KIP-279).
+// diverging compares this log with a reader's, which ends at offset with a record of epoch last. If the
+// reader's log diverges, diverging returns the latest epoch that both may share and its end offset in this log.
+// The reader then truncates and fetches again. Only epochs decide this, never a high watermark (KIP-101,
+// KIP-279).
 func diverging(log history, last int32, offset int64) (epoch int32, end int64, diverges bool, err error) {
 	if last < 0 {
 		return -1, -1, false, nil
@@ -50,8 +51,8 @@ func diverging(log history, last int32, offset int64) (epoch int32, end int64, d
 	return epoch, end, epoch < last || end < offset, nil
 }
 
-// cutAt returns where a follower cuts its log when the leader has answered that epoch ends at end. One answer may not be enough: the follower asks
-// again with what is left.
+// cutAt returns the offset to which a follower truncates after the leader has responded that epoch ends at end.
+// One round may not be enough: the follower's next fetch repeats the comparison with the remaining log.
 func cutAt(log history, epoch int32, end int64) int64 {
 	own, ownEnd := log.EpochEnd(epoch)
 	switch {
@@ -64,17 +65,17 @@ func cutAt(log history, epoch int32, end int64) int64 {
 	}
 }
 
-// LeaderLog is what the leader of a partition tells a follower of its log.
+// LeaderLog is the description of its log that a leader sends to a follower.
 type LeaderLog struct {
 	Start, End int64
 	Watermark  int64 // the high watermark
-	OutOfRange bool  // the log has no such offset
+	OutOfRange bool  // the fetch offset is outside the log
 
 	// Prefix, with OutOfRange, restarts the follower of a tiered log. Partition.Fetched sets only its End, and
 	// Partition.Prefix reads the rest.
 	Prefix *storage.Prefix
 
-	Diverges bool // the follower's log has left the leader's history: of Epoch, the leader has what lies below EpochEnd
+	Diverges bool // the follower's log diverges; in the leader's log, Epoch ends at EpochEnd
 	Epoch    int32
 	EpochEnd int64
 
@@ -84,7 +85,7 @@ type LeaderLog struct {
 	Legacy      bool
 }
 
-// compare returns what the leader, with this log, answers a follower.
+// compare checks a follower's fetch against the leader's log, and returns the response.
 func compare(log history, q *FollowerFetch) LeaderLog {
 	l := LeaderLog{Start: log.Start(), End: log.End()}
 	epoch, end, diverges, err := diverging(log, q.LastEpoch, q.End)
@@ -97,17 +98,17 @@ func compare(log history, q *FollowerFetch) LeaderLog {
 	return l
 }
 
-// action is what a follower has to do to its log before it can take records.
+// action is what a follower must do to its log before it can append records.
 type action int
 
 const (
 	takeRecords action = iota
-	truncate           // cut it, and fetch again
-	startAnew          // empty it, and go on at an offset
+	truncate           // truncate the log, and fetch again
+	startAnew          // empty the log, and continue at an offset
 )
 
-// follow returns what a follower does upon an answer, and at which offset. first is the offset at which the records of the answer begin, -1 without
-// records.
+// follow returns the action that a response requires of a follower, and its offset. first is the base offset of
+// the response's first batch, or -1 if there is none.
 func follow(log history, a *LeaderLog, first int64) (action, int64) {
 	start, end := log.LocalStart(), log.End()
 	switch {
@@ -119,22 +120,26 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 			return truncate, at // keeps the state of the remote records
 		}
 		if begin := max(start, a.Start); at <= begin {
-			return startAnew, begin // nothing stays that the leader has too. Its log, or this one, may begin inside a batch, where no log can be cut
+			// No common record remains. Truncating is no option, because either log may start inside a batch.
+			return startAnew, begin
 		}
 		return truncate, max(start, at)
 	case a.OutOfRange && end < a.Start:
-		return startAnew, a.Start // what lies between was deleted
+		return startAnew, a.Start // the leader has deleted the records in between
 	case a.OutOfRange && a.End < start:
-		return startAnew, a.End // an unclean election: the leader's log is shorter than what was deleted here
+		return startAnew, a.End // after an unclean election, the leader's log ends below this log's start
 	case a.OutOfRange:
 		return truncate, min(end, a.End)
 	case first >= 0 && first < min(end, a.Start) && start < end:
-		return startAnew, end // the leader's log begins there, inside a batch: it has forgotten the epochs that tell that this log is another
+		// The leader's log starts inside this batch. It no longer has the epochs that would show whether the
+		// local records diverge, so they are discarded.
+		return startAnew, end
 	}
 	return takeRecords, end
 }
 
-// bounds returns the high watermark and the start of a follower's log, after it has done what an answer asks for. hw is the watermark before that.
+// bounds returns the high watermark and the log start offset of a follower that has applied a response. hw is
+// its previous high watermark.
 func bounds(log history, a *LeaderLog, hw int64) (watermark, start int64) {
 	follows := !a.Diverges && !a.OutOfRange
 	if follows {

@@ -24,7 +24,7 @@ var (
 	ErrWatermarkLags = errors.New("the new leader's high watermark has not reached the start of its epoch")
 )
 
-// hold has the cut for which the watermarks are stopped, or nil.
+// hold points to the backup cut for which the high watermarks are stopped, or is nil.
 type hold struct{ cut atomic.Pointer[heldCut] }
 
 type heldCut struct {

@@ -9,13 +9,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
-// OnImage implements metadata.Subscriber. It does what must not wait, under short locks: partitions appear (opening),
-// disappear, and lose a leadership that is over. Run does all work on the disk.
+// OnImage implements metadata.Subscriber. It does only the urgent work, under short locks: it adds partitions
+// in the opening state, removes partitions, and ends lost leaderships. Run does all disk work.
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if joinersChanged(m.img.Swap(img), img) {
 		m.rescan.Store(true)
 		signal(m.isrWake)
-		signal(m.failedWake) // another replica may take the place of one whose log has failed
+		signal(m.failedWake) // another replica may now be able to take over from a failed log
 	}
 	n := new(Notifications)
 	for _, td := range d.Topics() {
@@ -24,7 +24,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 			m.removeTopic(n, td.ID)
 			continue
 		}
-		resolve := sync.OnceValue(func() *config.Topic { return m.resolve(t) }) // many partitions may be new here
+		resolve := sync.OnceValue(func() *config.Topic { return m.resolve(t) }) // at most once, however many partitions are new
 		var changed *config.Topic
 		if td.Whole || td.Configs {
 			changed = resolve()
@@ -38,7 +38,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 	n.Send()
 	if d.HasResource(metadata.ResourceBroker, "") {
-		m.Reconfigure() // the min ISR is taken from this image
+		m.Reconfigure() // the default of min.insync.replicas may have changed
 	}
 	m.starts.signal()
 	signal(m.wake)
@@ -54,8 +54,9 @@ func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 	return &c
 }
 
-// updatePartition hands a partition its state in the image, and adds or removes the partition if it has moved. changed are the topic's settings if they have
-// changed, and resolve returns them in any case.
+// updatePartition passes a partition its state in the image, and adds or removes the partition if it was
+// reassigned. changed holds the topic's settings if they have changed, and is nil otherwise. resolve always
+// returns them.
 func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *metadata.Partition, changed *config.Topic, resolve func() *config.Topic) {
 	directory, here := part.Directory(m.o.NodeID)
 	m.table.RLock()
@@ -94,14 +95,14 @@ func (m *Manager) enter(t *metadata.Topic, p *Partition) {
 	local.partitions[index] = p
 }
 
-// update notes the partition's state in the image, ends a leadership that is over, and queues the partition for Run. Run
-// begins a new leadership, because the log must know of the epoch first.
+// update records the partition's state in the image, ends a lost leadership, and queues the partition for Run.
+// Only Run starts a new leadership, because the log must start the epoch first.
 func (p *Partition) update(n *Notifications, part *metadata.Partition, directory metadata.ID, resolved *config.Topic) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.m.mark(p) // before a request can see that the partition is opening: then Busy must tell it to wait
+	p.m.mark(p) // first, so that Busy is true by the time a request sees the opening state
 	if p.damaged != nil && directory == metadata.LostDirectory {
-		p.failLocked(n, p.damaged) // another replica has taken its place
+		p.failLocked(n, p.damaged) // another replica has taken over
 	}
 	if p.urgentLocked(part) {
 		p.m.urgent.Store(true)
@@ -118,7 +119,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	v.inSync, v.shared, v.moving = w.inSync(), len(part.Replicas) > 1, len(part.Adding)+len(part.Removing) > 0
 	wasInISR := v.inISR
 	if v.inISR = slices.Contains(part.ISR, p.m.o.NodeID); wasInISR && !v.inISR {
-		defer n.moved(p.subs, Everything) // once the view is shown: waiting consumers must return to the leader
+		defer n.moved(p.subs, Everything) // after the view is stored: waiting consumers must return to the leader
 	}
 	if p.failed != nil {
 		p.m.enqueueFailed(p)
@@ -131,10 +132,10 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 			v.inSync = p.lead.enough()
 		}
 		p.showLocked(&v)
-		p.advanceLocked(n) // writes may have waited for a replica that has left the in-sync set
+		p.advanceLocked(n) // writes may have waited for a replica that has left the ISR
 		if p.lead != nil && len(p.lead.followers) > 0 && v.err == nil {
 			m := p.momentLocked(&v)
-			p.changeISRLocked(&m, true) // what was asked for may have been refused because of the change that this image brings
+			p.changeISRLocked(&m, true) // this image may be why the controller rejected the last proposal
 		}
 		return
 	}
@@ -143,7 +144,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	v.restoring = part.Restoring || v.phase == phaseTruncating
 	switch {
 	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.m.o.NodeID:
-		v.err, v.log = ErrNotLeader, nil // clients go on there
+		v.err, v.log = ErrNotLeader, nil // redirects clients to the new leader
 	case p.failed != nil:
 		v.err = p.failed
 	case w.leader == p.m.o.NodeID:
@@ -157,8 +158,9 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	}
 }
 
-// urgentLocked reports whether clients wait for what Run makes of a new state of the partition: a leader epoch begins, here or at another broker that waits for
-// this one to follow, or this replica has entered the in-sync set and has to fetch by the stream for that.
+// urgentLocked reports whether clients are waiting for Run to apply the partition's new state. That is the case
+// when a leader epoch starts, because the new leader needs both its own log and its followers. It is also the
+// case when this replica has joined the ISR and must switch to the stream for in-sync replicas.
 func (p *Partition) urgentLocked(part *metadata.Partition) bool {
 	inSync := func(part *metadata.Partition) bool { return slices.Contains(part.ISR, p.m.o.NodeID) }
 	return p.log != nil && p.failed == nil && part.Leader != metadata.NoLeader && (part.LeaderEpoch != p.want.epoch || inSync(part) && !inSync(p.want.state))
@@ -207,7 +209,8 @@ func (m *Manager) removeTopic(n *Notifications, id metadata.ID) {
 	}
 }
 
-// removePartition takes a partition out of the table, ends the waits for it with why, and leaves its log to Run. leader is who leads it now, if anybody does.
+// removePartition removes a partition from the table, fails its waiters with why, and leaves the deletion of
+// its log to Run. leader is the new leader, or metadata.NoLeader.
 func (m *Manager) removePartition(n *Notifications, p *Partition, why error, leader, epoch int32) {
 	m.table.Lock()
 	t := m.ids[p.TopicID]

@@ -9,41 +9,44 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// This file asks the controller for changes of in-sync sets (ISR). One request is under way at a time, for all partitions that want a change.
+// This file proposes ISR changes to the controller. One request is in flight at a time, and it carries the
+// changes of all partitions.
 
-// ISRChange is a change of a partition's ISR, and the controller's answer.
+// ISRChange is a proposed change of a partition's ISR, and the controller's response.
 type ISRChange struct {
 	TopicID        metadata.ID
 	Partition      int32
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	ISR            []ISRMember
-	// Durable: every member has flushed all that was acknowledged, and records are acknowledged only when they are flushed.
+	// Durable means that every member has flushed all acknowledged records, and that records are acknowledged
+	// only after a flush.
 	Durable bool
 	// Recovering extends the recovery from an unclean election.
 	Recovering bool
 
-	// The answer: Kafka's error code, and the state after the change.
+	// The response: a Kafka error code, and the state after the change.
 	Code              int16
 	NewPartitionEpoch int32
 	NewISR            []int32
 
 	of  *Partition
-	was []int32 // the ISR before
+	was []int32
 }
 
-// ISRMember is a replica that is to be in the ISR.
+// ISRMember is a member of a proposed ISR.
 type ISRMember struct {
 	Broker int32
-	// BrokerEpoch is that of the process that was seen to have caught up, 0 if the member was in the ISR and has not fetched in this leader epoch.
+	// BrokerEpoch identifies the process that has caught up. It is 0 for an existing member that has not
+	// fetched in this leader epoch.
 	BrokerEpoch int64
 }
 
-// isrPause is how long the manager waits before it sends a request again whose outcome is not known.
+// isrPause is the delay before a request with an unknown outcome is sent again.
 const isrPause = 50 * time.Millisecond
 
-// changeISRLocked queues a change of the partition's ISR if one is due. A fetch, the clock, or a new image can be the reason. keep says that no replica
-// is to be taken out for its lag, because only the scan does that.
+// changeISRLocked queues a change of the partition's ISR if one is due. It runs after a fetch, on a timer, and
+// after a new image. If keep is set, no replica is removed for lagging; only the periodic scan does that.
 func (p *Partition) changeISRLocked(m *moment, keep bool) {
 	p.lead.inherited = p.lead.recovering && p.inheritsTransactionLocked()
 	members := p.lead.change(p.hw.Load(), m, keep)
@@ -61,7 +64,7 @@ func (p *Partition) changeISRLocked(m *moment, keep bool) {
 	signal(p.m.isrWake)
 }
 
-// changeISRs sends queued changes, and looks for followers that have not caught up for too long, until ctx ends.
+// changeISRs sends the queued changes and scans for lagging followers, until ctx ends.
 func (m *Manager) changeISRs(ctx context.Context) {
 	scan := time.NewTicker(max(m.o.MaxLag/2, time.Millisecond))
 	defer scan.Stop()
@@ -89,13 +92,13 @@ func (m *Manager) changeISRs(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(isrPause): // the changes may have been carried out: the same are asked for again
+			case <-time.After(isrPause): // the changes may have been applied, so the retry must propose the same ones
 			}
 		}
 	}
 }
 
-// current leaves out changes that a newer image has settled.
+// current drops the changes that a newer image has superseded.
 func current(changes []*ISRChange) []*ISRChange {
 	var left []*ISRChange
 	for _, c := range changes {
@@ -108,8 +111,9 @@ func current(changes []*ISRChange) []*ISRChange {
 	return left
 }
 
-// joinersChanged reports whether other brokers may enter ISRs than by an image before. The replicas of those that may now can have caught up earlier, and
-// writes may wait for those of the ones that may no longer. An idle partition has no other reason to look at them again.
+// joinersChanged reports whether the set of brokers that may join an ISR differs between two images. A newly
+// eligible broker may have caught up earlier, and writes may be waiting for a broker that is no longer
+// eligible. Nothing else would make an idle partition check its followers again.
 func joinersChanged(before, img *metadata.Image) bool {
 	may := func(b *metadata.Broker) bool { return b != nil && b.Active() && b.KeepsUp() }
 	return slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
@@ -118,7 +122,7 @@ func joinersChanged(before, img *metadata.Image) bool {
 	})
 }
 
-// scanISRs looks at all partitions that this broker leads and others follow; keep is that of changeISRLocked.
+// scanISRs checks the ISR of every replicated partition that this broker leads. For keep, see changeISRLocked.
 func (m *Manager) scanISRs(keep bool) {
 	n, slow := new(Notifications), m.o.Slow()
 	for _, p := range m.all() {
@@ -135,8 +139,9 @@ func (m *Manager) scanISRs(keep bool) {
 	n.Send()
 }
 
-// minISR returns the min ISR of a partition whose topic has the settings c. Elections rely on it from metadata.LevelReplication on, and the controller
-// takes it from the metadata, so the leader does too.
+// minISR returns the effective min.insync.replicas of a partition whose topic has the settings c. From
+// metadata.LevelReplication on, elections rely on this value. The controller reads it from the metadata, so the
+// leader must too.
 func (m *Manager) minISR(topic metadata.ID, part *metadata.Partition, c *config.Topic) int {
 	img := m.img.Load()
 	if t := img.TopicByID(topic); t != nil && img.Replicates() {
@@ -145,7 +150,7 @@ func (m *Manager) minISR(topic metadata.ID, part *metadata.Partition, c *config.
 	return int(c.MinISR(len(part.Replicas)))
 }
 
-// noteISR counts a change that the controller has made.
+// noteISR counts and logs a change that the controller has accepted.
 func (m *Manager) noteISR(c *ISRChange) (entered, left bool) {
 	lacks := func(of []int32) func(int32) bool { return func(id int32) bool { return !slices.Contains(of, id) } }
 	entered, left = slices.ContainsFunc(c.NewISR, lacks(c.was)), slices.ContainsFunc(c.was, lacks(c.NewISR))
@@ -161,7 +166,7 @@ func (m *Manager) noteISR(c *ISRChange) (entered, left bool) {
 	return entered, left
 }
 
-// takeISRs looks at the controller's answers, and returns the changes that are to be asked for again.
+// takeISRs applies the controller's responses, and returns the changes to retry.
 func (m *Manager) takeISRs(changes []*ISRChange) (again []*ISRChange) {
 	n := new(Notifications)
 	grown, shrunk := 0, 0

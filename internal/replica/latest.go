@@ -2,9 +2,10 @@ package replica
 
 import "github.com/chronik-stream/chronik/internal/storage"
 
-// Latest returns the latest offset that consumers may know of: the high watermark. After an election that may be lower than the one which the leader
-// before has shown them. Until it has reached the start of the leader epoch, the error is ErrOffsetNotAvailable, so that the latest offset of a
-// partition never falls (KIP-207).
+// Latest returns the latest offset that consumers may see: the high watermark. A new leader's high watermark
+// may be lower than the one that the previous leader exposed. Latest therefore returns ErrOffsetNotAvailable
+// until the high watermark reaches the start of the leader epoch, so that the latest offset never decreases
+// (KIP-207).
 func (p *Partition) Latest() (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +46,7 @@ func (p *Partition) LastStable() int64 {
 	return stable
 }
 
-// watermarks returns the high watermark and the last stable offset of one moment.
+// watermarks returns a consistent pair of the high watermark and the last stable offset.
 func (p *Partition) watermarks(log *storage.Log) (hw, stable int64) {
 	for {
 		hw = p.hw.Load()

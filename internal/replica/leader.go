@@ -7,28 +7,28 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// This file is the leader's side of replication: what a partition tells its followers, and takes from their fetches.
+// This file is the leader's side of replication: it serves the followers' fetches and tracks their progress.
 
-// errOtherStream: a fetch comes late, by a stream that the follower has replaced for this partition.
+// errOtherStream rejects a late fetch on a stream that the follower has since replaced for the partition.
 var errOtherStream = errors.New("replica: the follower has another stream for the partition")
 
-// FollowerFetch is what another replica asks for, and says of its log.
+// FollowerFetch is a follower's fetch request for one partition. It also describes the follower's log.
 type FollowerFetch struct {
-	Via         *Subscription // of its stream; see Follow
+	Via         *Subscription // the subscription of the stream that carried it; see Follow
 	Broker      int32
-	BrokerEpoch int64 // of its process
+	BrokerEpoch int64 // identifies the follower's process
 	LeaderEpoch int32
-	End         int64 // of its log: records are wanted from there on
+	End         int64 // log end offset, from which the follower wants records
 	Flushed     int64
-	Start       int64 // of its log, durable
-	LastEpoch   int32 // leader epoch of its last record, -1 without one
-	Watched     bool  // consumers wait for records there
-	Damaged     bool  // the records that it was sent from End on came damaged
+	Start       int64 // durable log start offset
+	LastEpoch   int32 // leader epoch of the last record, or -1
+	Watched     bool  // consumers are reading from the follower
+	Damaged     bool  // the records that the follower last received at End were corrupt
 	SkipsTiered bool  // follower.fetch.last.tiered.offset.enable
 }
 
-// Fetched takes account of a follower's fetch: the high watermark may rise, and the follower may be about to enter the in-sync set. Where the follower
-// has to change its log first, the fetch does not count.
+// Fetched records a follower's fetch, which may raise the high watermark or let the follower join the ISR. If
+// the follower must first truncate or reset its log, the fetch does not count as progress.
 func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, error) {
 	v := p.view.Load()
 	if err := v.leads(q.LeaderEpoch); err != nil {
@@ -71,7 +71,8 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	return l, nil
 }
 
-// WaitsFor reports whether the high watermark waits for a broker's replica: it is in sync, or has nearly caught up.
+// WaitsFor reports whether the high watermark waits for a broker's replica, which is in the ISR or about to
+// join it.
 func (p *Partition) WaitsFor(broker int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,8 +122,10 @@ func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes
 	return s, err
 }
 
-// Follow has s notified of every append, whether it is below the high watermark or not, and of a high watermark that rises. It takes the place of an earlier subscription of the same
-// broker, if there is one, and returns that. The fetches of the earlier one do not count any more: they may come later than those of the new stream, and tell of an older log.
+// Follow subscribes s to every append, even above the high watermark, and to every rise of the high watermark.
+// It replaces and returns an earlier subscription of the same broker, if any. Fetches through the earlier
+// subscription are rejected from then on: they may arrive after those of the new stream, yet describe an older
+// state of the log.
 func (p *Partition) Follow(s *Subscription, broker int32) (earlier *Subscription) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,7 +138,7 @@ func (p *Partition) Follow(s *Subscription, broker int32) (earlier *Subscription
 	return nil
 }
 
-// Unfollow takes s back. When it has returned, Reader.Moved is not called for s.
+// Unfollow removes s. After it returns, Reader.Moved is not called for s.
 func (p *Partition) Unfollow(s *Subscription) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,67 +7,74 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// leadership is what the leader of a partition knows of the other replicas. From it follow the high watermark and the changes of the in-sync
-// set (ISR) that the controller is asked for.
+// leadership is a partition leader's knowledge of the other replicas. It determines the high watermark and the
+// ISR changes to propose to the controller.
 //
-// It has no clock and reads no log: the partition, which owns it, hands it both as a moment. So the broker and the model of the protocol run the
-// same code.
+// It has no clock and reads no log: the owning partition passes both in as a moment. The broker and the model
+// test of the protocol therefore run the same code.
 type leadership struct {
 	self       int32
-	epochStart int64 // where the log ended when the leader epoch began
+	epochStart int64 // the log end offset when the leader epoch started
 
-	// By the newest image. The controller's answers do not count: the min ISR must be that of the image which has the ISR, because replicas that have
-	// left an ISR below it may still be elected.
+	// These fields come from the newest image, never from the controller's responses. minISR and isr must be
+	// from the same image, because a replica that leaves an ISR smaller than minISR can still be elected.
 	partitionEpoch int32
 	isr, elr       []int32
-	minISR         int // min.insync.replicas, at most the number of replicas that are not being added
-	// recovering: after an unclean election, until the leader has asked for an ISR. That may be what a reassignment waits for.
+	minISR         int // min.insync.replicas, capped at the number of replicas that are not being added
+	// recovering is set after an unclean election, until the leader has proposed an ISR. A reassignment may be
+	// waiting for that.
 	recovering bool
-	// inherited: the partition is recovering, and a transaction of an earlier leader epoch is open. It may have lost
-	// its marker, so the leader extends the recovery, from which later leaders learn of the risk.
+	// inherited is set if the partition is recovering and a transaction from an earlier leader epoch is open.
+	// That transaction may have lost its marker, so the leader extends the recovery, which tells later leaders
+	// of the risk.
 	inherited bool
-	// confirmed: the controller has found nothing to change in this partition epoch.
+	// confirmed is set once the controller has found nothing to change in this partition epoch.
 	confirmed bool
 
-	// durable: every member of the ISR has flushed all that was acknowledged, so that one that loses power stays in it. Then a record counts only when
-	// it is flushed, also with write.caching. cached is how far the watermark may have gone without that.
+	// durable means that every ISR member has flushed all acknowledged records, so that a member that loses
+	// power can stay in the ISR. While it is set, only flushed records count, even with write.caching. cached
+	// is the highest offset that the high watermark may have reached through unflushed records.
 	durable bool
 	cached  int64
 
-	// asked is the ISR that the controller has been asked for, nil if there is no such request. Until its outcome is certain, the high watermark
-	// waits for the members of both sets (KIP-497): the controller may elect any of them. askedDurable is the rest of that request.
+	// proposed is the ISR of the pending request to the controller, or nil. Until the outcome is known, the
+	// high watermark waits for the members of both sets, because the controller may elect any of them
+	// (KIP-497). proposedDurable is that request's value for durable.
 	asked        []int32
 	askedDurable bool
-	// askedOn is the image by which that ISR was chosen, and refusedOn the one by which the last refused one was: the controller knew a newer image,
-	// so that only another one is a reason to ask again.
+	// proposedOn is the image on which the pending proposal is based, and rejectedOn the image of the last
+	// rejected one. A rejection means that the controller had a newer image, so the leader waits for another
+	// image before it proposes again.
 	askedOn, refusedOn *metadata.Image
 
 	followers []follower
 }
 
-// follower is another replica of the partition, as its fetches show it.
+// follower is the state of another replica, as reported by its fetches.
 type follower struct {
 	id          int32
-	brokerEpoch int64 // of the process that the rest is about
-	end         int64 // of its log, -1 until it has fetched in this leader epoch
-	synced      int64 // up to where its log is on its disk
-	start       int64 // of its log, durable
+	brokerEpoch int64 // identifies the process that the other fields describe
+	end         int64 // log end offset; -1 until the first fetch in this leader epoch
+	synced      int64 // flushed offset
+	start       int64 // durable log start offset
 
-	// caughtUp is when the follower last had all that the leader's log held at that time. A fetch that reaches the end that the log had at the
-	// fetch before (endThen) shows that it was caught up at that earlier time (fetched).
+	// caughtUp is the last time at which the follower had all of the leader's records. endAtFetch is the
+	// leader's log end offset at the time of an earlier fetch, fetched. A fetch that reaches endAtFetch proves
+	// that the follower was caught up as of that time.
 	caughtUp, fetched time.Time
 	endThen           int64
-	kept              time.Time // when a fetch last showed that
-	heard             time.Time // its last fetch
+	kept              time.Time // when a fetch last showed the follower caught up, or only slightly behind
+	heard             time.Time // time of the last fetch
 
 	// copier is the broker epoch of the process that is copying the log from empty and has not flushed up to
 	// the purge offset yet; 0 if there is none. See purges.go.
 	copier int64
 
-	early *FollowerFetch // the last one of a process that the image did not know yet
+	early *FollowerFetch // the last fetch from a process that the image does not list yet
 }
 
-// moment is what a leadership is judged by: the leader's own log, the time, and the newest image.
+// moment is the input to a leadership's decisions: the state of the leader's log, the time, and the newest
+// image.
 type moment struct {
 	start, end, synced int64 // of the leader's log
 	caching            bool  // write.caching
@@ -79,9 +86,10 @@ type moment struct {
 	silent             []int32 // brokers that the leader does not hear; see links.go
 }
 
-// claim is the offset up to which a replica vouches for what it has: for what is on its disk, or with write.caching for what is in its log. The
-// controller has to know of the latter first. A replica that has not flushed the last transaction marker vouches only for
-// its disk, so that the high watermark never passes a marker that a power failure could take.
+// claim returns the offset up to which a replica counts as having records. That is its flushed offset, or with
+// write.caching its log end offset, but only after the controller has recorded that the partition is not
+// durable. A replica that has not flushed the last transaction marker counts only with its flushed offset, so
+// that the high watermark never passes a marker that a power failure could erase.
 func (l *leadership) claim(m *moment, end, synced int64) int64 {
 	if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {
 		return end
@@ -89,13 +97,15 @@ func (l *leadership) claim(m *moment, end, synced int64) int64 {
 	return synced
 }
 
-// member is a replica that is to be in the ISR, and the process that was seen to have caught up; 0 where none was seen in this leader epoch.
+// member is a member of a proposed ISR. brokerEpoch identifies the process that has caught up, or is 0 if the
+// member has not fetched in this leader epoch.
 type member struct {
 	id          int32
 	brokerEpoch int64
 }
 
-// lead begins the leadership of a leader epoch. A member of the ISR has the time of a lag to fetch before it can be taken out.
+// lead starts the leadership for a leader epoch. Each ISR member has replica.lag.time.max.ms to fetch before it
+// can be removed.
 func lead(self int32, p *metadata.Partition, minISR int, end int64, now time.Time) *leadership {
 	l := &leadership{self: self, epochStart: end, cached: end, partitionEpoch: -1}
 	l.follow(p, minISR)
@@ -107,8 +117,8 @@ func lead(self int32, p *metadata.Partition, minISR int, end int64, now time.Tim
 	return l
 }
 
-// follow takes over the state that the cluster has agreed on. A newer one settles what became of a request: the controller accepts a request
-// only for the partition epoch that it names, and raises that epoch.
+// follow adopts the partition's state from an image. A higher partition epoch settles the pending proposal: the
+// controller accepts a proposal only for the partition epoch that it names, and then increments that epoch.
 func (l *leadership) follow(p *metadata.Partition, minISR int) {
 	l.minISR = minISR
 	if p.PartitionEpoch <= l.partitionEpoch {
@@ -133,7 +143,8 @@ func (l *leadership) follow(p *metadata.Partition, minISR int) {
 	}
 }
 
-// outOfSync forgets when the follower had caught up. It has to show that again, so that the high watermark does not wait for one that comes back with less.
+// outOfSync forgets that the follower had caught up. It must prove that again, so that the high watermark does
+// not wait for a follower that returns with fewer records.
 func (f *follower) outOfSync() {
 	f.caughtUp, f.kept, f.fetched, f.endThen = time.Time{}, time.Time{}, time.Time{}, -1
 }
@@ -147,10 +158,10 @@ func (l *leadership) find(id int32) *follower {
 	return nil
 }
 
-// note takes account of a fetch that continues the leader's log. It must not be called for one that the leader answers with a truncation.
+// note records a fetch whose log matches the leader's. It must not be called if the response is a truncation.
 //
-// The error is ErrStaleBroker for a process that another one has replaced, and ErrNotReplica for a broker that has no replica. A process that
-// the image does not know yet is served, and counts when the image knows it (noteEarly).
+// It returns ErrStaleBroker for a process that a newer one has replaced, and ErrNotReplica for a broker without
+// a replica. A process that the image does not list yet is served, but its fetch counts only later (noteEarly).
 func (l *leadership) note(q *FollowerFetch, m *moment) error {
 	f := l.find(q.Broker)
 	if f == nil {
@@ -167,7 +178,7 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 		return ErrStaleBroker
 	}
 	if q.BrokerEpoch != f.brokerEpoch {
-		f.fetched, f.endThen = time.Time{}, -1 // what another process had says nothing of this one
+		f.fetched, f.endThen = time.Time{}, -1 // the previous process's progress says nothing about this one
 		if !slices.Contains(l.isr, f.id) {
 			f.caughtUp, f.kept = time.Time{}, time.Time{}
 		}
@@ -179,19 +190,21 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 		f.caughtUp, f.kept = m.now, m.now
 	case reached && f.fetched.After(f.caughtUp):
 		f.caughtUp = f.fetched
-		if m.now.Sub(f.fetched) <= m.lag/10 { // one that is always seconds behind does not keep up
+		if m.now.Sub(f.fetched) <= m.lag/10 { // a follower that is always seconds behind does not keep up
 			f.kept = m.now
 		}
 	}
-	if reached || f.endThen < 0 { // a follower fetches several times while it flushes: its claim is to reach the end of then, and not one that moves on
+	// A follower fetches several times while it flushes. Its target stays fixed until it is reached, because
+	// the follower might never reach a moving one.
+	if reached || f.endThen < 0 {
 		f.fetched, f.endThen = m.now, m.end
 	}
 	f.brokerEpoch, f.end, f.synced, f.start, f.early, f.heard = q.BrokerEpoch, q.End, q.Flushed, q.Start, nil, m.now
 	return nil
 }
 
-// noteEarly takes account of fetches that came before the image knew their processes. There may be no other for a long time: a follower that has all
-// records fetches again when there are more.
+// noteEarly records the fetches that arrived before the image listed their processes. The next fetch may be far
+// off, because a follower that has all records fetches again only when there are more.
 func (l *leadership) noteEarly(m *moment) {
 	for i := range l.followers {
 		f := &l.followers[i]
@@ -201,32 +214,35 @@ func (l *leadership) noteEarly(m *moment) {
 		if b := m.img.Broker(f.id); b != nil && b.Epoch >= f.early.BrokerEpoch {
 			q := f.early
 			f.early = nil
-			_ = l.note(q, m) // a process that was replaced since does not count
+			_ = l.note(q, m) // fails only for a process that has since been replaced
 		}
 	}
 }
 
-// inSync reports whether the follower has all that the log has, or had it within the time of a lag.
+// inSync reports whether the follower is caught up, or was within replica.lag.time.max.ms.
 func (l *leadership) inSync(f *follower, m *moment) bool {
 	return f.end >= 0 && l.claim(m, f.end, f.synced) >= m.end || !f.caughtUp.IsZero() && m.now.Sub(f.caughtUp) <= m.lag
 }
 
-// keepsUp reports whether a follower that is in sync can be expected to stay so. One whose disk or network is too slow for what is written may have had
-// everything within the time of a lag, but falls behind: it would enter the ISR, hold up all writes, and leave again. So a fetch must have shown within a
-// third of that time that it had everything; a slow disk that keeps up does so. Below the minimum ISR any follower in sync is welcome.
+// keepsUp reports whether an in-sync follower can be expected to stay in sync. A follower whose disk or network
+// is too slow for the write rate may have been caught up within the maximum lag, yet be falling behind. It
+// would join the ISR, delay all writes, and drop out again. A fetch must therefore have shown it caught up
+// within a third of the maximum lag, which a slow but sufficient disk achieves. Below the minimum ISR, any
+// in-sync follower qualifies.
 func (l *leadership) keepsUp(f *follower, m *moment) bool {
 	return l.inSync(f, m) && (l.claim(m, f.end, f.synced) >= m.end || m.now.Sub(f.kept) <= m.lag/3 || len(l.isr) < l.minISR)
 }
 
-// eligible reports whether the controller would let the follower into the ISR, and what is known of it is about the process that would enter. A follower whose
-// disk does not keep up is needed only below the minimum ISR.
+// eligible reports whether the controller would admit the follower to the ISR, and whether the recorded
+// progress belongs to its current process. A follower with a slow disk is admitted only below the minimum ISR.
 func (l *leadership) eligible(f *follower, m *moment) bool {
 	b := m.img.Broker(f.id)
 	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && (b.KeepsUp() || len(l.isr) < l.minISR) && !slices.Contains(m.silent, f.id)
 }
 
-// waitsFor reports whether the high watermark waits for a follower: it is in the ISR, may be by now, or has caught up and is about to be. Without
-// the last the watermark could run ahead of a follower for ever.
+// waitsFor reports whether the high watermark waits for a follower: it is in the ISR, is in the proposed ISR,
+// or has caught up and is about to be proposed. Without the last case, the high watermark could stay ahead of a
+// follower forever.
 func (l *leadership) waitsFor(f *follower, m *moment) bool {
 	if slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) {
 		return true
@@ -234,8 +250,9 @@ func (l *leadership) waitsFor(f *follower, m *moment) bool {
 	return f.end >= 0 && l.keepsUp(f, m) && l.eligible(f, m)
 }
 
-// watermark returns how far the high watermark may rise: to the least offset that the leader and all whom it waits for vouch for. It stands still
-// below the minimum ISR, because a replica that leaves the ISR there is still eligible to lead (KIP-966) and must lack nothing.
+// watermark returns how far the high watermark may rise: to the lowest claim of the leader and the followers
+// that it waits for. It stalls below the minimum ISR, because a replica that leaves such an ISR stays eligible
+// to lead (KIP-966) and must have all committed records.
 func (l *leadership) watermark(m *moment) (offset int64, moves bool) {
 	if len(l.isr) < l.minISR {
 		return 0, false
@@ -260,7 +277,8 @@ func (l *leadership) watermark(m *moment) (offset int64, moves bool) {
 // enough reports whether the ISR is large enough for acks=all.
 func (l *leadership) enough() bool { return len(l.isr) >= l.minISR }
 
-// stillEnough is enough after an append. A replica that may be in the ISR counts: the watermark has waited for it.
+// stillEnough is the check of enough after an append. Proposed members count too, because the high watermark
+// has waited for them.
 func (l *leadership) stillEnough() bool {
 	n := len(l.isr)
 	for _, id := range l.asked {
@@ -271,14 +289,18 @@ func (l *leadership) stillEnough() bool {
 	return n >= l.minISR
 }
 
-// change returns the ISR to ask the controller for, nil if the present one is right, or nothing can be asked now. hw is the high watermark.
+// change returns the ISR to propose to the controller, or nil if no change is needed or possible now. hw is the
+// high watermark.
 //
-// A follower enters when it has caught up, its claim has reached the watermark and the start of the leader epoch, its log begins where the leader's
-// does, and the controller would accept it. To have reached the watermark alone proves nothing: below the minimum ISR that is old. A follower leaves that has
-// not caught up for the time of a lag, unless keep is set. A leader whose own disk is slow cannot tell whose fault that is, and takes out only one that has
-// not fetched for as long. A follower behind a broken link leaves sooner (cutOff).
+// A follower joins when it has caught up, its claim has reached both the high watermark and the start of the
+// leader epoch, it has deleted the records that the leader has deleted, and the controller would accept it.
+// Reaching the high watermark alone proves nothing, because that stalls below the minimum ISR.
+//
+// Unless keep is set, a follower is removed when it has not caught up for the maximum lag. A leader with a slow
+// disk may be the cause of the lag itself, so it removes only followers that have not even fetched for that
+// long. A follower behind a broken link is removed sooner (cutOff).
 func (l *leadership) change(hw int64, m *moment, keep bool) []member {
-	for i := range l.followers { // no fetch tells it while the log does not grow
+	for i := range l.followers { // while the log does not grow, no fetch refreshes these times
 		if f := &l.followers[i]; f.end >= 0 && l.claim(m, f.end, f.synced) >= m.end {
 			f.caughtUp, f.kept = m.now, m.now
 		}
@@ -307,10 +329,11 @@ func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 	return members
 }
 
-// durableWith reports whether the partition can be called durable with this ISR: records count only when they are flushed, and each member has
-// flushed what counted without that. The only replica of a partition is not asked to become durable, because nobody else could lead.
+// durableWith reports whether the partition is durable with this ISR: only flushed records count, and each
+// member has flushed the records that were acknowledged from the cache. A partition with a single replica is
+// never proposed as durable, because no other broker could lead it.
 func (l *leadership) durableWith(isr []int32, m *moment) bool {
-	if m.caching || l.durable || len(l.followers) == 0 || len(isr) < l.minISR { // below that the ELR was not asked
+	if m.caching || l.durable || len(l.followers) == 0 || len(isr) < l.minISR { // below the minimum, ELR members may not have flushed
 		return !m.caching && l.durable
 	}
 	return m.synced >= l.cached && !slices.ContainsFunc(l.followers, func(f follower) bool {
@@ -327,8 +350,9 @@ func (l *leadership) belongs(f *follower, hw int64, m *moment, keep bool) bool {
 	return f.end >= 0 && claim >= hw && claim >= l.epochStart && begins && l.keepsUp(f, m) && l.eligible(f, m)
 }
 
-// lowWatermark returns the least log start of the replicas that are alive. One that is not counts where it can be elected when it is back: records that
-// were deleted would be there again. start is the leader's own.
+// lowWatermark returns the lowest log start offset of the live replicas. A fenced replica counts too if it
+// could be elected on its return, because the deleted records would then reappear. start is the leader's log
+// start offset.
 func (l *leadership) lowWatermark(start int64, img *metadata.Image) int64 {
 	for i := range l.followers {
 		f := &l.followers[i]
@@ -340,9 +364,10 @@ func (l *leadership) lowWatermark(start int64, img *metadata.Image) int64 {
 	return start
 }
 
-// answered looks at the controller's answer to a request that was for the partition epoch before, and is after if something has changed. It
-// reports whether the same is to be asked for again: the controller had no room for it, or is one no longer. Where a member was refused, another ISR may
-// be asked for. All other requests stay pending until an image tells what has become of them.
+// answered handles the controller's response to a proposal for partition epoch before. after is the resulting
+// partition epoch. It reports whether to send the same proposal again, because the controller was overloaded or
+// is no longer the controller. If a member was ineligible, a different ISR may be proposed. Any other proposal
+// that changes the ISR stays pending until an image shows its outcome.
 func (l *leadership) answered(before, after int32, code int16) (again bool) {
 	switch {
 	case code == metadata.CodeRequestTimedOut, code == metadata.CodeNotController:

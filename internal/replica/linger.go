@@ -26,10 +26,10 @@ type linger struct {
 	limit atomic.Int64 // the greatest patience
 
 	mu        sync.Mutex
-	arrived   time.Time // of the last append with patience
+	arrived   time.Time // arrival time of the last append with patience
 	chance    float64   // the share of recent appends that came within their patience of the previous one
-	due       time.Time // of the next round; zero if no append waits
-	bytes     int64     // that wait
+	due       time.Time // start of the next round; zero if no append is waiting
+	bytes     int64     // size of the waiting appends
 	followers []Reader  // to wake in the next round
 	timer     *time.Timer
 }
@@ -56,7 +56,7 @@ type appends struct {
 	followers []Reader
 }
 
-// submit starts the round, or leaves the appends waiting for it. It makes a ready for its next use.
+// submit starts the round, or leaves the appends waiting for it. It resets a for reuse.
 func (a *appends) submit() {
 	if g := a.linger; g != nil && g.add(a) {
 		g.flush() // first: the goroutine that is woken last runs first, and the followers have the longer path

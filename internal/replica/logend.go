@@ -6,11 +6,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// LogEnd is how far the log of this broker's replica reaches.
+// LogEnd describes the extent of this broker's replica.
 type LogEnd struct {
-	Epoch         int32 // leader epoch of the last record, -1 without one
+	Epoch         int32 // leader epoch of the last record, or -1
 	Offset, Start int64
-	// Kept: the log surely has all that it had when this broker was last in sync.
+	// Kept means that the log is known to have all records that it had when this replica was last in sync.
 	Kept bool
 }
 
@@ -24,8 +24,9 @@ func (p *Partition) LogEnd() (LogEnd, bool) {
 	return LogEnd{Epoch: lastEpoch(p.log), Offset: p.log.End(), Start: p.log.DurableStart(), Kept: p.kept || p.m.o.Kept && p.log.Intact()}, true
 }
 
-// keeps reports whether a broker is in sync by an image that is not older than its registration, so that its process has had all records. Without a
-// leader, the in-sync set is that of before the registration: the disk may be an older copy, or have lost what could not be written.
+// keeps reports whether an image proves that a broker's current process has had all committed records. The
+// image must not be older than the broker's registration. Without a leader, the ISR dates from before the
+// registration and proves nothing: the disk may be an older copy, or may have lost unwritten records.
 func keeps(p *metadata.Partition, broker int32) bool {
 	return p.Leader != metadata.NoLeader && slices.Contains(p.ISR, broker)
 }

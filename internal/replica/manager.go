@@ -16,38 +16,42 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// Options are what a Manager needs. All fields but Kept, Deposed and Isolated must be given.
+// Options configure a Manager. New lists the required fields.
 type Options struct {
 	NodeID int32
 	// DirectoryID is the id of the data directory, from its meta.properties.
 	DirectoryID metadata.ID
-	// Kept: the logs are as this broker has left them when it last stopped, in order.
+	// Kept means that the last shutdown was clean and the logs are unchanged since then.
 	Kept bool
-	// Resolve gives a topic's settings: its own over the broker's defaults.
+	// Resolve returns a topic's settings: its overrides applied to the broker's defaults.
 	Resolve func(overrides map[string]string) config.Topic
 	// RestorePause returns how long retention pauses after a restore. It may be nil if no topic is restored.
 	RestorePause func() time.Duration
 	// Created reports to the controller (AssignDirectories) that the logs of new partitions are durable in DirectoryID. Run
 	// calls it, from one goroutine; it may block. After an error it is called again a second later.
 	Created func(ctx context.Context, created []Created) error
-	// Follow is called by Run for a partition that another broker leads, which this one is to fetch from. leader is -1 when this broker is to fetch no
-	// more. It must not block.
+	// Follow is called by Run to start fetching a partition from its leader, or with leader -1 to stop. It must
+	// not block.
 	Follow func(p *Partition, leader, leaderEpoch int32)
-	// ChangeISRs asks the controller for changes of in-sync sets, and sets the answers in them. After an error the outcome is not known.
+	// ChangeISRs proposes ISR changes to the controller, and stores the responses in them. After an error, the
+	// outcome is unknown.
 	ChangeISRs func(ctx context.Context, changes []*ISRChange) error
-	// Failed tells the controller of logs that cannot be used, and sets the answers in them. After an error the outcome is not known.
+	// Failed reports unusable logs to the controller, and stores the responses in them. After an error, the
+	// outcome is unknown.
 	Failed func(ctx context.Context, failed []FailedLog) error
-	// Slow reports whether the disk of this broker is slow. Then it takes no replica out of an in-sync set that still fetches.
+	// Slow reports whether this broker's disk is slow. If so, no follower that still fetches is removed from an
+	// ISR.
 	Slow func() bool
-	// Lease reports whether it is certain that no other broker leads what this one leads by its newest image.
+	// Lease reports whether this broker holds a lease, which guarantees that no other broker leads its
+	// partitions.
 	Lease func() bool
-	// Deposed reports whether it is evident that other brokers lead in place of this one; see deposed.go.
+	// Deposed reports whether other brokers have evidently taken over this broker's partitions; see deposed.go.
 	Deposed func() bool
 	// Isolated reports whether this node has lost contact with a quorum that may be continuing without it.
 	Isolated func() bool
 	// SkipsTiered returns follower.fetch.last.tiered.offset.enable. It may be nil.
 	SkipsTiered func() bool
-	// MaxLag is how long a replica may lack records of its leader and stay in the in-sync set.
+	// MaxLag is replica.lag.time.max.ms: how long a follower may lag and stay in the ISR.
 	MaxLag time.Duration
 	// MaxTransactionTimeout is transaction.max.timeout.ms. See Partition.OverdueTransaction.
 	MaxTransactionTimeout time.Duration
@@ -71,10 +75,10 @@ type Manager struct {
 
 	tier Tier // nil without an object store
 
-	img  atomic.Pointer[metadata.Image] // the last one of OnImage
+	img  atomic.Pointer[metadata.Image] // the newest image passed to OnImage
 	busy atomic.Bool                    // done is not nil
 
-	urgent atomic.Bool // clients wait for what Run does with a log that is open
+	urgent atomic.Bool // clients are waiting for Run to reconcile an open log; see hurry
 	rescan atomic.Bool // brokers or links have changed in a way that affects ISRs
 
 	remote  Remote // nil without an object store
@@ -93,7 +97,7 @@ type Manager struct {
 	gone       []*Partition               // to be deleted
 	unreported map[*Partition]struct{}    // created and not reported
 	isrChanges []*ISRChange               // to be sent to the controller
-	failed     map[*Partition]struct{}    // the controller may have to know of their logs
+	failed     map[*Partition]struct{}    // failed or corrupt logs that may need a report to the controller
 	trims      map[*Partition]leaderStart // followers with records that their leaders have deleted
 	wake       chan struct{}              // for Run, of capacity 1
 	reportWake chan struct{}              // for the reporter, of capacity 1
@@ -103,13 +107,14 @@ type Manager struct {
 	alignWake  chan struct{}              // for alignLogs, of capacity 1
 	done       chan struct{}              // closed when dirty and gone are empty; nil while they are
 
-	starts broadcast // to DeleteRecords: the log start of a follower may have risen, or the image has changed
+	starts broadcast // signals DeleteRecords that a follower's log start or the image may have changed
 
 	flush Notifications // for OnFlush, which is called by one goroutine at a time
 
-	// unopened holds the partitions whose logs could not be made, and why. It belongs to Run, which tries again.
+	// unopened holds the partitions whose logs Run will try to open again, with the last error. Only Run uses
+	// it.
 	unopened map[*Partition]string
-	renewals map[*Partition]*renewal // Run's too
+	renewals map[*Partition]*renewal // only Run uses it
 }
 
 // topic holds this broker's replicas of one topic.
@@ -119,7 +124,7 @@ type topic struct {
 	partitions []*Partition // by index; nil where this broker has no replica
 }
 
-// New makes a manager. Its data directory comes later, with Open, because the directory's callbacks are the manager's.
+// New returns a manager. The data directory is passed to Open later, because it needs the manager's callbacks.
 func New(o Options) (*Manager, error) {
 	if o.Resolve == nil || o.Created == nil || o.Follow == nil || o.ChangeISRs == nil || o.Failed == nil || o.Slow == nil || o.Lease == nil || o.MaxLag <= 0 || o.Logger == nil || o.Registerer == nil {
 		return nil, errors.New("replica: Resolve, Created, Follow, ChangeISRs, Failed, Slow, Lease, MaxLag, Logger and Registerer are required")
@@ -172,7 +177,7 @@ func (m *Manager) ByName(name []byte, index int32) (*Partition, error) {
 	return nil, ErrNotLeader
 }
 
-// ByID is ByName by the topic's id; an id that no topic has is ErrUnknownTopicID.
+// ByID is ByName for a topic id. It returns ErrUnknownTopicID if no topic has that id.
 func (m *Manager) ByID(id metadata.ID, index int32) (*Partition, error) {
 	m.table.RLock()
 	t := m.ids[id]
@@ -256,8 +261,8 @@ func (m *Manager) OnFlush(moved []*storage.Log) {
 	m.flush.Send()
 }
 
-// OnFail is the directory's callback for a log that takes no more appends because its disk has failed. It takes the
-// partition offline, and ends the waits for it with err.
+// OnFail is the directory's callback for a log that accepts no more appends after a disk failure. It takes the
+// partition offline, and fails its waiters with err.
 func (m *Manager) OnFail(l *storage.Log, err error) {
 	m.table.RLock()
 	p := m.byLog[l]
@@ -273,13 +278,13 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 	p.fail(err)
 }
 
-// Needed is the directory's callback for the files of a log that was set aside. The log that has taken the place of one that had failed may lack records until
-// it is in sync, and the other replicas may be lost before that.
+// Needed is the directory's callback that decides whether to keep the files of a log that was set aside. They
+// are needed until the replacement log is in sync, because the other replicas could be lost before then.
 func (m *Manager) Needed(id storage.LogID) bool {
 	img := m.img.Load()
 	part := img.Partition(id.TopicID, id.Partition)
 	if part == nil {
-		return img.Index() == 0 // nothing is known yet
+		return img.Index() == 0 // no metadata has been loaded yet
 	}
 	_, here := part.Directory(m.o.NodeID)
 	return here && !slices.Contains(part.ISR, m.o.NodeID)

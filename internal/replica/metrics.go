@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are a manager's counters: sums over its partitions, so that their number is bounded.
+// metrics are a manager's counters. They are summed over all partitions to bound the number of series.
 type metrics struct {
 	appendedBytes          atomic.Uint64 // as leader
 	created, deleted, lost prometheus.Counter
@@ -69,7 +69,7 @@ func (p *Partition) underReplicated() bool {
 	return p.lead != nil && len(p.lead.isr) < len(p.want.state.Replicas)-len(p.want.state.Adding)
 }
 
-// lags collects how far the followers of this broker's partitions are behind.
+// lags collects the maximum lag of each follower across the partitions that this broker leads.
 type lags struct {
 	m    *Manager
 	desc *prometheus.Desc
@@ -89,7 +89,8 @@ func (l *lags) Collect(c chan<- prometheus.Metric) {
 	}
 }
 
-// lags raises the lag of each follower to that of this partition. One that has not fetched from this leader lacks the whole log, as far as is known.
+// lags raises each follower's entry in most to its lag in this partition. A follower that has not fetched from
+// this leader counts as lacking the whole log.
 func (p *Partition) lags(most map[int32]int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

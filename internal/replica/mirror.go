@@ -77,7 +77,7 @@ type Move struct {
 	Err    error
 }
 
-// MoveCopies moves different logs. They share the writes of the directory's checkpoints.
+// MoveCopies performs moves, at most one per log. Together they rewrite the directory's checkpoints only once.
 func (m *Manager) MoveCopies(moves []Move) {
 	cuts := make([]storage.Truncation, len(moves))
 	for i, move := range moves {

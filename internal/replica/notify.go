@@ -10,9 +10,9 @@ type Flusher interface {
 
 // Waiter waits until an offset of a partition is acknowledged, in the sense of Partition.Await.
 type Waiter interface {
-	// Reached is called once for each registration that was not cancelled, with no lock held. err is nil when the offset is
-	// acknowledged, else it says why it will not be. Reached marks responses as complete and does not write them; it returns
-	// the connection if that has something to write.
+	// Reached is called once for each registration that was not canceled, with no lock held. err is nil if the
+	// offset is acknowledged, and otherwise the reason why it never will be. Reached marks responses as
+	// complete, but does not write them. It returns the connection if that has something to write.
 	Reached(p *Partition, target int64, err error) Flusher
 }
 
@@ -34,19 +34,20 @@ type Subscription struct {
 	// Tag is for the reader's own use.
 	Tag any
 
-	at     int   // in Partition.subs; guarded by its mu; -1 when not subscribed
-	broker int32 // that follows the partition; see Partition.Follow
+	at     int   // index in Partition.subs, guarded by Partition.mu; -1 when not subscribed
+	broker int32 // the follower's broker id; see Partition.Follow
 }
 
 // Everything is more bytes than any reader waits for.
 const Everything = int64(1) << 62
 
-// WatermarkRose stands for the bytes of Reader.Moved where only the high watermark has risen. Followers are told of it (Partition.Follow).
+// WatermarkRose is passed as bytes to Reader.Moved if only the high watermark has risen. Only followers receive
+// it (Partition.Follow).
 const WatermarkRose = int64(-1)
 
-// Notifications gathers the waiters and readers that a move of high watermarks concerns. Send notifies them in this order:
-// all responses are marked as complete, each connection is flushed once, then readers are woken. Notifications belong to
-// one goroutine. The zero value is ready for use.
+// Notifications collects the waiters and readers that are affected when high watermarks move. Send notifies
+// them in this order: it marks all responses as complete, flushes each connection once, and then wakes the
+// readers. A Notifications belongs to one goroutine. The zero value is ready for use.
 type Notifications struct {
 	completed []completion
 	flushers  []Flusher
@@ -57,7 +58,7 @@ type Notifications struct {
 // Linger lets the gathered appends wait up to patience for others that can share their round.
 func (n *Notifications) Linger(patience time.Duration) { n.appends.patience = patience }
 
-// appended is moved for followers, which are woken when the round of the append starts.
+// appended is like moved, but for followers, which are not woken until the append's round starts.
 func (n *Notifications) appended(followers []*Subscription, bytes int64) {
 	n.appends.bytes += bytes
 	for _, s := range followers {
@@ -84,7 +85,7 @@ type completion struct {
 	err    error
 }
 
-// Send notifies all that were gathered, and makes n ready for its next use.
+// Send delivers the collected notifications, and resets n for reuse.
 func (n *Notifications) Send() {
 	n.appends.submit()
 	if len(n.completed) == 0 && len(n.readers) == 0 {
@@ -108,8 +109,8 @@ func (n *Notifications) Send() {
 	n.completed, n.flushers, n.readers = n.completed[:0], n.flushers[:0], n.readers[:0]
 }
 
-// addFlusher adds a connection unless it is among the last few: the completions of one connection mostly follow each other.
-// A second Flush would do no harm.
+// addFlusher adds a connection unless it is among the last few added. That catches most duplicates, because a
+// connection's completions are usually adjacent, and a second Flush is harmless.
 func (n *Notifications) addFlusher(f Flusher) {
 	for i := len(n.flushers) - 1; i >= 0 && i >= len(n.flushers)-8; i-- {
 		if n.flushers[i] == f {

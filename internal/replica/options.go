@@ -9,8 +9,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 )
 
-// compactInternalFrom is the size from which the active segment of an internal topic is compacted. It is small, so that a
-// broker that starts has soon read all partitions of such a topic, and large enough that compaction is worth it.
+// compactInternalFrom is the size at which the active segment of an internal topic is compacted. It is small
+// enough that a starting broker loads all partitions of such a topic quickly, and large enough to be worth a
+// compaction.
 const compactInternalFrom = 1 << 20
 
 // logOptions returns the options for the log of a topic's partition.
@@ -49,7 +50,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	return o
 }
 
-// retention converts a setting to an option of the log, where 0 means that none was given.
+// retention converts a retention setting to a log option, in which 0 would mean unset.
 func retention(v int64) int64 {
 	if v == 0 {
 		return storage.RetainNothing

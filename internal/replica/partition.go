@@ -29,47 +29,47 @@ type Partition struct {
 
 	stalled atomic.Bool // see SetStalled
 
-	opened broadcast // to WaitOpen
+	opened broadcast // signals WaitOpen
 
-	restored bool // a repair has reopened the log without the controller; Run's alone
-	several  bool // the partition had other replicas when Run last saw it; Run's alone
+	restored bool // a repair has reopened the log without the controller; only Run uses it
+	several  bool // the partition had other replicas at the last reconcile; only Run uses it
 
 	mu          sync.Mutex
-	want        want        // by the newest image
-	lead        *leadership // nil unless this broker leads, and the log has begun the leader epoch
+	want        want        // from the newest image
+	lead        *leadership // nil unless this broker leads and the log has started the leader epoch
 	log         *storage.Log
-	taking      bool         // an answer of the leader is changing the log
+	taking      bool         // a fetch response is changing the log
 	alignment   *alignment   // nil unless this leader has needed the object store
 	copyBegun   bool         // BeginCopy has prepared the log for the current leader epoch
 	truncated   bool         // see Truncated
 	copyEpoch   int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
 	failed      error        // why the log cannot be used; see failed.go
-	failedIn    int32        // the leader epoch by the image at that time: the log was used in no later one
-	damaged     error        // why the log should be replaced, although it can be used
-	refused     bool         // it was said that no other replica can take the place of this one
+	failedIn    int32        // the leader epoch at the failure; the log was not used in a later one
+	damaged     error        // why the log should be replaced, although it is still usable
+	refused     bool         // the controller has responded that no other replica can take over, and that was logged
 	backup      purgeLease   // see KeepTombstones
-	kept        bool         // the log has been in sync since this process started
-	waiters     []registered // in the order they came
+	kept        bool         // the replica has been in the ISR since this process started
+	waiters     []registered // in order of arrival
 	subs        []*Subscription
-	read        time.Time       // when the last consumer left that followed this replica
+	read        time.Time       // when the last consumer of this follower unsubscribed
 	onReader    func()          // see OnReader
-	tails       []*Subscription // of followers; see Follow
+	tails       []*Subscription // the followers' subscriptions; see Follow
 	unannounced []appended      // appends of which readers have not been notified
 }
 
 // view is the state of a partition for appends and reads. It is immutable, and replaced as a whole.
 type view struct {
-	err     error // why the partition cannot be used here; log is set if it is nil
+	err     error // why this broker cannot serve the partition as leader; if nil, log is set
 	log     *storage.Log
 	leader  int32 // -1 if there is none
-	epoch   int32 // the leader's
+	epoch   int32 // the leader epoch
 	caching bool  // write.caching: appends are acknowledged before they are flushed
 	inSync  bool  // there are enough in-sync replicas for acks=all
 	inISR   bool  // this broker's replica is in sync
 	shared  bool  // other brokers have replicas too
-	removed bool  // this broker has no replica any more
+	removed bool  // this broker no longer has a replica
 	offline bool  // the log cannot be used
-	moving  bool  // a reassignment is under way: who leads next has what is below the high watermark
+	moving  bool  // being reassigned: the next leader may have only the records below the high watermark
 	topic   *config.Topic
 
 	// Both change with the leader epoch.
@@ -77,11 +77,11 @@ type view struct {
 	phase     clusterv1.MirrorPhase
 }
 
-// settles reports whether acks=1 waits for the high watermark, because another replica is about to lead. It does not wait where that stands still, below the
-// minimum ISR.
+// acksOneWaitsForISR reports whether acks=1 waits for the high watermark, because another replica is about to
+// become the leader. It does not wait below the minimum ISR, where the high watermark stalls.
 func (v *view) settles() bool { return v.moving && v.inSync }
 
-// want is the state of a partition that the cluster's metadata asks of this broker.
+// want is the desired state of a partition on this broker, according to the cluster metadata.
 type want struct {
 	leader, epoch int32
 	state         *metadata.Partition
@@ -91,17 +91,18 @@ type want struct {
 	deleted       bool
 }
 
-// inSync reports whether there are enough in-sync replicas to take an append with acks=all.
+// inSync reports whether the ISR is large enough for acks=all.
 func (w *want) inSync() bool { return len(w.state.ISR) >= w.minISR }
 
-// appended is an append: the offset after it, and its bytes. One that stands for several has the offset up to which readers know of it.
+// appended describes an append by its end offset and size. If several appends were merged, from is the offset
+// up to which readers have been notified; otherwise it is 0.
 type appended struct{ from, end, bytes int64 }
 
 // registered is a waiter and the offset that it waits for.
 type registered struct {
 	w      Waiter
 	target int64
-	all    bool // the high watermark, else this replica's flush
+	all    bool // wait for the high watermark instead of the local flush
 }
 
 // Config returns the topic's settings. They are shared and must not be changed.
@@ -116,22 +117,22 @@ func (p *Partition) leaderLog() (*storage.Log, error) {
 	return v.log, v.err
 }
 
-// Replica returns the partition's log even if this broker does not lead the partition, nil if the log has not been opened.
-// It is for questions about local storage, such as its size. Reads and offset lookups go through the Partition.
+// LocalLog returns the partition's log even if this broker is not the leader, or nil if the log is not open. It
+// is for questions about local storage, such as its size. Reads and offset lookups go through the Partition.
 func (p *Partition) Replica() *storage.Log {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.log
 }
 
-// hasLog reports whether the partition's log is open, and is not to be made anew.
+// hasLog reports whether the partition's log is open and not due for renewal.
 func (p *Partition) hasLog() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.log != nil && !p.renewableLocked()
 }
 
-// LeaderEpoch returns the leader and its epoch by the newest image that this broker has.
+// LeaderEpoch returns the leader and the leader epoch in this broker's newest image.
 func (p *Partition) LeaderEpoch() (leader, epoch int32) {
 	v := p.view.Load()
 	return v.leader, v.epoch
@@ -147,7 +148,8 @@ func (p *Partition) Opening() bool {
 	return v.err == ErrOpening && !v.restoring
 }
 
-// WaitOpen returns when the partition is not being opened any more, so that it can be used or has an error, or with the cause of ctx.
+// WaitOpen waits until the partition has left the opening state, so that it is usable or has an error. If ctx
+// ends first, it returns the cause.
 func (p *Partition) WaitOpen(ctx context.Context) error {
 	for {
 		opened := p.opened.changed()
@@ -162,7 +164,7 @@ func (p *Partition) WaitOpen(ctx context.Context) error {
 	}
 }
 
-// showLocked lets requests see a new state.
+// showLocked publishes a new view to requests.
 func (p *Partition) showLocked(v *view) {
 	opened := p.view.Load().err == ErrOpening && v.err != ErrOpening
 	p.view.Store(v)
@@ -174,11 +176,11 @@ func (p *Partition) showLocked(v *view) {
 // Deleted reports whether the partition has been removed from this broker. Its name may belong to a new topic.
 func (p *Partition) Deleted() bool { return p.view.Load().removed }
 
-// InSync reports whether there are enough in-sync replicas to take an append with acks=all.
+// InSync reports whether the ISR is large enough for acks=all.
 func (p *Partition) InSync() bool { return p.view.Load().inSync }
 
-// StillInSync reports whether enough replicas are in sync after an append with acks=all. One that is about to enter or leave the in-sync set
-// counts, because the high watermark has waited for it.
+// StillInSync reports whether enough replicas are in sync after an append with acks=all. A replica that is
+// about to join or leave the ISR counts, because the high watermark has waited for it.
 func (p *Partition) StillInSync() bool {
 	if p.InSync() {
 		return true
@@ -188,14 +190,15 @@ func (p *Partition) StillInSync() bool {
 	return p.lead == nil || p.lead.stillEnough()
 }
 
-// InISR reports whether a broker's replica is in the in-sync set, by the newest image that this broker has.
+// InISR reports whether a broker's replica is in the ISR of this broker's newest image.
 func (p *Partition) InISR(broker int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Contains(p.want.state.ISR, broker)
 }
 
-// Shared reports whether other brokers have replicas of the partition, so that they may lead it without this one knowing.
+// Shared reports whether other brokers have replicas of the partition, and so could become its leader without
+// this broker's knowledge.
 func (p *Partition) Shared() bool { return p.view.Load().shared }
 
 // CheckLeader returns nil if this broker leads the partition in this epoch; -1 stands for any epoch.
@@ -207,7 +210,7 @@ func (p *Partition) CheckLeader(epoch int32) error {
 // Offline reports whether the partition's log is lost or has failed here.
 func (p *Partition) Offline() bool { return p.view.Load().offline }
 
-// Unreadable returns the error of the last read of the partition's records if that failed, else nil.
+// Unreadable returns the error of the last read of the partition's records, or nil if that read succeeded.
 func (p *Partition) Unreadable() error {
 	if l := p.Replica(); l != nil {
 		return l.Unreadable()
@@ -224,7 +227,7 @@ func (v *view) check(epoch int32) error {
 	return err
 }
 
-// leads is check for followers and for a restore.
+// leads is like check, but also succeeds during a restore. It serves followers and the restore itself.
 func (v *view) leads(epoch int32) error {
 	switch {
 	case v.err == ErrOpening:
@@ -237,12 +240,14 @@ func (v *view) leads(epoch int32) error {
 	return v.err
 }
 
-// AppendLeader appends checked batches, in one write. Each batch has its own result in its Append; the error concerns all
-// batches without one. Await tells when the records are acknowledged. The waiters and readers to notify are added to n,
-// which the caller sends once it has written its own responses. That also starts the flush and the replication.
+// AppendLeader appends validated batches in one write. Each batch gets its own result in its Append; the
+// returned error applies to all batches without one. Await reports when the records are acknowledged. The
+// waiters and readers to notify are added to n, which the caller sends after writing its own responses. Sending
+// n also starts the flush and the replication.
 //
-// Leadership may be lost between the look at the view and the append. The log refuses an epoch if a newer one has begun. If
-// none has begun yet, because the partition has no leader, a second look at the view returns an error.
+// The leadership may be lost between loading the view and appending. If a newer epoch has started, the log
+// rejects the append. If none has, because the partition has no leader, a second check of the view returns the
+// error.
 func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) error {
 	if p.deposed(p.view.Load()) {
 		return ErrNotLeader
@@ -271,11 +276,11 @@ func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *No
 	}
 	a := sum(batches)
 	p.m.m.appendedBytes.Add(uint64(a.bytes))
-	p.note(a, v.caching, n) // also if the leadership is lost: the records will be readable in the next one
+	p.note(a, v.caching, n) // even if the leadership is lost: the records may be readable in the next one
 	now := p.view.Load()
 	switch {
 	case epoch < 0 && now.leader == v.leader && now.epoch == v.epoch+1 && (now.err == nil || now.err == ErrOpening):
-		return nil // replicas were removed, and this broker leads on: nobody else has led in between
+		return nil // replicas were removed, but this broker has remained the leader throughout
 	case now.err != nil:
 		return now.check(-1)
 	case now.epoch != v.epoch:
@@ -284,11 +289,13 @@ func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *No
 	return nil
 }
 
-// certain returns an error of the log, but ErrNotLeader where another broker may lead by now, whose log has more. Clients take such errors for final:
-// a producer gives up its sequences, so that records can be there twice, and a consumer begins anew.
+// retriableIfSuperseded replaces a log error that clients treat as final with a retriable one, if another
+// replica may give a better response. After a final error, a producer resets its sequence numbers, which can
+// duplicate records, and a consumer resets its position. Neither must happen because of a deposed leader's
+// stale log.
 func (p *Partition) certain(err error) error {
 	if errors.Is(err, storage.ErrCorrupt) && p.replaceable() {
-		return fmt.Errorf("%w: another replica is taking over: %s", storage.ErrStorage, err.Error()) // Java's consumers end at CORRUPT_MESSAGE
+		return fmt.Errorf("%w: another replica is taking over: %s", storage.ErrStorage, err.Error()) // Java consumers stop at CORRUPT_MESSAGE
 	}
 	if slices.ContainsFunc(finalErrors, func(final error) bool { return errors.Is(err, final) }) && p.Superseded() {
 		return ErrNotLeader
@@ -300,24 +307,24 @@ var finalErrors = []error{
 	storage.ErrOutOfRange, storage.ErrOutOfOrderSequence, storage.ErrInvalidProducerEpoch, storage.ErrInvalidTxnState, storage.ErrCoordinatorFenced,
 }
 
-// replaceable reports whether another replica can take the place of this one, as far as is known.
+// replaceable reports whether, as far as this broker knows, another replica can take over from this one.
 func (p *Partition) replaceable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.Shared() && !p.refused && len(p.want.state.ISR) > 1
 }
 
-// Superseded reports whether another broker may lead the partition, while this one does not know it yet.
+// Superseded reports whether another broker may have become the leader without this broker's knowledge.
 func (p *Partition) Superseded() bool { return p.Shared() && !p.m.o.Lease() }
 
-// note has readers notified of an append: at once if it is below the high watermark, else when that passes it.
+// note records an append, so that consumers are notified as soon as it is below the high watermark.
 func (p *Partition) note(a appended, caching bool, n *Notifications) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if a.bytes > 0 {
 		if last := len(p.unannounced) - 1; last+1 < maxUnannounced {
 			p.unannounced = append(p.unannounced, a)
-		} else { // the watermark has stood still for long
+		} else { // the high watermark has stalled for a long time
 			p.unannounced[last].join(a)
 		}
 		n.appended(p.tails, a.bytes)
@@ -329,10 +336,10 @@ func (p *Partition) note(a appended, caching bool, n *Notifications) {
 	}
 }
 
-// maxUnannounced is how many appends are remembered one by one.
+// maxUnannounced is how many appends are tracked individually. Later ones are merged into the last entry.
 const maxUnannounced = 512
 
-// join adds an append that follows.
+// join merges the next append into a.
 func (a *appended) join(next appended) {
 	if a.from == 0 {
 		a.from = a.end - 1
@@ -357,9 +364,12 @@ func (p *Partition) Acknowledged(target int64, all bool) bool {
 	return v.err == nil && p.reached(v, target, all)
 }
 
-// Await reports whether all records below target are acknowledged: flushed by this replica, or with all below the high
-// watermark. If they are not, it registers w. With write.caching this replica acknowledges an append without a flush. In a reassignment nothing is
-// acknowledged above the high watermark: it ends with another leader, and a partition with one replica promises as much with acks=1 as with acks=all.
+// Await reports whether all records below target are acknowledged, and registers w if they are not. With all,
+// they must be below the high watermark. Otherwise this replica must have flushed them, or with write.caching
+// only appended them.
+//
+// During a reassignment, nothing above the high watermark is acknowledged. The reassignment may end with
+// another leader, and a partition with one replica promises as much for acks=1 as for acks=all.
 func (p *Partition) Await(target int64, all bool, w Waiter) bool {
 	v := p.view.Load()
 	if v.err == nil && p.reached(v, target, all) {
@@ -443,7 +453,7 @@ func (p *Partition) advanceLocked(n *Notifications) {
 	}
 	old := p.hw.Load()
 	hw := old
-	if v.err == nil && p.lead != nil && v.log.Err() == nil && !p.m.hold.active() { // a log that has failed vouches for nothing
+	if v.err == nil && p.lead != nil && v.log.Err() == nil && !p.m.hold.active() { // a failed log must not raise the high watermark
 		m := p.momentLocked(v)
 		if to, moves := p.lead.watermark(&m); moves {
 			hw = max(old, to)
@@ -477,7 +487,7 @@ func (p *Partition) announceReadableLocked(n *Notifications) {
 			bytes += a.bytes
 			continue
 		}
-		if a.from > 0 && a.from < hw { // a part of several appends
+		if a.from > 0 && a.from < hw { // the high watermark has passed a part of the merged appends
 			bytes += a.bytes
 			a.from = hw
 		}
@@ -489,7 +499,7 @@ func (p *Partition) announceReadableLocked(n *Notifications) {
 	}
 }
 
-// momentLocked is what the leadership is judged by.
+// momentLocked returns the current input for the leadership's decisions.
 func (p *Partition) momentLocked(v *view) moment {
 	m := moment{start: v.log.Start(), synced: v.log.Flushed(), end: v.log.End(), caching: v.caching}
 	if v.caching {
@@ -527,7 +537,7 @@ func (p *Partition) failWaitersLocked(n *Notifications, err error) {
 	n.moved(p.tails, Everything)
 }
 
-// endWaitsLocked ends all waits with err, and has consumers look at the partition again.
+// endWaitsLocked fails all waiters with err, and makes consumers read the partition again.
 func (p *Partition) endWaitsLocked(n *Notifications, err error) {
 	for _, w := range p.waiters {
 		n.completed = append(n.completed, completion{w.w, p, w.target, err})
@@ -545,7 +555,7 @@ func (p *Partition) fail(err error) {
 	n.Send()
 }
 
-// NextOffset returns the offset after the last record of an append that was not refused.
+// NextOffset returns the offset after the last record of an accepted append.
 func NextOffset(a *storage.Append) int64 {
 	return a.BaseOffset + int64(record.Batch(a.Batch).LastOffsetDelta()) + 1
 }

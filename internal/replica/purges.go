@@ -22,7 +22,7 @@ import (
 // that true while the copy runs. Only one leader can vouch for a copy, so a leader change restarts a copy that
 // is still below the new leader's purge offset.
 
-// errPurged: the follower may not read from its offset, and its next fetch decides what it has to do.
+// errPurged means that the follower may not read from its offset. Its next fetch decides what it must do.
 var errPurged = errors.New("replica: the log has purged tombstones or markers at or above the fetch offset")
 
 // recopy is the response that makes a follower discard its log: the logs have no epoch in common. Followers of

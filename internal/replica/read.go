@@ -7,18 +7,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// ReadRequest asks for records of a partition.
+// ReadRequest requests records of a partition.
 type ReadRequest struct {
 	Offset           int64
 	LeaderEpoch      int32 // the leader epoch that the reader knows, -1 for none
 	LastFetchedEpoch int32 // the epoch of the last record that the reader has, -1 for none
 	MaxBytes         int
-	MinOne           bool // give one batch even if it is larger than MaxBytes
+	MinOne           bool // return the first batch even if it exceeds MaxBytes
 	Committed        bool // read_committed: read below the last stable offset
 	NoWait           bool // do no I/O: return a Pending result instead
 }
 
-// ReadResult answers a ReadRequest. Records must be released.
+// ReadResult is the result of a ReadRequest. The caller must release Records.
 type ReadResult struct {
 	Records       storage.Slice
 	HighWatermark int64
@@ -26,21 +26,23 @@ type ReadResult struct {
 	LogStart      int64
 	// Aborted has the aborted transactions that overlap Records, for a Committed read.
 	Aborted []record.AbortedTxn
-	// More tells that more readable records follow: these were cut to MaxBytes, or end with their segment.
+	// More reports that further readable records follow, because the read stopped at MaxBytes or at a segment's
+	// end.
 	More bool
 	// Pending reports that a NoWait read needs I/O. The caller repeats it on a goroutine that may block.
 	Pending bool
 	// Cold reports that the records are in the object store and not cached. With an error, their download has failed.
 	// Subscribers are woken when a download ends.
 	Cold bool
-	// DivergingEpoch, if it is not -1, tells that the reader's log differs from this one. The reader truncates its log to
-	// DivergingEnd, or to the end of its own records of DivergingEpoch if that is lower. There are no records then.
+	// DivergingEpoch is -1 unless the reader's log diverges from this one. In that case there are no records,
+	// and the reader truncates its log to DivergingEnd, or to its own end of DivergingEpoch if that is lower.
 	DivergingEpoch int32
 	DivergingEnd   int64
 }
 
-// ReadLeader returns records below the high watermark. At the watermark, and between it and the end of the log, it returns
-// none and no error. The result has the watermark even with an error, if the log is there.
+// ReadLeader returns records below the high watermark. For an offset between the high watermark and the log
+// end, it returns no records and no error. Once the leadership check has passed, the result has the high
+// watermark even with an error.
 func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
 	res := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
@@ -101,7 +103,7 @@ func (r *ReadResult) read(p *Partition, log *storage.Log, q *ReadRequest) (err e
 		below = r.LastStable
 	}
 	if q.MaxBytes <= 0 && !q.MinOne && log.Start() <= q.Offset && q.Offset <= log.End() {
-		r.More = q.Offset < below // the response is full: the files of thousands of partitions need not be opened for that
+		r.More = q.Offset < below // the response is full, so avoid opening the partition's files
 		return nil
 	}
 	switch {
@@ -118,7 +120,7 @@ func (r *ReadResult) read(p *Partition, log *storage.Log, q *ReadRequest) (err e
 	case errors.Is(err, storage.ErrOutOfRange) && isRemote(log, q.Offset):
 		return r.readRemote(p, log, *q, below)
 	case errors.Is(err, storage.ErrClosed):
-		err = ErrNotLeader // deleted or closed since the view was read: the client finds out when it asks again
+		err = ErrNotLeader // deleted or closed since the view was loaded; the client's retry finds out which
 	}
 	switch {
 	case r.Records.Len > 0:

@@ -9,10 +9,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// This file lets consumers read from a replica near them (KIP-392): the leader names one, and it serves them as a follower.
+// This file lets consumers read from a nearby replica (KIP-392): the leader selects a follower, which then
+// serves them.
 
-// Nearest returns a follower in the rack of a consumer that has the records from offset on, and is in sync. It returns -1 if there is none, or this
-// leader is in the rack too.
+// Nearest returns an in-sync follower in a consumer's rack that has the records from offset on. It returns -1
+// if there is none, or if this leader is in that rack itself.
 func (p *Partition) Nearest(rack string, offset int64) int32 {
 	img := p.m.img.Load()
 	if self := img.Broker(p.m.o.NodeID); self == nil || self.Rack == rack {
@@ -44,9 +45,10 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 	return best.id
 }
 
-// ReadReplica is ReadLeader where this broker follows the partition. It returns records below the high watermark that this broker knows, and none
-// between that and the end of its log. What it does not have, the leader may have: the error is storage.ErrOutOfRange then, also where the
-// reader's records differ from these, and with it clients go back to the leader. A replica that has stopped following returns ErrNotLeader.
+// ReadReplica is ReadLeader for a follower. It returns records below the high watermark that this broker knows,
+// and none between that and its log end. For an offset that it lacks, and for a reader whose log diverges, it
+// returns storage.ErrOutOfRange, which sends clients back to the leader. A replica that has stopped following
+// returns ErrNotLeader.
 func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
 	res := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
@@ -68,7 +70,7 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	}
 	err := res.read(p, v.log, &q)
 	if errors.Is(err, storage.ErrCorrupt) {
-		err = storage.ErrOutOfRange // the leader may have whole ones
+		err = storage.ErrOutOfRange // the leader may have an intact copy
 	}
 	return res, err
 }
@@ -100,19 +102,24 @@ func (p *Partition) wakeReaders() {
 	n.Send()
 }
 
-// watchedFor is how long a follower counts as read from after a consumer has left: clients without a fetch session come and go with each request.
+// watchedFor is how long a follower still counts as watched after a consumer has left. Clients without a fetch
+// session subscribe and unsubscribe with each request.
 const watchedFor = 10 * time.Second
 
-// OnReader has f called when the leader has to know more of this replica: a consumer begins to wait for records here and none has lately, one asks for records
-// that were deleted here, as retention does at each replica by itself, or this log begins where the leader's does. f is called with no lock held, and must not
-// block.
+// OnReader registers f, which is called when this follower should send the leader a fresh fetch:
+//   - A consumer starts waiting for records here, and none has recently.
+//   - A consumer requests records that this replica's own retention has deleted.
+//   - The log start offset has been raised to the leader's.
+//
+// f is called with no lock held, and must not block.
 func (p *Partition) OnReader(f func()) {
 	p.mu.Lock()
 	p.onReader = f
 	p.mu.Unlock()
 }
 
-// refreshLeader has the leader told where this log begins. Until it knows that, it sends consumers back here.
+// refreshLeader triggers a fetch that reports this log's start offset. Until the leader knows that offset, it
+// keeps sending consumers here.
 func (p *Partition) refreshLeader() {
 	p.mu.Lock()
 	f := p.onReader
@@ -122,7 +129,7 @@ func (p *Partition) refreshLeader() {
 	}
 }
 
-// watchedLocked reports whether consumers wait for records of this replica, or did lately.
+// watchedLocked reports whether consumers are waiting for records of this replica, or were recently.
 func (p *Partition) watchedLocked() bool {
 	return len(p.subs) > 0 || !p.read.IsZero() && time.Since(p.read) < watchedFor
 }

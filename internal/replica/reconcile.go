@@ -37,9 +37,10 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Run brings the partitions to what the images ask for, until ctx ends. Open must have been called. The goroutine of Run
-// alone creates, opens and deletes logs and hands them epochs. A second goroutine, the reporter, reports new logs, so that
-// a slow controller does not hold up new partitions. It has ended when Run returns.
+// Run reconciles the partitions with the images until ctx ends. Open must have been called. Only Run's own
+// goroutine creates, opens and deletes logs and passes leader epochs to them. Work that waits for the
+// controller or the object store runs on other goroutines, so that it does not delay new partitions. They have
+// all exited when Run returns.
 func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -66,8 +67,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// pass handles the queued partitions and reports whether there were any. First come those whose logs are open: after the death of a broker, clients wait
-// for their new leaders, and these for their followers. Deletions come before new logs, because a topic that was made again has the same directory names.
+// pass handles the queued partitions and reports whether there were any. Partitions with open logs come first:
+// after a broker failure, clients are waiting for the new leaders, and the leaders for their followers.
+// Deletions come before new logs, because a recreated topic has the same directory names.
 func (m *Manager) pass(ctx context.Context) bool {
 	m.mu.Lock()
 	gone, dirty := m.gone, m.dirty
@@ -92,7 +94,7 @@ func (m *Manager) pass(ctx context.Context) bool {
 		if p.Replica() == nil && m.dir.Log(p.Topic, p.Index) != nil {
 			there = append(there, p)
 		} else {
-			missing = append(missing, p) // or to be made anew
+			missing = append(missing, p) // or due for renewal
 		}
 	}
 	for i, p := range slices.Concat(there, missing) {
@@ -121,7 +123,8 @@ func (m *Manager) reconcileOpen(dirty map[*Partition]struct{}) (closed []*Partit
 	return closed
 }
 
-// hurry reconciles the partitions that clients wait for, if there are any, so that these do not wait until thousands of other logs are made or deleted.
+// hurry reconciles the partitions that clients are waiting for, if any, so that they are not delayed by the
+// creation or deletion of thousands of other logs.
 func (m *Manager) hurry() {
 	if !m.urgent.Swap(false) {
 		return
@@ -182,7 +185,7 @@ func (m *Manager) reconcile(p *Partition) {
 		return
 	case anew && !m.renewalDue(p):
 		if !again {
-			m.unopened[p] = "" // it is looked at again with those
+			m.unopened[p] = "" // Run retries it together with the unopened logs
 		}
 		return
 	}
@@ -260,10 +263,11 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	v.log, v.topic, v.caching = log, w.topic, w.topic.Caches()
 	v.inSync = p.want.inSync()
 	if p.lead == nil && w.leader == p.m.o.NodeID {
-		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End()))) // the last that happened to the log may have been a truncation below it
+		// The log may just have been truncated below the old high watermark.
+		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End())))
 		log.SetRetentionBound(p.hw.Load())
 		epochStart := log.End()
-		if epochs := log.Epochs(); !w.state.Copying() { // this leader's is the last
+		if epochs := log.Epochs(); !w.state.Copying() { // the last epoch is this leader's
 			epochStart = epochs[len(epochs)-1].Start
 		}
 		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochStart, time.Now())
@@ -288,8 +292,9 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	n.Send()
 }
 
-// open finds or makes the log of a partition. With anew it recovers one that has failed, or makes a new one in its place. After an error, again tells that another
-// attempt may succeed: nothing of the log is there yet, so nothing is lost if it is made later.
+// open finds or creates the log of a partition. With renew, it recovers a failed log or replaces it with an
+// empty one. After an error, again reports that a retry may succeed: the log does not exist yet, so creating it
+// later loses nothing.
 func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage.Log, again bool, err error) {
 	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
 	if anew && !restored && !m.reopen(p) {
@@ -341,7 +346,7 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 	}
 	known := log.Flushed()
 	if len(w.state.Replicas) > 1 {
-		known = log.RetentionBound() // as it was stored; only the replicas together know more
+		known = log.RetentionBound() // the checkpointed high watermark; raising it takes the other replicas
 	}
 	p.hw.Store(max(p.hw.Load(), known))
 	log.SetRetentionBound(p.hw.Load())
@@ -353,8 +358,9 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 // the log. Any earlier log of that name was removed before, so a different topic id is no evidence of a deleted topic.
 func created(directory metadata.ID) bool { return directory != metadata.ID{} }
 
-// enqueueNew has the controller told of the directory of a log, if it does not know it. An earlier failure of the partition has to be over: otherwise the
-// image with the new directory would have that failure reported again, of a log that is well.
+// enqueueNew queues a report of the log's directory, if the controller does not know it. Any earlier failure of
+// the partition must be cleared first. Otherwise, the image with the new directory would trigger another
+// failure report for a healthy log.
 func (m *Manager) enqueueNew(p *Partition, w *want) {
 	if w.directory != (metadata.ID{}) && w.directory != metadata.LostDirectory && w.directory != metadata.ImportedDirectory {
 		return
@@ -381,9 +387,9 @@ func (m *Manager) lost(p *Partition, w *want) error {
 	return fmt.Errorf("%w: the log of %s-%d is missing from its data directory", storage.ErrStorage, p.Topic, p.Index)
 }
 
-// SetStraysAside sets the logs aside that have no replica here by img: their topics were deleted while this broker was away.
-// img must be at least as new as this broker's registration. A log whose topic is not known stays where it is. So does a copy of a log that somebody has
-// made under another name.
+// SetStraysAside sets aside the logs that img does not assign to this broker, such as those of topics that were
+// deleted while it was down. img must be at least as new as this broker's registration. A log without a topic
+// id stays in place, and so does a copy of a log that an operator has made under another name.
 func (m *Manager) SetStraysAside(img *metadata.Image) error {
 	for _, log := range m.dir.Logs() {
 		id := log.ID()

@@ -2,8 +2,8 @@ package replica
 
 import "github.com/chronik-stream/chronik/internal/metadata"
 
-// Reconfigure gives every topic its settings again when the defaults of this broker have changed. It must be called by the
-// goroutine that calls OnImage.
+// Reconfigure resolves every topic's settings again after this broker's defaults have changed. It must be
+// called by the goroutine that calls OnImage.
 func (m *Manager) Reconfigure() {
 	img := m.img.Load()
 	m.table.RLock()

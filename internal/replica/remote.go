@@ -113,7 +113,8 @@ func (p *Partition) readRemote(log *storage.Log, q RemoteRead) (storage.Slice, [
 	return s, aborted, remoteError(err)
 }
 
-// readRemote is read below the local start. Like storage.Log.ReadRecords, it skips leading batches without records.
+// readRemote is the part of read for offsets below the local start. Like storage.Log.ReadRecords, it skips
+// leading batches without records.
 func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, below int64) error {
 	s, aborted, err := p.readRemote(log, RemoteRead{From: q.Offset, Below: below, MaxBytes: q.MaxBytes, MinOne: q.MinOne, Committed: q.Committed})
 	if r.Cold = errors.Is(err, ErrDownloading); r.Cold {

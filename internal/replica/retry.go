@@ -6,21 +6,22 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// Pauses between attempts to make a log. A full disk, or one that refuses a file for a moment, must not take a new partition
-// offline until the next start.
+// Bounds of the backoff between attempts to create a log. A full disk or a transient error must not keep a new
+// partition offline until the next restart.
 const (
 	firstRetry = 100 * time.Millisecond
 	lastRetry  = 30 * time.Second
 )
 
-// retry tells Run when to try again, after pauses that double as long as a log is missing.
+// retry is Run's timer for the next attempt. Its pause doubles for as long as a log is missing.
 type retry struct {
-	due   <-chan time.Time // nil: the timer does not run
+	due   <-chan time.Time // nil while the timer is stopped
 	timer *time.Timer
 	pause time.Duration
 }
 
-// arm starts the timer if a log is missing and it does not run. If none is missing, the next pause is the first again.
+// arm starts the timer if a log is still missing and the timer is stopped. If none is missing, it resets the
+// backoff.
 func (r *retry) arm(left bool) {
 	switch {
 	case !left:
@@ -39,15 +40,15 @@ func (r *retry) stop() {
 	}
 }
 
-// tryUnopened queues the partitions whose logs could not be made.
+// tryUnopened queues the partitions whose logs could not be created.
 func (m *Manager) tryUnopened() {
 	for p := range m.unopened {
 		m.mark(p)
 	}
 }
 
-// notOpened takes a partition offline because its log could not be opened or made. With again, Run tries again until it
-// succeeds. The reason is logged once, not with every attempt.
+// notOpened takes a partition offline because its log could not be opened or created. With again, Run retries
+// until it succeeds. Each distinct error is logged once, not on every attempt.
 func (m *Manager) notOpened(p *Partition, again bool, err error) {
 	before := m.unopened[p]
 	delete(m.unopened, p)
@@ -62,7 +63,7 @@ func (m *Manager) notOpened(p *Partition, again bool, err error) {
 	p.fail(err)
 }
 
-// opened ends the failure of a partition whose log is there, if it had failed. anew tells that the log has taken the place of another.
+// opened clears the failure, if any, of a partition whose log is now open. renew is set if the log was renewed.
 func (m *Manager) opened(p *Partition, log *storage.Log, anew bool) {
 	delete(m.unopened, p)
 	p.mu.Lock()

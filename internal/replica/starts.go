@@ -7,19 +7,20 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// This file deletes the records of followers that their leaders have deleted. That waits for the disk, and what a leader sends meanwhile does not.
-// A leader follows the start of its tier pointer, or of its mirror's source, in the same way.
+// This file deletes the records on followers that their leaders have deleted. The deletion waits for the disk,
+// so it runs in the background, where it does not delay replication. A leader follows the start of its tier
+// pointer, or of its mirror's source, in the same way.
 
-// trimPause is the pause after starts that could not be made durable.
+// trimPause is the delay before a retry if new log start offsets could not be made durable.
 const trimPause = time.Second
 
-// leaderStart is where the log of a leader begins.
+// leaderStart is a log start offset and the leader that reported it.
 type leaderStart struct {
 	leader int32
 	offset int64
 }
 
-// followStart queues a partition whose log is to begin where that of its leader does.
+// followStart queues the raising of a partition's log start offset to its leader's.
 func (m *Manager) followStart(p *Partition, at leaderStart) {
 	m.mu.Lock()
 	m.trims[p] = at
@@ -47,7 +48,8 @@ func (m *Manager) followStarts(ctx context.Context) {
 	}
 }
 
-// trim raises the starts of the queued partitions together, and has their leaders told. It returns false if it must be called again.
+// trim raises the log start offsets of the queued partitions together, and notifies their leaders and
+// followers. It returns false if it must be called again.
 func (m *Manager) trim() (done bool) {
 	m.mu.Lock()
 	queued := m.trims
@@ -57,7 +59,7 @@ func (m *Manager) trim() (done bool) {
 	var of []*Partition
 	for p, at := range queued {
 		p.mu.Lock()
-		if (p.followsLocked(p.want.epoch) || p.view.Load().err == nil) && p.want.leader == at.leader { // another leader says itself where its log begins
+		if (p.followsLocked(p.want.epoch) || p.view.Load().err == nil) && p.want.leader == at.leader { // a new leader reports its own log start
 			trims, of = append(trims, storage.Trim{Log: p.log, Offset: at.offset}), append(of, p)
 		}
 		p.mu.Unlock()

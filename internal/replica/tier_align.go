@@ -30,7 +30,7 @@ const (
 type alignment struct {
 	epoch int32
 	done  bool
-	err   error // of the last attempt
+	err   error // error of the last attempt
 }
 
 // lacksTiered reports whether a log ends or diverges below the tiered end.
@@ -108,7 +108,7 @@ func (p *Partition) tryAlignment(ctx context.Context) error {
 	switch {
 	case !due:
 		return nil
-	case taking: // a response of the previous leader
+	case taking: // a fetch response from the previous leader is still changing the log
 		return storage.ErrTruncating
 	}
 	err := p.align(ctx, log, &w)
